@@ -2,6 +2,8 @@
 
 mod error_details;
 mod node;
+#[cfg(test)]
+mod tests;
 
 use std::future::Future;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,6 +11,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use api::connect::Connection;
+use api::status::Reason;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -71,6 +74,14 @@ fn retry(status: &Status) -> Retry {
         Code::DeadlineExceeded => Retry::Elsewhere(None),
         _ => Retry::Never,
     }
+}
+
+/// Whether a refusal may come from another cluster or service, which has taken over the address of a removed node.
+fn may_be_foreign(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented
+    ) || reason(status).is_some_and(|reason| reason == Reason::WrongCluster.row().name)
 }
 
 impl Nodes {
@@ -151,6 +162,8 @@ impl Nodes {
             let limit = left.min(longest_attempt);
             let status = match tokio::time::timeout(limit, f(node.channel())).await {
                 Ok(Ok(value)) => {
+                    // The answer may have changed the list.
+                    let at = position(&self.list(), &node.address).unwrap_or(at);
                     self.shared.current.store(at, Ordering::Relaxed);
                     return Ok(value);
                 }
@@ -159,7 +172,12 @@ impl Nodes {
             };
             attempts += 1;
             let pause = match retry(&status) {
-                Retry::Never => return Err(status),
+                Retry::Never => {
+                    if may_be_foreign(&status) {
+                        self.shared.current.store(at + 1, Ordering::Relaxed);
+                    }
+                    return Err(status);
+                }
                 Retry::Elsewhere(Some(leader)) if hints < MAX_HINTS => {
                     hints += 1;
                     at = self.learn(&leader).unwrap_or(at + 1);
@@ -188,8 +206,8 @@ impl Nodes {
         }
     }
 
-    /// Replaces the nodes that the cluster named before by those that it names now. The given ones stay, because they may be the
-    /// only ones that can be reached from here. A cluster of an older version names none.
+    /// Replaces the addresses that were learnt from the cluster. The given addresses stay, because a firewall may block all
+    /// others. An empty list, as version 0.1.0 sends it, changes nothing.
     pub fn follow(&self, addresses: &[String]) {
         if addresses.is_empty() {
             return;
@@ -205,7 +223,8 @@ impl Nodes {
                 nodes.push(known.unwrap_or_else(|| Arc::new(node)));
             }
         }
-        // In most cases there is no change, and others go on reading.
+        nodes.truncate(MAX_NODES);
+        // The list rarely changes, so most renewals need no write lock.
         if !nodes
             .iter()
             .map(|node| &node.address)
@@ -270,81 +289,4 @@ fn no_answer(node: &Node, within: Duration) -> Status {
         "{} did not answer within {within:.1?}",
         node.address
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn errors_name_the_invalid_address() {
-        let message = |addresses: &[&str]| Nodes::new(addresses).unwrap_err().to_string();
-        assert!(message(&[]).contains("no node address given"));
-        assert_eq!(
-            message(&["127.0.0.1"]),
-            "node address \"127.0.0.1\": it has no port; expected host:port, such as 127.0.0.1:4501"
-        );
-        assert!(message(&["ftp://a:1"]).contains("neither http nor https"));
-        assert!(message(&["http://a:1/x"]).contains("it has a path"));
-        assert!(message(&["a b:1"]).contains("\"a b:1\""));
-        assert!(
-            message(&["a:1"; MAX_NODES + 1])
-                .contains("65 node addresses given; expected at most 64")
-        );
-        let nodes = Nodes::new(["a:1", "http://b:2"]).unwrap();
-        assert_eq!(nodes.addresses(), ["http://a:1", "http://b:2"]);
-    }
-
-    #[test]
-    fn each_leader_is_learnt_once_up_to_the_maximum() {
-        let nodes = Nodes::new(["a:1"]).unwrap();
-        assert_eq!(nodes.learn("b:1"), Some(1));
-        assert_eq!(nodes.learn("b:1"), Some(1));
-        assert_eq!(nodes.learn("not an address"), None);
-        for port in 2..200 {
-            nodes.learn(&format!("c:{port}"));
-        }
-        assert_eq!(nodes.addresses().len(), MAX_NODES);
-    }
-
-    #[test]
-    fn nodes_of_the_cluster_follow_the_given_ones() {
-        let nodes = Nodes::new(["a:1", "b:1"]).unwrap();
-        let follow = |addresses: &[&str]| {
-            let addresses: Vec<String> = addresses.iter().map(|&it| it.into()).collect();
-            nodes.follow(&addresses);
-            nodes.addresses().join(" ").replace("http://", "")
-        };
-        assert_eq!(follow(&["b:1", "c:1", "d:1"]), "a:1 b:1 c:1 d:1");
-        assert_eq!(follow(&["d:1", "not an address", "e:1"]), "a:1 b:1 d:1 e:1");
-        assert_eq!(follow(&[]), "a:1 b:1 d:1 e:1");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_call_begins_where_the_last_one_gave_up() {
-        let nodes = Nodes::new(["a:1", "b:1", "c:1", "d:1", "e:1"]).unwrap();
-        let silence = |_| std::future::pending::<Result<(), Status>>();
-        nodes
-            .call(Duration::from_secs(3), silence)
-            .await
-            .unwrap_err();
-        assert_eq!(nodes.shared.current.load(Ordering::Relaxed), 3);
-    }
-
-    #[test]
-    fn backoff_grows_to_its_maximum() {
-        let pauses: Vec<_> = pauses().take(40).collect();
-        assert!(pauses.iter().all(|p| *p >= PAUSE.0 && *p <= PAUSE.1 * 2));
-        assert!(pauses[30] >= PAUSE.1);
-    }
-
-    #[test]
-    fn only_some_errors_are_retried_on_another_node() {
-        assert!(matches!(retry(&Status::not_found("x")), Retry::Never));
-        assert!(matches!(retry(&Status::internal("bug")), Retry::Never));
-        assert!(matches!(
-            retry(&Status::unavailable("x")),
-            Retry::Elsewhere(None)
-        ));
-    }
 }
