@@ -49,7 +49,7 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
 /// Returns the capacities that a pool's calendar will set next, each with the seconds until then, in the order of the times. The
 /// leader may be about to set the first one.
 pub(crate) fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
-    let mut next: Vec<(u32, u64)> = Vec::new();
+    let mut next = Vec::new();
     for entry in state.calendar(pool) {
         let Action::SetCapacity(capacity) = entry.scheduled.entry.action else {
             continue;
@@ -57,13 +57,15 @@ pub(crate) fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32
         let Some(rule) = rule(&entry) else {
             continue;
         };
-        let is_due = rule.due(Some(entry.scheduled.after_s()), now_s).is_some();
-        next.extend(is_due.then_some((0, capacity)));
-        let in_s = rule.next(now_s).map(|at_s| u32::try_from(at_s - now_s));
-        next.extend(in_s.and_then(Result::ok).map(|in_s| (in_s, capacity)));
+        let due = rule.due(Some(entry.scheduled.after_s()), now_s);
+        let times = due.into_iter().chain(rule.next(now_s));
+        next.extend(times.map(|at_s| (at_s, capacity)));
     }
-    next.sort_by_key(|(in_s, _)| *in_s);
-    next
+    next.sort_by_key(|(at_s, _)| *at_s);
+    let in_s = |at_s: i64| u32::try_from(at_s.max(now_s) - now_s).ok();
+    next.into_iter()
+        .filter_map(|(at_s, capacity)| Some((in_s(at_s)?, capacity)))
+        .collect()
 }
 
 /// Returns the command that applies an entry.
@@ -181,6 +183,16 @@ mod tests {
         let batch = Batch::new(1_000, vec![command]);
         let outcome = state.apply(&batch).pop();
         assert!(matches!(outcome, Some(Ok(_))), "{outcome:?}");
+    }
+
+    #[test]
+    fn overdue_capacities_are_expected_in_the_order_of_their_times() {
+        let entries = vec![
+            entry("a", None, at(NOW - 10), Action::SetCapacity(50)),
+            entry("b", None, at(NOW - 20), Action::SetCapacity(60)),
+        ];
+        let state = state(entries, NOW - 50);
+        assert_eq!(next_capacities(&state, "ent", NOW), [(0, 60), (0, 50)]);
     }
 
     #[test]
