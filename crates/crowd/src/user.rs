@@ -140,8 +140,12 @@ impl User {
         let (shortest, longest) = (*crowd.stay.start(), *crowd.stay.end());
         let stay = shortest + longest.saturating_sub(shortest).mul_f64(self.rng.f64());
         let began = Instant::now();
+        let mut next_page = began;
         for page in 0..pages {
-            sleep_until(began + stay.mul_f64(f64::from(page) / f64::from(pages))).await;
+            // A slow page delays the following ones. Users who caught up would keep a recovering portal overloaded.
+            next_page = next_page.max(Instant::now());
+            sleep_until(next_page).await;
+            next_page += stay / pages;
             // `enter` has loaded the first page.
             if page > 0 && !self.load(&format!("/page/{page}"), Fetch::Page).await {
                 return false;
