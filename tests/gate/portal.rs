@@ -74,7 +74,8 @@ struct Recorder {
     keys: KeyFile,
     requests: Mutex<Requests>,
     is_slow: AtomicBool,
-    last_server: tokio::sync::Mutex<()>,
+    /// When the last server will have answered all requests so far.
+    busy_until: Mutex<Instant>,
 }
 
 impl Portal {
@@ -84,7 +85,7 @@ impl Portal {
             keys: KeyFile::open(keys).unwrap(),
             requests: Mutex::default(),
             is_slow: AtomicBool::new(false),
-            last_server: tokio::sync::Mutex::default(),
+            busy_until: Mutex::new(Instant::now()),
         });
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -213,8 +214,13 @@ async fn record(State(recorder): State<Arc<Recorder>>, request: Request, next: N
         }
     }
     if recorder.is_slow.load(Ordering::Relaxed) {
-        let _its_turn = recorder.last_server.lock().await;
-        sleep(WORK).await;
+        // Each request books its time in advance. A busy machine wakes tasks late, which must not lower the capacity.
+        let done = {
+            let mut busy_until = recorder.busy_until.lock().unwrap();
+            *busy_until = Instant::now().max(*busy_until) + WORK;
+            *busy_until
+        };
+        sleep(done.saturating_duration_since(Instant::now())).await;
     }
     next.run(request).await
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crowd::Crowd;
 use tokio::time::sleep;
 
-use crate::harness::said;
+use crate::harness::{eventually, said};
 use crate::site::{POOL, REGION, Site, crowd};
 use crate::user::{BROWSER, User};
 
@@ -18,13 +18,16 @@ const CAPACITY: usize = 30;
 const CARRIED: u64 = 20;
 /// Slots that the operator fixes in the end.
 const FIXED: u64 = 25;
-/// Time for which a test waits for the region. Its limit falls by at most 5 % in 5 s.
-const PATIENCE: Duration = Duration::from_secs(90);
+/// Time for which a test waits for the region. Its limit falls by one slot in 5 s, and only while sessions end.
+const PATIENCE: Duration = Duration::from_secs(240);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: sessions have to end before a slow portal recovers"]
 async fn region_admits_as_many_users_as_a_slow_portal_can_serve() {
     let site = Site::start(CAPACITY, 1).await;
+    // A short lease can run out on a busy machine, and the limit would fall with its sessions.
+    site.cluster
+        .run(&["pool", "set", POOL, "--ttl-ms", "600000"]);
     set(
         &site,
         &["--portal-slow-ms", "1000", "--portal-slots", "all"],
@@ -37,7 +40,7 @@ async fn region_admits_as_many_users_as_a_slow_portal_can_serve() {
         stay: Duration::from_secs(28)..=Duration::from_secs(36),
         pages: 20,
         assets: 0,
-        ..crowd(site.gate(0).port, 600)
+        ..crowd(site.gate(0).port, 1_000)
     };
     let crowd = crowd.start().unwrap();
     until(&site, "a full region with a fast portal", |region, slow| {
@@ -60,18 +63,25 @@ async fn region_admits_as_many_users_as_a_slow_portal_can_serve() {
     let status = said(&site.cluster.preau(&["status"]));
     let limited = format!("the portal of region \"{REGION}\" limits it to ");
     assert!(status.contains(&limited), "{status}");
-    // Nine rounds of the rule. The limit rises until the portal is slow again, and falls.
-    let mut slots = Vec::new();
-    for _ in 0..45 {
+    // The limit rises until the portal is slow again, and falls. One cycle takes about a minute.
+    let (mut slots, mut shares) = (Vec::new(), Vec::new());
+    for _ in 0..90 {
         sleep(Duration::from_secs(1)).await;
-        slots.push(look(&site).await.0.held);
+        let (region, slow) = look(&site).await;
+        slots.push(region.held);
+        shares.push(slow);
     }
+    println!("slots: {slots:?}\nslow answers in per cent: {shares:?}");
     let mean = slots.iter().sum::<u64>() / slots.len() as u64;
     assert!(
         mean.abs_diff(CARRIED) <= CARRIED / 5,
-        "{mean} slots on average: {slots:?}"
+        "{mean} slots on average"
     );
-    until(&site, "a portal that answers in time again", is_healthy).await;
+    let is_near = |held: &u64| held.abs_diff(CARRIED) < CARRIED / 2;
+    assert!(slots.iter().all(is_near), "the limit swings");
+    // One slot is 5 % of this portal. After one too many, the portal stays slow until sessions end.
+    let fast_s = shares.iter().filter(|&&slow| slow <= 10).count();
+    assert!(fast_s >= shares.len() / 3, "fast for only {fast_s} s");
 
     // The servers are back, and the operator doesn't want to wait until the region has found out.
     site.portal.set_slow(false);
@@ -108,21 +118,22 @@ fn set(site: &Site, flags: &[&str]) {
 
 /// Waits until a region is as expected, with this share of slow answers in per cent.
 async fn until(site: &Site, what: &str, is_so: impl Fn(&v1::RegionStatus, u64) -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let began = Instant::now();
     loop {
         let (region, slow) = look(site).await;
-        let found = format!("{what}: {} slots, {slow} % slow", region.held);
+        let (held, waited) = (region.held, began.elapsed());
+        let found = format!("{what}: {held} slots, {slow} % slow after {waited:.0?}");
         if is_so(&region, slow) {
             return println!("{found}");
         }
-        assert!(Instant::now() < end, "{found} after {PATIENCE:?}");
+        assert!(waited < PATIENCE, "{found}");
         sleep(Duration::from_secs(1)).await;
     }
 }
 
 /// Returns the region, and how many of the portal's last answers were slow, in per cent.
 async fn look(site: &Site) -> (v1::RegionStatus, u64) {
-    let pool = site.cluster.pool_at(1, POOL).await.unwrap();
+    let pool = eventually("the pool", || site.cluster.pool_at(1, POOL)).await;
     let region = pool.regions.into_iter().next().unwrap();
     let portal = region.portal.unwrap_or_default();
     (region, 100 * portal.slow / portal.answers.max(1))
