@@ -84,7 +84,10 @@ fn last_release() -> Option<PathBuf> {
         .arg(&dir));
     assert!(unpacked.status.success(), "tar: {}", said(&unpacked));
     let built = run(Command::new(env!("CARGO"))
-        .args(["build", "--locked", "--workspace", "--bin", "preau"])
+        .args(["build", "--locked", "--bin", "preau"])
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .env("CARGO_PROFILE_DEV_LTO", "off")
+        .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_TARGET_DIR", dir.join("target"))
         // Not the folder of this build: cargo would take the release's libraries for those of this version.
         .env_remove("CARGO_BUILD_BUILD_DIR")

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::connect::{self, Connector, Dial};
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use store::Storage;
 use tls::{Credentials, ServerName, TlsError};
@@ -88,6 +89,16 @@ impl Node {
     /// # Errors
     /// If the configuration, a certificate, the address or the data directory can't be used.
     pub async fn start(config: Config) -> Result<Self, StartError> {
+        Self::boxed_start(config).await
+    }
+
+    /// Compiles the future in this crate. Unboxed, each caller would compile all that it spawns.
+    #[inline(never)]
+    fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(config))
+    }
+
+    async fn open(config: Config) -> Result<Self, StartError> {
         config.validate()?;
         let (recognition, tls) = load(&config)?.unzip();
         let (listener, address) = bind("listen", config.listen).await?;
@@ -126,6 +137,19 @@ impl Node {
     /// # Errors
     /// If the configuration, a certificate or the content of the disk can't be used.
     pub async fn start_on(config: Config, machine: Machine) -> Result<Self, StartError> {
+        Self::boxed_start_on(config, machine).await
+    }
+
+    /// Like [`Node::boxed_start`].
+    #[inline(never)]
+    fn boxed_start_on(
+        config: Config,
+        machine: Machine,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open_on(config, machine))
+    }
+
+    async fn open_on(config: Config, machine: Machine) -> Result<Self, StartError> {
         config.validate()?;
         let (recognition, tls) = load(&config)?.unzip();
         let connector = Connector {
