@@ -10,7 +10,7 @@ use tokio::sync::{broadcast, watch};
 use crate::clock;
 use crate::lease::{Running, Status};
 use crate::queue::{Accuracy, Event, Modes, NoEntry};
-use crate::shared_queue::{QueueAnswer, SharedQueue};
+use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
 use crate::tokens::TokenError;
 
 /// State of a front-end and its queue.
@@ -127,6 +127,63 @@ impl FrontEnd {
     /// If the token is invalid, has expired or was used up.
     pub fn leave(&self, token: &str) -> Result<(), TokenError> {
         self.queue.leave(clock::now(), token)
+    }
+
+    /// Whether a newcomer of this class may get a slot without queueing. If the region is nearly
+    /// full, only an attempt can tell for sure.
+    pub fn may_have_room(&self, class: &str) -> bool {
+        let inner = self.queue.lock();
+        let class = inner.rules.class(class);
+        class.is_some_and(|class| inner.queue.may_have_room(clock::now(), class))
+    }
+
+    /// Whether a user or a loan may be in within moments, so that a request should wait for it.
+    /// If so, the front-end asks the cluster early.
+    pub fn expect_entry(&self, id: u64) -> bool {
+        self.queue.lock().queue.expect_entry(clock::now(), id)
+    }
+
+    /// Asks for a slot for one request without a token. Returns `None` if the class admits no
+    /// users, or while loans have their share of the free slots.
+    pub fn lend(&self, class: &str) -> Option<Loan> {
+        Loan::new(&self.queue, class)
+    }
+
+    /// Remembers users whose place or session runs out of time. Their tickets then rejoin the queue
+    /// at the next poll, and their seats are good for [`FrontEnd::lend_late`].
+    pub fn remember_timed_out(&self) {
+        self.queue.lock().queue.remember_timed_out();
+    }
+
+    /// Asks for the next free slot, so that the user of an ended session can hand in work. Each
+    /// session gets three such loans.
+    pub fn lend_late(&self, seat: &str) -> Option<Loan> {
+        Loan::late(&self.queue, seat)
+    }
+
+    /// Whether [`FrontEnd::lend_late`] accepts this seat now.
+    pub fn may_lend_late(&self, seat: &str) -> bool {
+        let seat = self.queue.read(clock::now(), seat);
+        seat.is_ok_and(|seat| self.queue.lock().queue.may_submit_late(&seat))
+    }
+
+    /// Whether the user with this id is in.
+    pub fn is_seated(&self, id: u64) -> bool {
+        self.queue.lock().queue.is_seated(id)
+    }
+
+    /// Returns the seconds until a session ends if its user stays idle, and whether it is time to
+    /// warn them; `None` without a session or an idle limit.
+    pub fn idle_left(&self, id: u64) -> Option<(u32, bool)> {
+        self.queue.lock().queue.idle_left(clock::now(), id)
+    }
+
+    /// Returns the one of these classes whose users enter first; `None` if the pool has none.
+    pub fn best_class<'a>(&self, names: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+        let inner = self.queue.lock();
+        let known = names.filter_map(|name| Some((inner.rules.class(name)?, name)));
+        let best = known.min_by_key(|&(class, _)| (inner.queue.rank(class, 0), class));
+        best.map(|(_, name)| name)
     }
 
     /// Returns the current state.

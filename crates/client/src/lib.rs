@@ -80,5 +80,5 @@ pub use nodes::{
     AddressError, MAX_CONNECTIONS, MAX_NODES, Nodes, Options, leader_address, reason, retry_after,
 };
 pub use seats::{MAX_SEATS, Seat};
-pub use shared_queue::QueueAnswer;
+pub use shared_queue::{Loan, QueueAnswer};
 pub use tokens::keys;

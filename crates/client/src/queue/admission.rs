@@ -18,6 +18,16 @@ impl Queue {
         self.set_poll_deadline(at, seen);
     }
 
+    /// Adds a new entry to the queue, calls it if there is room, and returns its index.
+    pub(super) fn insert_waiting(&mut self, now: Duration, entry: Entry) -> u32 {
+        let at = self.users.insert(entry);
+        self.enqueue(at, entry.seen);
+        self.expire_lease(now);
+        self.update_open(now);
+        self.call_waiting(now);
+        at
+    }
+
     /// Takes a user out of the queue. The caller sets the new state.
     pub(super) fn dequeue(&mut self, at: u32) {
         let Entry { class, second, .. } = self.users[at];
@@ -158,21 +168,25 @@ impl Queue {
     }
 
     /// Returns the waiting user who is next: by the priority of the classes, then by the earliest arrival second.
-    fn next_waiting(&self) -> Option<u32> {
-        let heads = (0..).zip(self.waiting.iter().zip(&self.priorities));
+    pub(super) fn next_waiting(&self) -> Option<u32> {
+        let heads = (0..).zip(&self.waiting);
         heads
             .filter(|&(class, _)| self.modes.admit(class))
-            .filter_map(|(class, (users, priority))| {
+            .filter_map(|(class, users)| {
                 let (second, at) = users.first()?;
-                let rank = match priority {
-                    ClassPriority::First => (0, class.into()),
-                    ClassPriority::Normal => (1, second),
-                    ClassPriority::Last => (2, class.into()),
-                };
-                Some((rank, class, at))
+                Some((self.rank(class, second), class, at))
             })
             .min()
             .map(|(_, _, at)| at)
+    }
+
+    /// Orders users of different classes: the lowest rank enters first.
+    pub(crate) fn rank(&self, class: u8, second: u32) -> (u8, u32) {
+        match self.priorities.get(usize::from(class)) {
+            Some(ClassPriority::First) => (0, class.into()),
+            Some(ClassPriority::Normal) | None => (1, second),
+            Some(ClassPriority::Last) => (2, class.into()),
+        }
     }
 
     /// Tells a user who has a slot to enter.
@@ -193,6 +207,7 @@ impl Queue {
             ..
         } = self.users[at];
         match state {
+            _ if self.users[at].is_loan => {}
             State::Waiting | State::Admitted | State::Called => self.tally.count_abandoned(class),
             State::Seated => {
                 let age_s = self.arrivals.second().saturating_sub(start);
@@ -219,7 +234,9 @@ impl Queue {
         }
         if matches!(state, State::Admitted | State::Called | State::Seated) {
             self.seats.release();
+            self.loans.full_until_s = 0;
         }
+        self.loans.count -= u64::from(self.users[at].is_loan);
         self.forget_shortened(at);
         self.claims.withdraw(id);
         self.claims.forget_index(id, at);

@@ -96,6 +96,11 @@ impl Claims {
         self.indices.get(&id).copied()
     }
 
+    /// Remembers the index of a user whose id doesn't contain it.
+    pub fn set_index(&mut self, id: u64, at: u32) {
+        self.indices.insert(id, at);
+    }
+
     /// Returns the state of a user who is not at this front-end.
     pub fn user_state(&self, id: u64) -> UserState {
         if self.open.contains_key(&id) {
@@ -327,7 +332,7 @@ impl Queue {
         let mut entry = Entry::new(id, class, token.second.min(NONE - 1), seen);
         entry.start = token.start_s.map_or(NONE, |start| start.min(now_s));
         let at = self.users.insert(entry);
-        self.claims.indices.insert(id, at);
+        self.claims.set_index(id, at);
         self.claims.urgent |= token.start_s.is_some();
         self.enqueue(at, seen);
         if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER {
@@ -339,7 +344,7 @@ impl Queue {
     /// Gives up a user or a claim, because another front-end claims the token. Returns whether there was one.
     fn release(&mut self, id: u64) -> bool {
         let withdrawn = self.claims.withdraw(id);
-        self.hand_over(id) || withdrawn
+        self.hand_over(id) || self.timed_out.take_ticket(id) || withdrawn
     }
 
     /// Removes a user who is now at another front-end. Returns whether the queue had them.
@@ -365,6 +370,7 @@ impl Queue {
 
     /// Claims every user of this front-end.
     pub(super) fn reclaim_all(&mut self) {
+        self.timed_out.forget_tickets();
         let mut users: Vec<u32> = self.users.indices().collect();
         // The oldest users are next in the queue, so their claims go first.
         users.sort_by_key(|&at| self.users[at].second);

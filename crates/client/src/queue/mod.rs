@@ -13,6 +13,7 @@ mod arrival_rate;
 mod buckets;
 mod claims;
 mod clock;
+mod loans;
 mod modes;
 mod portal;
 mod renewal;
@@ -22,6 +23,7 @@ mod slab;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod timed_out;
 mod users;
 mod wait;
 
@@ -89,6 +91,8 @@ pub struct Queue {
     deadlines: BySecond<1>,
     claims: claims::Claims,
     resumed: resumed_sessions::ResumedSessions,
+    loans: loans::Loans,
+    timed_out: timed_out::TimedOut,
     events: Vec<Event>,
     /// Slots that the cluster granted, less those given back since.
     slots: u64,
@@ -148,6 +152,8 @@ impl Queue {
             deadlines: BySecond::default(),
             claims: claims::Claims::default(),
             resumed: resumed_sessions::ResumedSessions::default(),
+            loans: loans::Loans::default(),
+            timed_out: timed_out::TimedOut::default(),
             events: Vec::new(),
             slots: 0,
             deadline: Duration::ZERO,
@@ -236,6 +242,11 @@ impl Queue {
         let (Some(at), Some(now_s)) = (self.find(id), self.clock.second(now)) else {
             return self.claims.user_state(id);
         };
+        self.confirm_loan(at, now_s);
+        self.poll_at(at, now_s)
+    }
+
+    fn poll_at(&mut self, at: u32, now_s: u32) -> UserState {
         self.users[at].seen = now_s;
         match self.users[at].state {
             State::Waiting | State::Admitted => UserState::Waiting(self.place(at, now_s)),
@@ -289,7 +300,7 @@ impl Queue {
     /// Removes a user from the queue or ends their session. Returns whether the queue knew them.
     pub fn leave(&mut self, now: Duration, id: u64) -> bool {
         let Some(at) = self.find(id) else {
-            return self.claims.withdraw(id);
+            return self.claims.withdraw(id) || self.timed_out.take_ticket(id);
         };
         if let Some(now_s) = self.clock.second(now) {
             self.arrivals.advance(now_s);
@@ -349,6 +360,12 @@ impl Queue {
     /// Slots in use, including those kept for users who have yet to come back after a restart.
     pub fn in_use(&self) -> u64 {
         self.seats.usage().in_use + self.awaited_slots()
+    }
+
+    /// Slots that this front-end could give to users now.
+    fn free_slots(&self) -> u64 {
+        let usage = self.seats.usage();
+        usage.limit.saturating_sub(usage.in_use)
     }
 
     /// Whether the region is open: arrivals get a free slot at once.

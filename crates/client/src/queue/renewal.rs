@@ -26,6 +26,8 @@ impl Queue {
     pub fn report(&mut self, now: Duration) -> Report {
         self.tick(now);
         self.reported = now;
+        self.loans.reported_s = self.clock.second(now).unwrap_or(0);
+        self.loans.is_urgent = false;
         let spare = if self.stopping { 0 } else { self.spare() };
         let (seated, awaited) = (self.seats.usage().in_use, self.resumed.awaited());
         let used = seated + awaited;
@@ -86,6 +88,7 @@ impl Queue {
         };
         let kept = std::mem::replace(&mut self.slots, grant.grant.slots.min(MAX_SEATS));
         self.deadline = deadline;
+        self.loans.answered_s = self.loans.reported_s;
         (self.reserve_granted, self.cut_off) = (grant.reserve, false);
         self.reserve = self.reserve.max(grant.reserve);
         self.walk_in = match self.stopping {
@@ -216,6 +219,7 @@ impl Queue {
         self.suspend();
         self.resumed = ResumedSessions::default();
         self.claims.withdraw_kept();
+        self.timed_out.forget_tickets();
         // The cluster promised the reserve to the old epoch.
         self.drop_reserve();
         for at in self.users.indices().collect::<Vec<_>>() {
@@ -247,10 +251,10 @@ impl Queue {
     /// Whether the next report should go out early, because arrivals have nearly used up the free slots or a claim is
     /// urgent.
     pub fn should_report_early(&self) -> bool {
-        let usage = self.seats.usage();
-        let free = usage.limit.saturating_sub(usage.in_use);
+        let free = self.free_slots();
         let short = self.open && (self.eligible() > 0 || free < self.spare() / 2);
-        short || self.claims.should_report_early()
+        let is_lent = self.open && self.loans.count > 0 && self.loans.count >= free;
+        short || is_lent || self.loans.is_urgent || self.claims.should_report_early()
     }
 
     /// Whether users may be on slots of the lease, and not on the reserve alone.
@@ -271,9 +275,10 @@ impl Queue {
         self.in_use() + self.eligible() + self.spare()
     }
 
-    /// Free slots to keep ready: one and a half times the recent peak of arrivals in one second.
+    /// Free slots to keep ready: one and a half times the recent peak of arrivals in one second,
+    /// or the loans if they are more.
     fn spare(&self) -> u64 {
-        let peak = self.arrivals.peak();
+        let peak = self.arrivals.peak().max(self.loans.count);
         self.settings.spare.max(peak + peak / 2)
     }
 }

@@ -17,7 +17,9 @@ impl Queue {
         entry.state = State::Seated;
         if entry.start == NONE {
             entry.start = now_s;
-            self.tally.count_admitted(entry.class);
+            if !entry.is_loan {
+                self.tally.count_admitted(entry.class);
+            }
         }
         let start = entry.start;
         self.sessions.push(&mut self.users, at, start);
@@ -50,6 +52,7 @@ impl Queue {
             } else {
                 return self.set_session_deadline(at);
             };
+            self.timed_out.note_session(&entry, now_s);
             return self.end(at, why);
         }
         let timeout_s = self.settings.poll_timeout_s.unwrap_or(NONE);
@@ -63,6 +66,9 @@ impl Queue {
             }
         } else if is_there {
             return self.set_poll_deadline(at, entry.seen);
+        }
+        if !is_there {
+            self.timed_out.note_ticket(&entry, now_s);
         }
         let user = self.user(at);
         self.count_leaving(at);
@@ -226,6 +232,23 @@ impl Queue {
         let entry = &self.users[at];
         let limit = self.session_rules.max_s.unwrap_or(NONE);
         entry.ends.min(entry.start.saturating_add(limit))
+    }
+
+    /// Returns the seconds until a session ends if its user stays idle, and whether to warn them.
+    pub(crate) fn idle_left(&self, now: Duration, id: u64) -> Option<(u32, bool)> {
+        let at = self.find(id).filter(|_| self.is_seated(id))?;
+        let warning_s = self
+            .session_rules
+            .warning_s
+            .min(self.session_rules.idle_s? / 2);
+        let left_s = self.idle_end(at).saturating_sub(self.clock.second(now)?);
+        Some((left_s, left_s <= warning_s))
+    }
+
+    /// Whether a user is in.
+    pub(crate) fn is_seated(&self, id: u64) -> bool {
+        self.find(id)
+            .is_some_and(|at| self.users[at].state == State::Seated)
     }
 
     fn idle_end(&self, at: u32) -> u32 {

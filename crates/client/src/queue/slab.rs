@@ -40,6 +40,8 @@ pub struct Entry {
     pub shortened: bool,
     /// Whether the user has missed their turn once.
     pub has_missed: bool,
+    /// Whether the entry stands for one request, whose token has not come back.
+    pub is_loan: bool,
 }
 
 /// State of an entry.
@@ -86,6 +88,7 @@ impl Entry {
             state: State::Waiting,
             shortened: false,
             has_missed: false,
+            is_loan: false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! The queue that a running front-end shares between its users' requests and the lease task: the queue behind a lock,
 //! with signed tokens that identify its users.
 
+mod loan;
 mod passes;
 mod rules;
 mod signing_keys;
@@ -21,6 +22,7 @@ use crate::tokens::keys::KeysError;
 use crate::tokens::{Scope, SeatTerm, Token, TokenError};
 use signing_keys::SigningKeys;
 
+pub use loan::Loan;
 pub use rules::KnownRules;
 
 /// A user who shows a token older than this gets a new one, in seconds.
@@ -143,6 +145,7 @@ impl SharedQueue {
     ) -> Result<QueueAnswer, TokenError> {
         let (token, mut inner) = self.verify(now, text)?;
         let inner = &mut *inner;
+        inner.queue.rejoin(now, &token);
         let own = token.issuer == self.issuer() && !inner.queue.gave_up(token.id);
         let state = if own && inner.queue.may_be_resumed(token.id, token.issued_s) {
             inner
@@ -208,17 +211,22 @@ impl SharedQueue {
         self.lock().queue.second(now)
     }
 
+    /// Verifies a token, whose session may have ended.
+    pub fn read(&self, now: Duration, text: &str) -> Result<Token, TokenError> {
+        let now_s = self.second(now).ok_or(TokenError::NotYet)?;
+        self.keys
+            .with(|keys| self.scope.read_late(keys, text, now_s))
+    }
+
     /// Verifies a token, and locks the queue.
     fn verify(
         &self,
         now: Duration,
         text: &str,
     ) -> Result<(Token, MutexGuard<'_, Inner>), TokenError> {
-        let now_s = self.second(now).ok_or(TokenError::NotYet)?;
-        let token = self
-            .keys
-            .with(|keys| self.scope.read_late(keys, text, now_s))?;
+        let token = self.read(now, text)?;
         let inner = self.lock();
+        let now_s = inner.queue.second(now).ok_or(TokenError::NotYet)?;
         // A session can outlast the end that its token names, because the operator may have raised the limit.
         if now_s >= token.expires_s() && inner.queue.arrival(token.id).is_none() {
             return Err(TokenError::Expired);

@@ -31,7 +31,7 @@ mod tests;
 mod token;
 
 pub use pass_code::PassCode;
-pub use scope::Scope;
+pub use scope::{Scope, unverified_id};
 pub(crate) use token::AHEAD_S;
 pub use token::{
     INVITATION_LIFE_S, Kind, MAX_TOKEN_CHARS, SeatTerm, TOKEN_LIFE_S, Token, TokenError,

@@ -168,6 +168,13 @@ impl Scope {
     }
 }
 
+/// Returns the user's id in a ticket or seat. This verifies no signature: use it for tokens that a
+/// front-end has just accepted.
+pub fn unverified_id(text: &str) -> Option<u64> {
+    let bytes = decode(text).ok()?;
+    (bytes.len() >= TICKET_BYTES + SIGNATURE_BYTES).then(|| read_u64(&bytes, 23))
+}
+
 fn decode(text: &str) -> Result<Vec<u8>, TokenError> {
     if text.len() > MAX_TOKEN_CHARS {
         return Err(TokenError::Malformed);

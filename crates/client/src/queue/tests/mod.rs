@@ -2,6 +2,7 @@
 
 mod admission;
 mod claims;
+mod loans;
 mod modes;
 mod renewal;
 mod sessions;
@@ -34,6 +35,8 @@ impl Queue {
         assert_eq!(self.deadlines.check(&self.users), due.count());
         let slots = count(State::Seated) + count(State::Called) + count(State::Admitted);
         assert_eq!(self.seats.usage().in_use, slots as u64);
+        let loans = self.users.indices().filter(|&at| self.users[at].is_loan);
+        assert_eq!(self.loans.count, loans.count() as u64);
         let shortened = self.users.indices().filter(|&at| self.users[at].shortened);
         assert_eq!(self.shortened, shortened.count() as u64);
     }

@@ -1,0 +1,64 @@
+//! A slot for one request.
+
+use std::sync::Arc;
+
+use super::{QueueAnswer, SharedQueue};
+use crate::clock;
+use crate::queue::UserState;
+
+/// A slot for one request, or the wait for it. Dropping it frees the slot, unless a user has
+/// [shown](crate::FrontEnd::poll) its seat meanwhile: that makes it a session.
+#[derive(Debug)]
+pub struct Loan {
+    queue: Arc<SharedQueue>,
+    id: u64,
+    /// The ended session that this loan is for, until the loan has its slot.
+    late_for: Option<u64>,
+}
+
+impl Loan {
+    pub(crate) fn new(queue: &Arc<SharedQueue>, class: &str) -> Option<Self> {
+        let mut inner = queue.lock();
+        let class = inner.rules.class(class)?;
+        Some(Self {
+            id: inner.queue.borrow(clock::now(), class)?,
+            queue: Arc::clone(queue),
+            late_for: None,
+        })
+    }
+
+    pub(crate) fn late(queue: &Arc<SharedQueue>, seat: &str) -> Option<Self> {
+        let now = clock::now();
+        let seat = queue.read(now, seat).ok()?;
+        Some(Self {
+            id: queue.lock().queue.borrow_late(now, &seat)?,
+            queue: Arc::clone(queue),
+            late_for: Some(seat.id),
+        })
+    }
+
+    /// Id of the loan, and of the session that it may become.
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Returns the seat if the loan has a slot now. This counts as activity.
+    pub fn seat(&mut self) -> Option<QueueAnswer> {
+        let (now, inner) = (clock::now(), &mut *self.queue.lock());
+        let state @ UserState::Seated(_) = inner.queue.poll_loan(now, self.id) else {
+            return None;
+        };
+        self.late_for = None;
+        self.queue.answer(inner, now, self.id, state, None).ok()
+    }
+}
+
+impl Drop for Loan {
+    fn drop(&mut self) {
+        let queue = &mut self.queue.lock().queue;
+        queue.end_loan(clock::now(), self.id);
+        if let Some(seat_id) = self.late_for {
+            queue.refund_late(seat_id);
+        }
+    }
+}
