@@ -16,11 +16,9 @@ static_resources:
                 stat_prefix: portal
                 # Envoy appends the client's real address to X-Forwarded-For.
                 use_remote_address: true
-                normalize_path: true
-                merge_slashes: true
-                path_with_escaped_slashes_action: UNESCAPE_AND_REDIRECT
-                # Many portals read `_` as `-`, so a client could forge X-Forwarded-For as X_Forwarded_For.
-                common_http_protocol_options: { headers_with_underscores_action: DROP_HEADER }
+                # The portal gets the path as the client sent it.
+                path_with_escaped_slashes_action: KEEP_UNCHANGED
+                http_protocol_options: { accept_http_10: true }
                 request_headers_timeout: 10s
                 stream_idle_timeout: 3600s # keeps silent WebSockets open
                 upgrade_configs:
@@ -33,7 +31,7 @@ static_resources:
                       transport_api_version: V3
                       grpc_service:
                         envoy_grpc: { cluster_name: gate_ext_authz }
-                        timeout: 5s # after a restart, the gate may need two seconds to check an older session
+                        timeout: 5s # the gate holds a request for up to 4 s
                       # Keeps all users out while the gate is down, because the portal could not serve them all at
                       # once. To open the portal to all users until the gate is back, set this to true.
                       failure_mode_allow: false
@@ -60,6 +58,34 @@ static_resources:
                         - x-forwarded-server
                         - x-forwarded-ssl
                         - x-forwarded-uri
+                        # Many portals read `_` as `-`.
+                        - x_forwarded_for
+                        - x-forwarded_for
+                        - x_forwarded-for
+                        - x_forwarded_host
+                        - x-forwarded_host
+                        - x_forwarded-host
+                        - x_forwarded_proto
+                        - x-forwarded_proto
+                        - x_forwarded-proto
+                        - x_forwarded_port
+                        - x-forwarded_port
+                        - x_forwarded-port
+                        - x_forwarded_prefix
+                        - x-forwarded_prefix
+                        - x_forwarded-prefix
+                        - x_forwarded_scheme
+                        - x-forwarded_scheme
+                        - x_forwarded-scheme
+                        - x_forwarded_server
+                        - x-forwarded_server
+                        - x_forwarded-server
+                        - x_forwarded_ssl
+                        - x-forwarded_ssl
+                        - x_forwarded-ssl
+                        - x_real_ip
+                        - x-real_ip
+                        - x_real-ip
                       request_headers_to_add:
                         - header: { key: x-forwarded-for, value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%" }
                           append_action: OVERWRITE_IF_EXISTS_OR_ADD
@@ -71,15 +97,6 @@ static_resources:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                               disabled: true
-                        # Some paths must work without a session, such as a health check or the return address of a
-                        # login (SAML, CAS):
-                        # - match: { path: /saml/acs }
-                        #   route: { cluster: portal, timeout: 0s }
-                        #   typed_per_filter_config:
-                        #     envoy.filters.http.ext_authz:
-                        #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
-                        #       disabled: true
-
                         # The portal. Envoy passes a request on only if the gate allows it.
                         - match: { prefix: / }
                           route: { cluster: portal, timeout: 0s } # downloads may take long
@@ -88,31 +105,49 @@ static_resources:
                 # and its answers through ext_authz pass unchanged.
                 local_reply_config:
                   mappers:
+                    # A refresh would replace a submitted form by an empty GET.
                     - filter:
-                        extension_filter:
-                          name: envoy.access_loggers.extension_filters.cel
-                          typed_config:
-                            "@type": type.googleapis.com/envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
-                            expression: >-
-                              response.code_details == 'ext_authz_error' ||
-                              (request.path.startsWith('/preau/') && response.code == 503)
+                        and_filter:
+                          filters:
+                            - header_filter:
+                                header: { name: ":method", string_match: { exact: GET } }
+                            - &gate_is_down
+                              extension_filter:
+                                name: envoy.access_loggers.extension_filters.cel
+                                typed_config:
+                                  "@type": type.googleapis.com/envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                  expression: >-
+                                    response.code_details == 'ext_authz_error' ||
+                                    (request.path.startsWith('/preau/') && response.code == 503)
                       headers_to_add:
-                        - header: { key: cache-control, value: no-store }
-                        - header: { key: retry-after, value: "15" }
-                      body_format_override:
+                        - header: { key: refresh, value: "15" }
+                        - &no_store { header: { key: cache-control, value: no-store } }
+                        - &retry { header: { key: retry-after, value: "15" } }
+                      body_format_override: &page
                         content_type: text/html; charset=utf-8
                         text_format_source:
                           inline_string: >-
-                            <!doctype html><html lang="fr"><meta charset="utf-8"><meta http-equiv="refresh"
-                            content="15"><meta name="viewport" content="width=device-width"><title>Un
-                            instant</title><p>La salle d’attente du portail ne répond pas. On s’en occupe. Cette page
-                            réessaie toute seule ; votre place et votre session sont gardées.</p><p lang="en">The
-                            portal’s waiting room does not answer. We are on it. This page tries again by itself; your
-                            place and your session are kept.</p></html>
+                            <!doctype html><html lang="fr"><meta charset="utf-8"><meta
+                            name="viewport" content="width=device-width"><title>Un
+                            instant</title><p>La salle d’attente du portail ne répond pas. On s’en
+                            occupe. Votre place et votre session sont gardées. Si vous venez
+                            d’envoyer un formulaire, rechargez cette page dans un instant et
+                            acceptez de le renvoyer. Sinon, elle réessaie toute seule.</p><p
+                            lang="en">The portal’s waiting room does not answer. We are on it. Your
+                            place and your session are kept. If you have just sent a form, reload
+                            this page in a moment and agree to send it again. Otherwise it tries
+                            again by itself.</p></html>
+                    - filter: *gate_is_down
+                      headers_to_add: [*no_store, *retry]
+                      body_format_override: *page
 
   clusters:
     - name: gate
       connect_timeout: 1s
+      # Each WebSocket takes a connection and a request, and the default is 1,024.
+      circuit_breakers: &limits
+        thresholds:
+          - { max_connections: 100000, max_pending_requests: 100000, max_requests: 100000 }
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
@@ -125,6 +160,7 @@ static_resources:
               - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 8080 } } }
     - name: gate_ext_authz
       connect_timeout: 1s
+      circuit_breakers: *limits
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
@@ -136,6 +172,7 @@ static_resources:
               - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9191 } } }
     - name: portal
       connect_timeout: 2s
+      circuit_breakers: *limits
       load_assignment:
         cluster_name: portal
         endpoints:

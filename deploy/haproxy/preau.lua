@@ -3,9 +3,10 @@
 --   txn.preau_cookie  new cookie for the browser, if there is one
 local GATE = "http://127.0.0.1:8080/preau/auth"
 
--- Headers by which the gate recognizes a user. It needs no others.
-local HEADERS = { "host", "cookie", "authorization", "accept", "accept-language", "origin", "sec-fetch-dest",
-    "sec-fetch-mode", "sec-fetch-site", "user-agent", "x-forwarded-proto", "x-preau-identity", "x-preau-ticket" }
+-- Headers that describe the body or the connection. The gate gets all others: an operator can name
+-- any of them as a credential.
+local SKIPPED = { ["connection"] = true, ["content-length"] = true, ["expect"] = true,
+    ["keep-alive"] = true, ["te"] = true, ["transfer-encoding"] = true, ["upgrade"] = true }
 
 core.register_action("preau", { "http-req" }, function(txn)
     local headers = {
@@ -13,10 +14,8 @@ core.register_action("preau", { "http-req" }, function(txn)
         ["x-original-uri"] = { txn.sf:pathq() },
         ["x-original-method"] = { txn.sf:method() },
     }
-    local given = txn.http:req_get_headers()
-    for _, name in ipairs(HEADERS) do
-        local values = given[name]
-        if values then
+    for name, values in pairs(txn.http:req_get_headers()) do
+        if not SKIPPED[name] and not headers[name] then
             local list = {}
             for i = 0, #values do
                 list[i + 1] = values[i]

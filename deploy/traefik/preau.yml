@@ -1,4 +1,4 @@
-# Puts Préau's gate in front of a portal, with Traefik's ForwardAuth. Needs Traefik 3.4 or later.
+# Puts Préau's gate in front of a portal, with Traefik's ForwardAuth. Needs Traefik 3.6.9 or later.
 #
 # Change the addresses of the portal and of the gate (which appears twice), and the name of the gate's cookie. By default
 # it is `__Host-preau-POOL`. If the gate's configuration has `cookie.domain`, it is `__Secure-preau-POOL-REGION`, and
@@ -25,9 +25,6 @@ http:
       priority: 2
       middlewares: [socket-alone, no-claims, seated]
       service: portal
-    # Some paths must work without a session, such as a health check or the return address of a login (SAML, CAS). They
-    # keep the first two middlewares:
-    # ungated: { rule: Path(`/saml/acs`), priority: 100, middlewares: [no-tunnel, no-claims], service: portal }
 
   middlewares:
     # Only WebSockets may upgrade a connection. An upgrade to HTTP/2 (h2c) would open a tunnel to the portal, and Traefik
@@ -45,7 +42,9 @@ http:
     seated:
       forwardAuth:
         address: http://127.0.0.1:8080/preau/forward
-        trustForwardHeader: false
+        # Behind a balancer that ends TLS, the gate has to learn the user's scheme. Traefik takes
+        # it only from forwardedHeaders.trustedIPs, and `no-claims` removes what rules depend on.
+        trustForwardHeader: true
         # Without this, Traefik puts the gate's address into redirects.
         preserveLocationHeader: true
         # The gate renews a session's token every minute. This passes the new cookie to the browser. The second name is for
@@ -53,11 +52,14 @@ http:
         addAuthCookiesToResponse: [__Host-preau-ent, preau-ent]
         maxResponseBodySize: 262144
 
-    # Clients must not forge these headers. Traefik itself removes X-Real-Ip, X-Forwarded-Uri and similar ones.
+    # Clients must not forge these headers. A trusted balancer may pass them on.
     no-claims:
       headers:
         customRequestHeaders:
           Forwarded: ""
+          X-Forwarded-Host: ""
+          X-Forwarded-Method: ""
+          X-Forwarded-Uri: ""
           X-Forwarded-Scheme: ""
           X-Forwarded-Ssl: ""
           X-Original-Method: ""

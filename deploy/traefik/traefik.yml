@@ -3,6 +3,9 @@ entryPoints:
   portal:
     address: ":8090" # the public port
     # Without forwardedHeaders.trustedIPs, Traefik ignores the X-Forwarded-For that clients send.
+    http:
+      # The portal gets the path as the client sent it.
+      sanitizePath: false
     transport:
       respondingTimeouts:
         readTimeout: 0s # uploads may take long

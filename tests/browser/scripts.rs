@@ -42,6 +42,9 @@ fn install() -> Result<PathBuf, String> {
         "work.mjs",
         "console.mjs",
         "classes.mjs",
+        "arrivals.mjs",
+        "rival.mjs",
+        "wiki.mjs",
     ] {
         let text = read(&from.join(file))?;
         std::fs::write(to.join(file), text).map_err(|error| error.to_string())?;

@@ -105,7 +105,10 @@ async fn newcomers_prove_work_once_an_operator_wants_it() {
     let newcomer = || async move {
         let mut user = User::new(port);
         let invited = user.get("/", BROWSER).await?;
-        user.get(invited.header("location"), BROWSER).await
+        match invited.header("location") {
+            "" => Ok(invited),
+            path => user.get(path, BROWSER).await,
+        }
     };
     // The gate learns of the change when it renews its lease. Even then, one newcomer per second needs no script.
     eventually("a newcomer has to work", || async {
@@ -161,8 +164,30 @@ async fn a_closed_class_reads_when_it_opens_and_a_code_lets_its_user_go_first() 
     run_script(&scripts, "classes.mjs", &[&base, code], &[]).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts Chromium"]
+async fn frames_foreign_forms_long_links_and_locked_telephones_survive_the_queue() {
+    let Some(scripts) = browser_scripts().await else {
+        return;
+    };
+    let (other, portal) = (free_port().to_string(), free_port());
+    let settings = format!("poll_timeout_s = 30\nframe_origins = ['http://localhost:{other}']");
+    let mut site = Site::with_defaults(1, "", &settings).await;
+    site.portal.port = portal;
+    let Some((_nginx, base)) = nginx(&site).await else {
+        return;
+    };
+    run_script(
+        &scripts,
+        "arrivals.mjs",
+        &[&base, &portal.to_string(), &other],
+        &[],
+    )
+    .await;
+}
+
 /// Starts nginx before the site, and returns its address. `None` on a machine without nginx.
-async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
+pub async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
     let running = Proxy::Nginx
         .start(&Proxy::Nginx.find_or_skip().await?, site)
         .await;
@@ -171,12 +196,12 @@ async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
 }
 
 /// Returns the folder of the scripts, or `None` on a machine without a browser.
-async fn browser_scripts() -> Option<PathBuf> {
+pub async fn browser_scripts() -> Option<PathBuf> {
     tokio::task::spawn_blocking(scripts::prepare).await.unwrap()
 }
 
 /// A process that is killed at the end of the test.
-struct Server(Child);
+pub struct Server(pub Child);
 
 impl Drop for Server {
     fn drop(&mut self) {
@@ -185,7 +210,7 @@ impl Drop for Server {
 }
 
 /// Runs a browser script, which must succeed.
-async fn run_script(scripts: &Path, name: &str, args: &[&str], env: &[(&str, &str)]) {
+pub async fn run_script(scripts: &Path, name: &str, args: &[&str], env: &[(&str, &str)]) {
     let mut command = Command::new("node");
     command.arg(scripts.join(name)).args(args);
     command.envs(env.iter().copied());

@@ -33,16 +33,6 @@ async fn post(user: &mut User, path: &str, headers: &[(&str, &str)]) -> Answer {
     answer.await.unwrap()
 }
 
-/// Queues while all slots are taken.
-async fn queue(user: &mut User) {
-    assert_eq!(user.get("/", BROWSER).await.unwrap().status, 303);
-    assert_eq!(
-        user.get("/preau/enter?to=/", BROWSER).await.unwrap().status,
-        503
-    );
-    assert_eq!(kind(user), Some(Kind::Ticket));
-}
-
 fn kind(user: &User) -> Option<Kind> {
     user.token.as_deref().and_then(Kind::of)
 }
@@ -60,14 +50,11 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
     let port = site.gate(0).port;
     let (mut seated, mut waiting) = (User::new(port), User::new(port));
     seated.get_in().await;
-    queue(&mut waiting).await;
+    waiting.queue().await;
 
     // With another site's form, the browser doesn't send the cookie. The answer must not replace it.
     let form = post(&mut User::new(port), "/acs?a=b", FORM_OF_ANOTHER_SITE).await;
-    assert_eq!(
-        (form.status.as_u16(), form.header("location")),
-        (303, "/acs?a=b")
-    );
+    assert_eq!((form.status.as_u16(), form.header("location")), (503, ""));
     assert!(form.set_cookies(COOKIE_NAME).is_empty());
     for (method, headers) in [(Method::GET, APP), (Method::POST, APP)] {
         let answer = User::new(port)
@@ -83,10 +70,7 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
         );
     }
     let form = post(&mut waiting, "/send", FORM).await;
-    assert_eq!(
-        (form.status.as_u16(), form.header("location")),
-        (303, "/preau/enter?to=%2Fsend")
-    );
+    assert_eq!((form.status.as_u16(), form.header("location")), (503, ""));
 
     for path in ["/preau/again", "/preau/leave"] {
         for user in [&mut seated, &mut waiting] {
@@ -109,7 +93,7 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
 
     // If a browser sends several cookies with the gate's name, the valid one counts.
     let mut left = User::new(port);
-    queue(&mut left).await;
+    left.queue().await;
     let lost = left.token.clone().unwrap();
     let answer = post(&mut left, "/preau/leave", FORM).await;
     assert_eq!(answer.header("location"), "/preau/session?left=lost");
@@ -185,7 +169,7 @@ async fn users_of_another_gate_can_leave_and_are_told_of_a_pause() {
     let ports = [0, 1].map(|nth| site.gate(nth).port);
     let (mut seated, mut waiting) = (User::new(ports[0]), User::new(ports[0]));
     seated.get_in().await;
-    queue(&mut waiting).await;
+    waiting.queue().await;
     let at_other_gate = |user: &User| {
         let mut there = User::new(ports[1]);
         there.token = user.token.clone();
@@ -283,17 +267,16 @@ async fn person_has_one_place_on_all_devices_and_no_one_else_can_use_it() {
     };
     let (ada, ben, eve) = (by(&ada), by(&ben), by(&eve));
 
-    // Ada is in. Then Ben logs in at the same computer: he has to queue, and Ada is still in.
+    // Ada is in. Then Ben logs in at the same computer: he gets his own seat, and Ada is still in.
     let mut school = User::new(port);
     school.get_in().await;
     let adas = id(school.token.as_deref().unwrap());
     let (school, answer) = ada(school, "/").await;
     assert_eq!(answer.status, 200);
     let (after, answer) = ben(school.clone(), "/").await;
-    assert_eq!(
-        (answer.status.as_u16(), kind(&after)),
-        (303, Some(Kind::Invitation))
-    );
+    assert_eq!(answer.status, 200);
+    assert_ne!(id(after.token.as_deref().unwrap()), adas);
+    post(&mut { after }, "/preau/leave", FORM).await;
     let (_, answer) = ada(school.clone(), "/").await;
     assert_eq!(answer.status, 200);
     let (home, answer) = ada(User::new(port), "/").await;
@@ -336,7 +319,7 @@ async fn portal_frees_the_slot_of_a_user_who_logs_out_with_one_call() {
     let mut leaving = User::new(port);
     leaving.get_in().await;
     let mut next = User::new(port);
-    queue(&mut next).await;
+    next.queue().await;
 
     // The portal has the cookie from the user's last request. It needs nothing else.
     let bearer = format!("Bearer {}", leaving.token.as_deref().unwrap());

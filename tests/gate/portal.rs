@@ -1,6 +1,6 @@
 //! A portal that knows nothing of the gate. It records which users reach it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,8 +25,13 @@ use tokio::time::sleep;
 
 use crate::site::{COOKIE_NAME, POOL, REGION};
 
-/// Path that the proxies in `deploy` let through without asking the gate. The portal doesn't record requests for it.
+/// Path that a rule of the gate lets through. The portal doesn't record requests for it.
 pub const UNGATED: &str = "/saml/acs";
+/// Header by which the portal knows its users without the gate's tokens.
+pub const USER_HEADER: &str = "x-portal-user";
+/// Beginnings of the headers that a proxy has to change or may add: they describe one hop.
+const OF_ONE_HOP: &str = "connection content-length transfer-encoding expect accept-encoding via \
+    forwarded x-forwarded- x-real-ip x-request-id x-envoy-";
 
 /// Parts of a download, and their size in bytes.
 pub const PIECES: usize = 25;
@@ -50,8 +55,8 @@ pub struct Requests {
     pub sessions: HashMap<u64, Session>,
     /// Requests with a ticket whose turn has come. The gate adds the seat to the answer.
     pub with_ticket: u64,
-    /// Requests without a valid token. There must be none.
-    pub without_token: Vec<String>,
+    /// Times of the requests without a valid token. Each has borrowed a slot.
+    pub without_token: Vec<Instant>,
     /// Number of all requests.
     pub total: u64,
 }
@@ -73,6 +78,7 @@ struct Recorder {
     scope: Scope,
     keys: KeyFile,
     requests: Mutex<Requests>,
+    received: Mutex<HashMap<String, BTreeSet<String>>>,
     is_slow: AtomicBool,
     /// When the last server will have answered all requests so far.
     busy_until: Mutex<Instant>,
@@ -84,6 +90,7 @@ impl Portal {
             scope: Scope::new(POOL, REGION),
             keys: KeyFile::open(keys).unwrap(),
             requests: Mutex::default(),
+            received: Mutex::default(),
             is_slow: AtomicBool::new(false),
             busy_until: Mutex::new(Instant::now()),
         });
@@ -113,6 +120,11 @@ impl Portal {
         self.recorder.lock().clone()
     }
 
+    /// Removes and returns the last request of each user who sent [`USER_HEADER`], as lines.
+    pub fn take_received(&self) -> HashMap<String, BTreeSet<String>> {
+        std::mem::take(&mut self.recorder.received.lock().unwrap())
+    }
+
     /// Leaves the portal with one server, or gives it all the others back.
     pub fn set_slow(&self, is_slow: bool) {
         self.recorder.is_slow.store(is_slow, Ordering::Relaxed);
@@ -127,11 +139,17 @@ impl Drop for Portal {
 
 impl Requests {
     /// Maximum number of sessions at the same time, each from its first request to its last.
+    /// A request without a token counts as one more.
     pub fn max_concurrent(&self) -> usize {
         let mut moments: Vec<_> = self
             .sessions
             .values()
             .flat_map(|session| [(session.first, 1_i32), (session.last, -1)])
+            .chain(
+                self.without_token
+                    .iter()
+                    .flat_map(|&at| [(at, 1), (at + Duration::from_nanos(1), -1)]),
+            )
             .collect();
         // If one session ends at the moment in which another begins, they don't overlap.
         moments.sort_by_key(|&(at, change)| (at, change));
@@ -187,9 +205,39 @@ pub fn id(token: &str) -> u64 {
     u64::from_be_bytes(bytes[23..31].try_into().unwrap())
 }
 
+/// Describes the method, the URL, the headers and the body of a request.
+async fn describe(request: Request) -> BTreeSet<String> {
+    let (parts, body) = request.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
+    let hash = ring::digest::digest(&ring::digest::SHA256, &body);
+    let mut lines = BTreeSet::from([
+        format!("{} {}", parts.method, parts.uri),
+        format!("{hash:?}"),
+    ]);
+    for name in parts.headers.keys() {
+        if !OF_ONE_HOP
+            .split(' ')
+            .any(|start| name.as_str().starts_with(start))
+        {
+            let values = parts.headers.get_all(name).iter();
+            let values: Vec<_> = values
+                .map(|value| value.as_bytes().escape_ascii().to_string())
+                .collect();
+            lines.insert(format!("{name}: {}", values.join(", ")));
+        }
+    }
+    lines
+}
+
 async fn record(State(recorder): State<Arc<Recorder>>, request: Request, next: Next) -> Response {
     if request.uri().path() == UNGATED {
         return next.run(request).await;
+    }
+    if let Some(user) = request.headers().get(USER_HEADER) {
+        let user = user.to_str().unwrap().to_owned();
+        let lines = describe(request).await;
+        recorder.received.lock().unwrap().insert(user, lines);
+        return StatusCode::OK.into_response();
     }
     let token = recorder.token(request.headers());
     {
@@ -206,11 +254,7 @@ async fn record(State(recorder): State<Arc<Recorder>>, request: Request, next: N
                 session.last = now;
             }
             Some((_, None)) => requests.with_ticket += 1,
-            None => {
-                requests
-                    .without_token
-                    .push(format!("{} {:?}", request.uri(), request.headers()))
-            }
+            None => requests.without_token.push(now),
         }
     }
     if recorder.is_slow.load(Ordering::Relaxed) {

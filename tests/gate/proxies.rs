@@ -6,12 +6,14 @@ use axum::http::Method;
 use bytes::Bytes;
 use client::tokens::Kind;
 use crowd::Crowd;
+use rustix::process::Resource;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::sleep;
 
 use crate::harness::eventually;
 use crate::portal::{PIECE, PIECES, UNGATED, id};
 use crate::proxy_process::Proxy;
-use crate::site::{COOKIE_NAME, Site, check, crowd};
+use crate::site::{COOKIE_NAME, POOL, Site, check, crowd};
 use crate::user::{APP, Answer, BROWSER, IMAGE, User};
 
 /// Longest time by which a user may overtake another, in seconds. Users whose turn has come are in only at their next
@@ -58,19 +60,30 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     let Some(binary) = proxy.find_or_skip().await else {
         return;
     };
+    let mut files = rustix::process::getrlimit(Resource::Nofile);
+    files.current = files.maximum;
+    rustix::process::setrlimit(Resource::Nofile, files).unwrap();
     let mut site = Site::start(capacity, 1).await;
     let running = proxy.start(&binary, &site).await;
     let port = running.port;
 
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    site.wait_for_metric("slots", 0).await;
     check_answers_without_seat(port).await;
     assert_eq!(
         site.portal.requests().total,
         0,
         "a user without a seat got through"
     );
+    site.cluster.run(&["pool", "resume", POOL]);
     let mut seated = User::new(port);
     seated.get_in().await;
-    check_portal_is_unchanged(proxy, &mut seated).await;
+    check_portal_is_unchanged(&mut seated).await;
+    check_many_sockets(&seated).await;
+    if proxy == Proxy::Traefik {
+        check_behind_balancer(port).await;
+    }
     let mut socket = seated.socket().await.unwrap();
     socket.check_echo("before").await;
     let mut download = seated.clone();
@@ -131,7 +144,7 @@ async fn check_answers_without_seat(port: u16) {
 }
 
 /// For a user with a seat, the portal behaves as it does without a gate.
-async fn check_portal_is_unchanged(proxy: Proxy, seated: &mut User) {
+async fn check_portal_is_unchanged(seated: &mut User) {
     let page = seated.get("/any/page?a=b", BROWSER).await.unwrap();
     assert_eq!(
         (page.status.as_u16(), &page.body[..]),
@@ -153,11 +166,31 @@ async fn check_portal_is_unchanged(proxy: Proxy, seated: &mut User) {
     assert_eq!(&answer.body[..], b"300000");
     for path in ["/headers", UNGATED] {
         check_no_upgrade_to_http2(seated, path).await;
-        // Apache can't remove headers by a pattern. If it doesn't ask the gate, forged headers with `_` reach the
-        // portal.
-        let with_underscore = proxy != Proxy::Apache || path != UNGATED;
-        check_no_forged_headers(seated, path, with_underscore).await;
+        check_no_forged_headers(seated, path).await;
     }
+}
+
+/// By default, nginx, Apache and Envoy stop at 1,024 WebSockets or fewer.
+async fn check_many_sockets(seated: &User) {
+    let mut sockets = Vec::new();
+    for _ in 0..1_100 {
+        sockets.push(seated.socket().await.unwrap());
+    }
+    sockets[0].check_echo("first").await;
+    assert_eq!(seated.clone().get("/", BROWSER).await.unwrap().status, 200);
+}
+
+/// The gate learns the scheme from a balancer that ends TLS, but not a path that a user forges.
+async fn check_behind_balancer(port: u16) {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+    let mut stream = socket.connect(([127, 0, 0, 1], port).into()).await.unwrap();
+    let headers = format!("X-Forwarded-Proto: https\r\nX-Forwarded-Uri: {UNGATED}");
+    let request = format!("GET / HTTP/1.0\r\nHost: ent.example\r\n{headers}\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.unwrap();
+    assert!(answer.contains("Set-Cookie: __Host-preau-ent="), "{answer}");
 }
 
 /// Over a connection that has switched to HTTP/2, requests would reach the portal without asking the gate.
@@ -179,8 +212,8 @@ async fn check_no_upgrade_to_http2(user: &User, path: &str) {
 }
 
 /// Only the proxy can tell the portal where a request comes from.
-async fn check_no_forged_headers(user: &mut User, path: &str, with_underscore: bool) {
-    let mut forged = vec![
+async fn check_no_forged_headers(user: &mut User, path: &str) {
+    let forged = [
         ("x-forwarded-for", "198.51.100.9"),
         ("x-forwarded-host", "evil.example"),
         ("x-forwarded-port", "evil.example"),
@@ -194,7 +227,6 @@ async fn check_no_forged_headers(user: &mut User, path: &str, with_underscore: b
         ("x_real_ip", "198.51.100.9"),
         ("forwarded", "for=198.51.100.9;host=evil.example"),
     ];
-    forged.retain(|(name, _)| with_underscore || !name.contains('_'));
     let answer = user.get(path, &forged).await.unwrap();
     let headers = String::from_utf8_lossy(&answer.body).into_owned();
     assert!(headers.contains("x-forwarded-for"), "{path}: {headers}");
@@ -264,6 +296,16 @@ async fn check_restart_of_gate(proxy: Proxy, site: &mut Site, seated: &mut User)
         assert_eq!(answer.header("cache-control"), "no-store");
         let text = String::from_utf8_lossy(&answer.body);
         assert!(text.contains("waiting room does not answer"), "{text}");
+        // A refresh would discard a form.
+        let form = seated
+            .send(Method::POST, "/", BROWSER, "text".into())
+            .await
+            .unwrap();
+        assert_eq!((form.status.as_u16(), &form.body), (503, &answer.body));
+        assert_eq!(
+            [answer.header("refresh"), form.header("refresh")],
+            ["15", ""]
+        );
     }
     assert_eq!(
         site.portal.requests().total,

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::harness::{eventually, free_port};
-use crate::portal::UNGATED;
 use crate::site::{Site, kill, run};
 use crate::user::User;
 
@@ -36,6 +35,15 @@ pub struct ProxyProcess {
 }
 
 impl Proxy {
+    pub const ALL: [Self; 6] = [
+        Self::Nginx,
+        Self::Haproxy,
+        Self::Caddy,
+        Self::Envoy,
+        Self::Traefik,
+        Self::Apache,
+    ];
+
     async fn find(self) -> Result<PathBuf, String> {
         tokio::task::spawn_blocking(move || match self {
             Self::Nginx => on_path("nginx"),
@@ -75,7 +83,6 @@ impl Proxy {
                 assert!(text.contains(from), "{file} has no {from}");
                 text.replace(from, to)
             });
-            let text = with_ungated(&text);
             let to = dir.join(Path::new(file).file_name().unwrap());
             std::fs::write(&to, format!("{begin}{}", with_ports(&text, site, port))).unwrap();
             to
@@ -93,9 +100,10 @@ impl Proxy {
                     (SECOND_GATE, &second),
                 ];
                 copy("nginx/preau.conf", "", &changes);
+                copy("nginx/limits.conf", "", &[]);
                 let main = format!(
                     "user root; daemon off; pid {at}/pid; error_log stderr; worker_processes 2;\n\
-                     events {{ worker_connections 4096; }}\n\
+                     include {at}/limits.conf;\n\
                      http {{ access_log off; client_body_temp_path {at}/body; proxy_temp_path {at}/proxy;\n\
                      fastcgi_temp_path {at}/f; uwsgi_temp_path {at}/u; scgi_temp_path {at}/s;\n\
                      include {at}/preau.conf; }}\n"
@@ -112,11 +120,6 @@ impl Proxy {
                 let changes = [
                     ("bind :8090", "bind 127.0.0.1:8090"),
                     ("/etc/haproxy/", &own),
-                    ("# !ungated", "!ungated"),
-                    (
-                        "# use_backend portal if ungated",
-                        "use_backend portal if ungated",
-                    ),
                 ];
                 let file = copy("haproxy/haproxy.cfg", "", &changes);
                 command.args(["-db", "-f"]).arg(file);
@@ -144,7 +147,9 @@ impl Proxy {
                 command.arg(file);
             }
             Self::Traefik => {
-                let changes = [("\":8090\"", "\"127.0.0.1:8090\"")];
+                let balanced =
+                    "'127.0.0.1:8090'\n    forwardedHeaders: { trustedIPs: [127.0.0.2] }";
+                let changes = [("\":8090\"", balanced)];
                 let file = copy("traefik/traefik.yml", "", &changes);
                 copy("traefik/preau.yml", "", &[]);
                 command.arg(format!("--configFile={}", file.display()));
@@ -158,7 +163,7 @@ impl Proxy {
                      LoadModule headers_module {APACHE}/mod_headers.so\n\
                      LoadModule proxy_module {APACHE}/mod_proxy.so\n\
                      LoadModule proxy_http_module {APACHE}/mod_proxy_http.so\n\
-                     MaxKeepAliveRequests 0\nThreadsPerChild 64\nMaxRequestWorkers 256\nUser nobody\nGroup nogroup\n"
+                     MaxKeepAliveRequests 0\nUser nobody\nGroup nogroup\n"
                 );
                 let file = copy("apache/preau.conf", &with_ports(&begin, site, port), &[]);
                 command.args(["-D", "FOREGROUND", "-f"]).arg(file);
@@ -211,23 +216,6 @@ const APACHE: &str = "/usr/lib/apache2/modules";
 
 pub fn deploy() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy")
-}
-
-/// Activates the comment in a file that lets a path through without asking the gate: the lines from the one that names
-/// the path to the end of the comment.
-fn with_ungated(text: &str) -> String {
-    let mut is_within = false;
-    let mut active = String::new();
-    for line in text.lines() {
-        let is_comment = line.trim_start().starts_with('#');
-        is_within = is_comment && (is_within || line.contains(UNGATED));
-        match is_within {
-            true => active += &line.replacen("# ", "", 1),
-            false => active += line,
-        }
-        active.push('\n');
-    }
-    active
 }
 
 /// Replaces the ports in a file of `deploy` by those of the test. It does so in two steps, because a new port may look

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crowd::{Crowd, Tally};
 
 use crate::harness::{Cluster, eventually, free_port, preau, said};
-use crate::portal::Portal;
+use crate::portal::{Portal, UNGATED};
 use crate::user::User;
 
 pub const POOL: &str = "ent";
@@ -54,10 +54,32 @@ impl Site {
         Self::start_on(cluster, &tls, capacity, gates).await
     }
 
+    /// Starts one gate with the shipped lease and limits. `session` has the pool's session rules,
+    /// and `settings` further lines for the gate.
+    pub async fn with_defaults(capacity: usize, session: &str, settings: &str) -> Self {
+        let pool = format!("[pool.session]\n{session}");
+        Self::start_with(Cluster::start(&[]).await, &pool, settings, capacity, 1).await
+    }
+
     async fn start_on(cluster: Cluster, tls: &str, capacity: usize, gates: usize) -> Self {
+        // The whole crowd has one address and polls often, so that the rate limits are high.
+        let settings = format!(
+            "{tls}rules = [{{ action = 'bypass', path = '{UNGATED}' }}]\n\
+             [limits.rates]\naddress_per_s = 5_000\nnetwork_per_s = 5_000\nticket_per_s = 50"
+        );
+        let pool = "ttl_ms = 10_000\n[pool.session]\nmax_s = 900\nmin_s = 60";
+        Self::start_with(cluster, pool, &settings, capacity, gates).await
+    }
+
+    async fn start_with(
+        cluster: Cluster,
+        pool: &str,
+        settings: &str,
+        capacity: usize,
+        gates: usize,
+    ) -> Self {
         let budget = format!(
-            "[[pool]]\nname = \"{POOL}\"\ncapacity = {capacity}\nttl_ms = 10_000\n\
-             [pool.session]\nmax_s = 900\nmin_s = 60\n\
+            "[[pool]]\nname = \"{POOL}\"\ncapacity = {capacity}\n{pool}\n\
              [[pool.class]]\nname = \"everyone\"\n\
              [[pool.region]]\nname = \"{REGION}\"\nnominal = {capacity}\n"
         );
@@ -80,7 +102,7 @@ impl Site {
                 admin_port: free_port(),
                 process: None,
             });
-            this.configure(nth, tls);
+            this.configure(nth, settings);
             this.spawn_gate(nth);
             this.wait_until_ready(nth).await;
         }
@@ -95,16 +117,14 @@ impl Site {
         self.gates.get(1)
     }
 
-    fn configure(&self, nth: usize, tls: &str) {
+    fn configure(&self, nth: usize, settings: &str) {
         let nodes = self.cluster.addresses();
         let gate = self.gate(nth);
-        // The whole crowd has one address and polls often, so that the rate limits are high.
         let config = format!(
             "pool = \"{POOL}\"\nregion = \"{REGION}\"\nname = \"gate-{nth}\"\nnodes = {nodes:?}\nkeys = {keys:?}\n\
              lease_file = {lease_file:?}\n\
              listen = \"127.0.0.1:{gate}\"\nadmin = \"127.0.0.1:{admin}\"\next_authz = \"127.0.0.1:{ext}\"\n\
-             upstream = \"http://127.0.0.1:{portal}\"\n{tls}\
-             [limits.rates]\naddress_per_s = 5_000\nnetwork_per_s = 5_000\nticket_per_s = 50\n\
+             upstream = \"http://127.0.0.1:{portal}\"\n{settings}\n\
              [identity]\nheader = \"{IDENTITY_HEADER}\"\ncookie = \"portal_identity\"\nsecret = {secret:?}\n\
              class_claim = \"profile\"\nclasses = {{ teacher = \"teachers\" }}\n",
             secret = self.cluster.file("identity"),
@@ -123,6 +143,36 @@ impl Site {
         let path = self.gate_file(nth, "toml");
         let config = std::fs::read_to_string(&path).unwrap();
         std::fs::write(path, config + tables).unwrap();
+    }
+
+    /// Restarts the first gate with a changed configuration.
+    pub async fn restart_with(&mut self, change: impl FnOnce(String) -> String) {
+        self.kill_gate(0);
+        let path = self.gate_file(0, "toml");
+        std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
+        self.spawn_gate(0);
+        self.wait_until_ready(0).await;
+    }
+
+    /// Returns a metric of the first gate, by its name without the prefix.
+    pub async fn metric(&self, name: &str) -> Option<u64> {
+        let answer = User::new(self.gate(0).admin_port)
+            .get("/metrics", &[])
+            .await;
+        let text = String::from_utf8(answer.ok()?.body.into()).ok()?;
+        let start = format!("preau_gate_{name} ");
+        let value = text.lines().find_map(|line| line.strip_prefix(&start))?;
+        value.trim_end_matches(".0").parse().ok()
+    }
+
+    pub async fn wait_for_metric(&self, name: &str, wanted: u64) {
+        eventually(&format!("{name} is {wanted}"), || async {
+            let value = self.metric(name).await;
+            (value == Some(wanted))
+                .then_some(())
+                .ok_or(format!("{value:?}"))
+        })
+        .await;
     }
 
     pub fn spawn_gate(&mut self, nth: usize) {
@@ -236,19 +286,12 @@ pub fn check(what: &str, site: &Site, tally: &Tally, capacity: usize, overtaking
         "not every user was admitted"
     );
     assert_eq!((tally.gave_up, tally.lost_session), (0, 0));
-    assert!(
-        requests.without_token.is_empty(),
-        "requests without a token reached the portal: {:?}",
-        requests.without_token
-    );
     assert!(concurrent <= capacity, "{concurrent} sessions at once");
     assert!(
         concurrent * 2 > capacity,
         "only {concurrent} sessions at once: the crowd was too small for this test"
     );
     assert!(overtaken <= overtaking_s, "overtaken by {overtaken} s");
-    let admitted: u64 = tally.reloads.range(200..300).map(|(_, n)| n).sum();
-    assert_eq!(admitted, 0, "users without cookies were admitted");
 }
 
 /// Runs a command, and returns its output or what went wrong.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::http::header::{CONTENT_TYPE, COOKIE, LOCATION, SET_COOKIE};
 use axum::http::{HeaderMap, Method, Request, StatusCode};
 use bytes::Bytes;
+use client::tokens::Kind;
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -136,7 +137,9 @@ impl User {
             for _ in 0..6 {
                 let answer = this.get(&path, BROWSER).await?;
                 if answer.status == 200 && !path.starts_with("/preau/") {
-                    return Ok(answer);
+                    // The cookie comes back with the parts of the page.
+                    let part = this.get("/logo.png", IMAGE).await?.status;
+                    return (part == 200).then_some(answer).ok_or(part.to_string());
                 }
                 if !answer.status.is_redirection() {
                     return Err(format!("{path}: {}", answer.status));
@@ -149,6 +152,14 @@ impl User {
             Err("redirected without end".to_owned())
         })
         .await
+    }
+
+    /// Queues while all slots are taken.
+    pub async fn queue(&mut self) {
+        assert_eq!(self.get("/", BROWSER).await.unwrap().status, 303);
+        let page = self.get("/preau/enter?to=/", BROWSER).await.unwrap();
+        assert_eq!(page.status, 503);
+        assert_eq!(self.token.as_deref().and_then(Kind::of), Some(Kind::Ticket));
     }
 
     /// Opens a WebSocket.

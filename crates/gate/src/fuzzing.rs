@@ -4,4 +4,4 @@ pub use crate::address::{TrustedProxies, truncated};
 pub use crate::config::{IdentityConfig, RateLimits};
 pub use crate::rate_limits::{AddressLimiter, RateLimiter};
 pub use crate::request::identity::{Identity, IdentityError, Person};
-pub use crate::request::{Cookies, MAX_PATH_BYTES, local_path};
+pub use crate::request::{Cookies, MAX_PATH_BYTES, local_path, plain_path};

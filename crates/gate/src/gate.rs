@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -88,6 +89,16 @@ impl Gate {
     /// # Errors
     /// If a setting, a file or an address is unusable.
     pub async fn start(config: Config) -> Result<Self, StartError> {
+        Self::boxed_start(config).await
+    }
+
+    /// Compiles the future in this crate. Unboxed, each caller would compile all that it spawns.
+    #[inline(never)]
+    fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(config))
+    }
+
+    async fn open(config: Config) -> Result<Self, StartError> {
         let Parts {
             node_tls,
             nodes,
@@ -133,20 +144,23 @@ impl Gate {
             tasks.spawn(health_address.watch(Arc::clone(&room), stop.clone()));
         }
         tasks.spawn(refresh_identity_keys(Arc::clone(&room), stop.clone()));
-        tasks.spawn(lease::watch_reopening(
-            config.clone(),
-            nodes.clone(),
-            Arc::clone(&room),
-            stop.clone(),
-        ));
-        let keep = lease::keep(
-            config,
-            nodes,
-            Arc::clone(&room),
-            lease_file.clone(),
-            stop.clone(),
-        );
-        tasks.spawn(keep);
+        if config.observe {
+            tracing::warn!("the gate only observes, and lets every request through");
+        }
+        if let Some(nodes) = nodes {
+            let (room, stop) = (Arc::clone(&room), stop.clone());
+            if config.observe {
+                tasks.spawn(lease::watch_capacity(config, nodes, room, stop));
+            } else {
+                tasks.spawn(lease::watch_reopening(
+                    config.clone(),
+                    nodes.clone(),
+                    Arc::clone(&room),
+                    stop.clone(),
+                ));
+                tasks.spawn(lease::keep(config, nodes, room, lease_file.clone(), stop));
+            }
+        }
         Ok(Self {
             listen,
             admin,
@@ -200,7 +214,8 @@ impl Gate {
 /// Everything that a gate needs before it listens and connects.
 struct Parts {
     node_tls: Option<tls::Client>,
-    nodes: Nodes,
+    /// A gate that observes may have none.
+    nodes: Option<Nodes>,
     tls: Option<TlsAcceptor>,
     room: Arc<WaitingRoom>,
     upstream: Option<Upstream>,
@@ -214,9 +229,11 @@ impl Parts {
             KeyFile::open(keys)?;
         }
         let page = Page::new(&config.page, config.poll_timeout_s)?;
+        let page = page.framed_by(&config.frame_origins);
         let node_tls = lease::node_tls(config)?;
+        let nodes = (!config.nodes.is_empty()).then(|| lease::nodes(config, node_tls.clone()));
         Ok(Self {
-            nodes: lease::nodes(config, node_tls.clone())?,
+            nodes: nodes.transpose()?,
             node_tls,
             tls: config.https.as_ref().map(server::acceptor).transpose()?,
             room: WaitingRoom::new(config, page, RequestReader::new(config)?),

@@ -7,10 +7,10 @@
 //!    (`proxy`). Otherwise, the portal's proxy asks the gate whether to let the request through: nginx, HAProxy, Traefik
 //!    and Caddy over HTTP (`routes/auth.rs`), Envoy over gRPC (`routes/ext_authz.rs`).
 //! 2. `request` reads who asks: the address, the tokens, and the person if the portal's login identifies people.
-//! 3. `admission` decides. A user without a token gets an *invitation*, and comes back with it at once. Then they get a
-//!    *seat* if a slot is free and no one waits, else a *ticket*. The ticket is a place in the queue, and becomes a seat
-//!    when it is the user's turn. The gate remembers nothing about users who don't come back, so that a flood of them
-//!    costs no memory.
+//! 3. `admission` decides. While there is room, a request without a token borrows a slot, and its
+//!    answer carries a *seat*. Otherwise the user gets an *invitation*, and comes back with it at
+//!    once for a *ticket*. The ticket is a place in the queue, and becomes a seat in its turn. The
+//!    gate remembers nothing about users who don't come back, so a flood of them costs no memory.
 //! 4. A user with a seat reaches the portal. For the others, `waiting_room` makes the answer: browsers get the waiting
 //!    page (`page`), and apps get JSON (`responses`). Both say when to ask again.
 //!
@@ -34,8 +34,8 @@
 //! | `server/` | connections: limits, timeouts, TLS |
 //! | `config/` | settings |
 //!
-//! Each of them uses only those below it, and the small files beside them: `address.rs`, `metrics.rs`, `rate_limits.rs`
-//! and `user_status.rs`.
+//! Each of them uses only those below it, and the small files beside them: `address.rs`, `metrics.rs`, `rate_limits.rs`,
+//! `return_path.rs` and `user_status.rs`.
 
 mod address;
 mod admission;
@@ -50,17 +50,18 @@ mod proxy;
 mod rate_limits;
 mod request;
 mod responses;
+mod return_path;
 mod routes;
 mod server;
 mod user_status;
 mod waiting_room;
 
 pub use config::{
-    Config, ConfigError, CookieConfig, Https, IdentityConfig, Limits, Link, NodeTls, PageConfig,
-    RateLimits,
+    Action, Config, ConfigError, CookieConfig, Credential, Https, IdentityConfig, Limits, Link,
+    Network, NodeTls, PageConfig, RateLimits, Rule, Trial,
 };
 pub use gate::{Gate, StartError};
 pub use metrics::descriptions as metric_descriptions;
-pub use page::Page;
+pub use page::{Page, Submission};
 pub use routes::api::document;
 pub use user_status::{PassForm, State, UserStatus};

@@ -7,7 +7,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 
-use crate::admission::{Answer, CachedStatus};
+use crate::admission::{CachedStatus, Observed};
 
 /// How a request reached the gate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -55,15 +55,15 @@ pub struct AnswerCounts(Family<Labels, Counter>);
 
 impl AnswerCounts {
     /// Counts an answer to a user.
-    pub fn count(&self, entry: EntryPoint, answer: &Answer) {
-        let (entry_point, state) = (entry.name(), answer.state_name());
+    pub fn count(&self, entry: EntryPoint, state: &'static str) {
+        let entry_point = entry.name();
         self.0.get_or_create(&Labels { entry_point, state }).inc();
     }
 }
 
 /// Describes all metrics, for the book.
 pub fn descriptions() -> Vec<Description> {
-    let metrics = metrics(["", ""], &AnswerCounts::default(), None, None);
+    let metrics = metrics(["", ""], &AnswerCounts::default(), None, None, &[], None);
     metrics.descriptions().to_vec()
 }
 
@@ -73,6 +73,8 @@ pub fn metrics(
     answers: &AnswerCounts,
     status: Option<&CachedStatus>,
     certificate_expires: Option<SystemTime>,
+    ignored_tokens: &[(&'static str, u64)],
+    observed: Option<&Observed>,
 ) -> Metrics {
     let mut to = Metrics::new("preau_gate");
     let info = [env!("CARGO_PKG_VERSION"), pool, region].map(Into::into);
@@ -86,7 +88,10 @@ pub fn metrics(
     to.gauge(
         "coordinator_connected",
         "1 if the coordinator answered the last report, else 0",
-        f64::from(queue.is_some_and(|queue| queue.lease.connected)),
+        // An observer holds no lease, and must not raise the alert for gates that are cut off.
+        observed
+            .is_none()
+            .then(|| f64::from(queue.is_some_and(|queue| queue.lease.connected))),
     );
     let mut gauge = |name, help, figure: Option<u64>| {
         to.gauge(name, help, figure.unwrap_or(0) as f64);
@@ -123,5 +128,40 @@ pub fn metrics(
         "When the certificate expires by which the gate calls nodes, in seconds since 1970",
         expires.map(|at| at.as_secs_f64()),
     );
+    to.counters(
+        "ignored_identity_tokens",
+        ["reason"],
+        "Identity tokens that gave no identity or no class, by reason",
+        ignored_tokens
+            .iter()
+            .map(|&(reason, count)| ([reason.into()], count as f64)),
+    );
+    add_observed(&mut to, observed);
     to
+}
+
+fn add_observed(to: &mut Metrics, observed: Option<&Observed>) {
+    to.gauge(
+        "observed_sessions",
+        "Sessions now, at a gate that observes",
+        observed.map(|seen| seen.sessions as f64),
+    );
+    to.gauge(
+        "observed_peak_sessions",
+        "Most sessions at a time since the gate began to observe",
+        observed.map(|seen| seen.peak as f64),
+    );
+    to.counters(
+        "observed_waiting_users",
+        [],
+        "Users who would have waited",
+        observed.map(|seen| ([], seen.would_wait as f64)),
+    );
+    let requests = observed.into_iter().flat_map(|seen| &seen.requests);
+    to.counters(
+        "observed_requests",
+        ["kind", "outcome"],
+        "Requests at a gate that observes, by kind and by what it would have done",
+        requests.map(|(labels, count)| (labels.map(Into::into), *count as f64)),
+    );
 }

@@ -11,13 +11,15 @@ use axum::response::{IntoResponse as _, Response};
 use client::tokens::INVITATION_LIFE_S;
 
 use crate::address::truncated;
-use crate::admission::{Admission, Answer, StatusCache, TokenChange};
+use crate::admission::{Admission, Answer, Decision, StatusCache, TokenChange};
 use crate::config::Config;
 use crate::metrics::{AnswerCounts, EntryPoint};
-use crate::page::Page;
-use crate::request::{PortalRequest, RequestKind, RequestReader, User, accepted_languages, peer};
-use crate::responses::{self, enter_queue, no_store, repeat_request, see_other, set_retry_after};
-use crate::user_status::UserStatus;
+use crate::page::{Page, Submission};
+use crate::request::{
+    PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites, peer,
+};
+use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
+use crate::user_status::{State, UserStatus};
 
 /// Everything that the endpoints share.
 #[derive(Debug)]
@@ -60,14 +62,32 @@ impl WaitingRoom {
 
     /// Counts and logs an answer, and books the poll that it asks for.
     pub fn record(&self, entry: EntryPoint, answer: &Answer, user: &User) {
-        self.answers.count(entry, answer);
+        self.record_as(entry, answer.state_name(), answer, user);
+    }
+
+    /// Decides about a request to the portal, and records the decision if the request passes.
+    pub async fn decide(
+        &self,
+        entry: EntryPoint,
+        user: &mut User,
+        wanted: &PortalRequest,
+    ) -> Decision {
+        let decision = self.admission.decide(user, wanted).await;
+        if decision.answer.is_in() {
+            self.record_as(entry, decision.name(), &decision.answer, user);
+        }
+        decision
+    }
+
+    fn record_as(&self, entry: EntryPoint, state: &'static str, answer: &Answer, user: &User) {
+        self.answers.count(entry, state);
         // A proxy that reads only the status doesn't tell the user when to poll.
         if entry != EntryPoint::Auth {
             self.admission.book_next_poll(answer, user);
         }
         tracing::debug!(
             entry_point = entry.name(),
-            state = answer.state_name(),
+            state,
             from = user.address.map(truncated).map(tracing::field::display),
             "answered a user"
         );
@@ -85,18 +105,37 @@ impl WaitingRoom {
     ) -> Response {
         self.record(entry, answer, user);
         let path = &wanted.path;
+        let page = |status: &UserStatus, submission| {
+            let language = self.page.language(None, accepted_languages(headers));
+            let html = self.page.html_after(submission, status, language, path);
+            self.page_response(StatusCode::SERVICE_UNAVAILABLE, status, html)
+        };
         let mut response = match (wanted.kind, answer) {
             (_, answer) if answer.is_in() => repeat_request(path),
+            // A ticket would replace the ended seat, by which the next attempt goes first.
+            (RequestKind::Other, _) if self.admission.may_submit_late(user, wanted) => {
+                return match self.admission.count_repeat(user, wanted) {
+                    true => repeat_request(path),
+                    false => responses::turn_away(&self.admission, answer),
+                };
+            }
             (RequestKind::Other, answer) => responses::turn_away(&self.admission, answer),
             (RequestKind::Page, Answer::Invitation(_)) => enter_queue(path),
             (RequestKind::Page, Answer::Status(status, _)) => {
-                let code = StatusCode::SERVICE_UNAVAILABLE;
-                self.page(code, status, path, None, headers)
+                let is_delivered = self.admission.take_delivery(user);
+                page(status, is_delivered.then_some(Submission::Delivered))
             }
-            // The user's entries in the form are lost. If the form is on another site, the browser has left out the
-            // cookie; it sends the cookie when it opens the same path as a page.
-            (RequestKind::Form, Answer::Invitation(_)) => see_other(path),
-            (RequestKind::Form, Answer::Status(..)) => enter_queue(path),
+            // No redirect: the browser keeps the form for as long as it shows the answer to it.
+            (RequestKind::Form, answer) => {
+                let kept = Some(match wanted.is_same_origin {
+                    true => Submission::Kept,
+                    false => Submission::KeptFromElsewhere,
+                });
+                match answer {
+                    Answer::Status(status, _) if !answer.is_gone() => page(status, kept),
+                    _ => page(&Self::joining(), kept),
+                }
+            }
         };
         // Only a request for a page is certain to contain the cookie if there is one. After other requests, an
         // invitation could replace the user's ticket or seat.
@@ -104,6 +143,14 @@ impl WaitingRoom {
             self.set_cookie(&mut response, answer, user);
         }
         response
+    }
+
+    /// Returns the status of a user whose page is about to get them a place.
+    pub fn joining() -> UserStatus {
+        UserStatus {
+            ask_in_s: Some(responses::INVITATION_PAUSE_S),
+            ..UserStatus::new(State::Checking)
+        }
     }
 
     /// Returns the page that shows a status. From there, the user goes on to `path`.
@@ -116,12 +163,17 @@ impl WaitingRoom {
         headers: &HeaderMap,
     ) -> Response {
         let language = self.page.language(language, accepted_languages(headers));
-        let mut response = (code, self.page.html(status, language, path)).into_response();
+        self.page_response(code, status, self.page.html(status, language, path))
+    }
+
+    fn page_response(&self, code: StatusCode, status: &UserStatus, html: String) -> Response {
+        let mut response = (code, html).into_response();
         let headers = response.headers_mut();
         for (name, value) in [
             (CONTENT_TYPE, "text/html; charset=utf-8"),
             (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-            (REFERRER_POLICY, "same-origin"),
+            // Portals return to the `Referer` after a login. `no-referrer` would hide `Origin` too.
+            (REFERRER_POLICY, "strict-origin"),
             (VARY, "Accept-Language, Cookie"),
         ] {
             headers.insert(name, HeaderValue::from_static(value));
@@ -137,7 +189,7 @@ impl WaitingRoom {
             return None;
         }
         let cookies = &self.requests.cookies;
-        match answer {
+        let cookie = match answer {
             Answer::Invitation(None) => {
                 let invitation = self.admission.new_invitation()?;
                 cookies.set(&invitation, INVITATION_LIFE_S, user.over_https)
@@ -146,6 +198,15 @@ impl WaitingRoom {
                 cookies.set(token, *max_age_s, user.over_https)
             }
             Answer::Invitation(Some(_)) | Answer::Status(_, TokenChange::Keep) => None,
+        };
+        Self::for_browser(cookie, user)
+    }
+
+    /// Gives a cookie the attributes that suit a user's browser.
+    pub fn for_browser(cookie: Option<HeaderValue>, user: &User) -> Option<HeaderValue> {
+        match user.cookie_crosses_sites {
+            true => across_sites(cookie?),
+            false => cookie,
         }
     }
 
@@ -158,7 +219,13 @@ impl WaitingRoom {
 
     /// Lets the browser delete the user's token.
     pub fn delete_cookie(&self, response: &mut Response, user: &User) {
-        if let Some(cookie) = self.requests.cookies.delete(user.over_https) {
+        // A browser keeps a partitioned cookie apart from an ordinary one, and may have both.
+        let ordinary = self.requests.cookies.delete(user.over_https);
+        let partitioned = ordinary.clone().filter(|_| user.cookie_crosses_sites);
+        for cookie in ordinary
+            .into_iter()
+            .chain(partitioned.and_then(across_sites))
+        {
             response.headers_mut().append(SET_COOKIE, cookie);
         }
     }
@@ -176,7 +243,6 @@ impl WaitingRoom {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::user_status::State;
 
     #[test]
     fn users_get_a_cookie_only_for_a_new_token() {

@@ -43,7 +43,7 @@ too-many-title = Too many requests at once
 too-many-what = Many requests are coming over the same connection as yours. That is common in a school or on a mobile network: it is not your fault.
 
 lost-title = You are no longer in the queue
-lost-what = You left the queue, or we heard nothing from your browser for { $time }.
+lost-what = You left the queue, or you let your turn pass for { $time }.
 lost-then = If you still want to use { $service }, join the queue again.
 
 over-title = Your session is over
@@ -115,6 +115,18 @@ signal = Tell me when it is my turn
 signal-on = We will tell you. Keep this tab open.
 then-again = This page keeps trying by itself: there is no need to reload it.
 keep = You can close this page for a while: your place is kept for { $time }.
+
+kept = What you sent has not arrived yet, but it is not lost: this tab keeps it. Leave the tab open. It will be sent when it is your turn.
+kept-turn = It is being sent now. If your browser offers to send the data again, accept. If this page stays and nothing is loading, reload it.
+kept-elsewhere = What you sent has not arrived yet, but it is not lost: this tab keeps it. Leave the tab open. We will tell you when to send it again.
+kept-elsewhere-turn = It is your turn. Reload this page with your browser’s button, and agree to send the data again.
+kept-without-script = Without JavaScript, this page can’t do that by itself. Wait for your turn in another tab, then reload this one and agree to send the data again.
+kept-queue = Wait in a new tab
+delivered = What you sent was passed on to { $service }. You don’t need to send it again.
+unsaved = Keep this page open: your latest changes may not be saved.
+idle-title = Are you still there?
+idle-what = Without activity, your session ends in { $time }.
+idle-stay = I am here
 
 left = You have { $time } left.
 enter-within = You have { $time } left to enter.

@@ -44,7 +44,7 @@ too-many-title = Trop de demandes en même temps
 too-many-what = Beaucoup de demandes arrivent par la même connexion que la vôtre. C’est fréquent dans une école ou sur un réseau mobile : vous n’y êtes pour rien.
 
 lost-title = Vous n’êtes plus dans la file
-lost-what = Vous avez quitté la file, ou votre navigateur ne nous a plus donné signe de vie pendant { $time }.
+lost-what = Vous avez quitté la file, ou vous avez laissé passer votre tour pendant { $time }.
 lost-then = Si vous voulez toujours aller sur { $service }, reprenez la file.
 
 over-title = Votre session est terminée
@@ -119,6 +119,18 @@ signal = Me prévenir quand ce sera mon tour
 signal-on = Nous vous préviendrons. Gardez cet onglet ouvert.
 then-again = Cette page réessaie toute seule : inutile de la recharger.
 keep = Vous pouvez fermer cette page un moment : votre place est gardée pendant { $time }.
+
+kept = Votre envoi n’est pas encore arrivé, mais il n’est pas perdu : cet onglet le garde. Laissez-le ouvert. L’envoi partira quand ce sera votre tour.
+kept-turn = Votre envoi part maintenant. Si votre navigateur propose de renvoyer les données, acceptez. Si cette page reste affichée sans rien charger, rechargez-la.
+kept-elsewhere = Votre envoi n’est pas encore arrivé, mais il n’est pas perdu : cet onglet le garde. Laissez-le ouvert. Nous vous dirons quand le renvoyer.
+kept-elsewhere-turn = C’est votre tour. Rechargez cette page avec le bouton de votre navigateur, et acceptez de renvoyer les données.
+kept-without-script = Sans JavaScript, cette page ne peut pas le faire seule. Attendez votre tour dans un autre onglet, puis rechargez celui-ci et acceptez de renvoyer les données.
+kept-queue = Attendre dans un nouvel onglet
+delivered = Votre envoi a été transmis à { $service }. Inutile de le refaire.
+unsaved = Gardez cette page ouverte : vos dernières modifications ne sont peut-être pas enregistrées.
+idle-title = Êtes-vous toujours là ?
+idle-what = Sans activité, votre session se termine dans { $time }.
+idle-stay = Je suis là
 
 left = Il vous reste { $time }.
 enter-within = Il vous reste { $time } pour entrer.

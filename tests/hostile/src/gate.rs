@@ -7,7 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use gate::fuzzing::{
-    Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, TrustedProxies, local_path, truncated,
+    Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, TrustedProxies, local_path, plain_path,
+    truncated,
 };
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderValue, Uri};
@@ -54,6 +55,12 @@ pub fn headers(data: &[u8]) {
             Kind::of(&token).is_some() && token.len() <= MAX_TOKEN_CHARS,
             "{token:?}"
         );
+    }
+    if let Some(path) = plain_path(data) {
+        let leaves = path
+            .split(['/', '\\'])
+            .any(|part| part == ".." || part.starts_with("..;"));
+        assert!(!leaves && !path.to_lowercase().contains("%2e"), "{path}");
     }
     if let Some(to) = text(data).and_then(local_path) {
         assert!(to.len() <= MAX_PATH_BYTES && to.starts_with('/'));
@@ -131,7 +138,7 @@ pub fn identity(data: &[u8]) {
     if shown(data).is_some() {
         // An accepted token must be signed with the secret.
         let token = text(data).expect("a token is text").trim();
-        let token = token.strip_prefix("Bearer ").unwrap_or(token).trim_start();
+        let token = token.split_whitespace().last().unwrap_or(token);
         let (signed, signature) = token.rsplit_once('.').expect("a token has a signature");
         let signature = URL_SAFE_NO_PAD.decode(signature).expect("base64");
         assert!(

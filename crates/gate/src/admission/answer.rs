@@ -1,5 +1,6 @@
 //! The decision about a user.
 
+use crate::request::User;
 use crate::user_status::UserStatus;
 
 /// Decision about a user.
@@ -43,6 +44,11 @@ impl Answer {
             Self::Status(_, TokenChange::Replace { token, .. }) => Some(token),
             Self::Status(_, TokenChange::Keep) | Self::Invitation(_) => None,
         }
+    }
+
+    /// Returns the token that a user has after this answer.
+    pub fn token_of<'a>(&'a self, user: &'a User) -> Option<&'a String> {
+        self.new_token().or(user.tokens.first())
     }
 
     /// Whether the user may use the portal.

@@ -18,7 +18,12 @@ impl Admission {
     pub(super) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
         let proof = user.pass.as_ref();
         let pass = proof.and_then(|proof| front_end.pass_class(proof));
-        pass.or_else(|| user.person.as_ref()?.class.clone())
+        pass.or_else(|| {
+            let person = user.person.as_ref()?;
+            let first = person.class.as_ref()?;
+            let best = front_end.best_class(std::iter::once(first).chain(&person.other_classes));
+            Some(best.unwrap_or(first).clone())
+        })
     }
 
     /// Returns the class of a user without a pass or a login: by the address that they open, else the configured one, else the
@@ -33,20 +38,25 @@ impl Admission {
         cached.map_or_else(String::new, |cached| cached.first_class.clone())
     }
 
+    /// Returns the class in which a user would arrive. The pool has it.
+    pub(super) fn arrival_class(&self, front_end: &FrontEnd, user: &User) -> String {
+        let class = self.class(front_end, user);
+        let class = class.unwrap_or_else(|| self.usual_class(user));
+        if front_end.best_class(std::iter::once(&class)).is_some() {
+            return class;
+        }
+        if self.pages.acquire(&class, self.started.elapsed()).is_ok() {
+            tracing::warn!(class, "the pool has no such class; using its first one");
+        }
+        self.first_class()
+    }
+
     /// Gives a user a session or a place in the queue.
     pub(super) fn queue_by_class(
         &self,
         front_end: &FrontEnd,
         user: &User,
     ) -> Result<QueueAnswer, NoEntry> {
-        let class = self.class(front_end, user);
-        let class = class.unwrap_or_else(|| self.usual_class(user));
-        match front_end.arrive(&class) {
-            Err(NoEntry::NoSuchClass) => {
-                tracing::warn!(class, "the pool has no such class; using its first one");
-                front_end.arrive(&self.first_class())
-            }
-            answer => answer,
-        }
+        front_end.arrive(&self.arrival_class(front_end, user))
     }
 }

@@ -2,20 +2,26 @@
 //! way into the gate asks here, so that a user gets the same answer whichever way they come.
 
 mod answer;
+mod arrivals;
 mod classes;
+mod credentials;
+mod decision;
+mod hints;
 mod invitations;
+mod lending;
+mod observer;
 mod places;
 mod polls;
 mod portal;
 mod proof_of_work;
 mod status_cache;
 mod statuses;
+mod token_map;
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use client::queue::NoEntry;
-use client::tokens::{Kind, TokenError};
+use client::tokens::{Kind, TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer};
 
 use crate::config::Config;
@@ -23,13 +29,18 @@ use crate::rate_limits::{AddressLimiter, RateLimiter};
 use crate::request::User;
 use crate::request::identity::Person;
 use crate::user_status::{State, UserStatus};
+use hints::Hints;
 use invitations::RedeemedInvitations;
+use lending::Lender;
 use places::PersonPlaces;
 use polls::PollSchedule;
 use proof_of_work::ProofOfWork;
 use statuses::Statuses;
+use token_map::TokenMap;
 
 pub use answer::{Answer, TokenChange};
+pub use decision::{Basis, Decision};
+pub use observer::{Observed, Observer};
 pub use polls::max_pause_s;
 pub use status_cache::{CachedStatus, Openings, StatusCache};
 
@@ -38,6 +49,8 @@ pub use status_cache::{CachedStatus, Openings, StatusCache};
 const CONFIRM_WITHIN: Duration = Duration::from_millis(1_500);
 /// Interval at which a held request looks whether the seat is confirmed.
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
+/// Requests without cookies that pass on one session: per second, and at once.
+const PARTS: (u32, u32) = (10, 200);
 
 /// Decides who may use the portal.
 #[derive(Debug)]
@@ -56,6 +69,16 @@ pub struct Admission {
     proof_of_work: ProofOfWork,
     invitations: RedeemedInvitations,
     places: PersonPlaces,
+    /// Limits the requests without cookies that pass on each session.
+    parts: RateLimiter,
+    /// The new token of each user whose place was gone, by the old id.
+    successors: TokenMap,
+    /// The token of each app, by the hash of its credential.
+    by_credential: TokenMap,
+    hints: Hints,
+    lender: Lender,
+    /// Set if the gate blocks nothing.
+    pub observer: Option<Observer>,
     started: Instant,
 }
 
@@ -81,12 +104,24 @@ struct Asks<'a> {
 enum Found {
     /// A place in the queue or a session, and its token.
     Place(Answer, String),
-    /// The answer to a user who can't get a place right now, for example because theirs is gone.
+    /// The answer to a user who can't get a place right now.
     NoPlace(Answer),
+    /// The answer to a user whose place or session is gone, and the id that it had.
+    Gone(Answer, Option<u64>),
     /// An invitation that the user can redeem: its id and the token.
     Invitation(u64, String),
     /// No valid token.
     Nothing,
+}
+
+impl Found {
+    fn into_answer(self) -> Answer {
+        match self {
+            Self::Place(answer, _) | Self::NoPlace(answer) | Self::Gone(answer, _) => answer,
+            Self::Invitation(_, token) => Answer::Invitation(Some(token)),
+            Self::Nothing => Answer::Invitation(None),
+        }
+    }
 }
 
 impl Admission {
@@ -105,12 +140,19 @@ impl Admission {
             proof_of_work: ProofOfWork::new(limits.work_above_per_s),
             invitations: RedeemedInvitations::default(),
             places: PersonPlaces::default(),
+            parts: RateLimiter::new(PARTS.0, PARTS.1),
+            successors: TokenMap::default(),
+            by_credential: TokenMap::default(),
+            hints: Hints::default(),
+            lender: Lender::default(),
+            observer: config.observe.then(|| Observer::new(config.trial)),
             started: Instant::now(),
         }
     }
 
     /// Begins to admit users, because the coordinator has granted a lease.
     pub fn open(&self, front_end: FrontEnd) -> &FrontEnd {
+        front_end.remember_timed_out();
         self.front_end.get_or_init(|| front_end)
     }
 
@@ -123,23 +165,21 @@ impl Admission {
 
     /// Returns how a user stands. A user without a place gets none, but an invitation to come back with.
     pub async fn check(&self, user: &User, activity: Activity) -> Answer {
-        match self.find(user, activity).await {
-            Found::Place(answer, _) | Found::NoPlace(answer) => answer,
-            Found::Invitation(_, token) => Answer::Invitation(Some(token)),
-            Found::Nothing => Answer::Invitation(None),
-        }
+        self.find(user, activity).await.into_answer()
     }
 
-    /// Returns how a user stands. A user with an invitation redeems it for a place or a session.
-    pub async fn check_or_arrive(&self, user: &User) -> Answer {
-        match self.find(user, Activity::User).await {
-            Found::Place(answer, _) | Found::NoPlace(answer) => answer,
-            Found::Invitation(id, token) if self.must_work(id, &token, user) => {
-                self.statuses.working(&token).into()
-            }
-            Found::Invitation(id, _) => self.arrive(id, user),
-            Found::Nothing => Answer::Invitation(None),
-        }
+    /// Returns the seconds until a user's session ends if they stay idle, and whether to warn them.
+    pub fn idle_left(&self, user: &User, answer: &Answer) -> Option<(u32, bool)> {
+        self.front_end
+            .get()?
+            .idle_left(self.session_id(user, answer)?)
+    }
+
+    fn session_id(&self, user: &User, answer: &Answer) -> Option<u64> {
+        let front_end = self.front_end.get().filter(|_| answer.is_in())?;
+        let tokens = answer.new_token().into_iter().chain(&user.tokens);
+        let mut ids = tokens.filter_map(|token| front_end.id(token).ok());
+        ids.find(|id| front_end.is_seated(*id))
     }
 
     /// Returns the answer to all users before the first lease.
@@ -155,12 +195,21 @@ impl Admission {
     /// Gives up a user's place or session. If that isn't possible right now, the state is neither [`State::Over`] nor
     /// [`State::Lost`].
     pub async fn leave(&self, user: &User) -> UserStatus {
+        if let Some(observer) = &self.observer {
+            observer.leave(user);
+            return UserStatus::new(State::Over);
+        }
         let Some(front_end) = self.front_end.get() else {
             return self.statuses.unreachable();
         };
         let remembered = user.person.as_ref().and_then(|who| self.places.get(who));
         let remembered = remembered.map(|(_, token)| token);
-        for token in user.tokens.iter().chain(&remembered) {
+        let successors = user.tokens.iter().filter_map(|token| {
+            let is_signed = matches!(front_end.id(token), Ok(_) | Err(TokenError::Expired));
+            self.successor(unverified_id(token).filter(|_| is_signed)?, user)
+        });
+        let others: Vec<String> = successors.chain(remembered).collect();
+        for token in user.tokens.iter().chain(&others) {
             let token = match Kind::of(token) {
                 // The user may have redeemed it in another tab.
                 Some(Kind::Invitation) => {
@@ -200,7 +249,7 @@ impl Admission {
     /// Books the poll that an answer asks for, so that the gate doesn't ask too many users to come in the same second.
     pub fn book_next_poll(&self, answer: &Answer, user: &User) {
         if let Answer::Status(status, _) = answer
-            && let Some(token) = answer.new_token().or(user.tokens.first())
+            && let Some(token) = answer.token_of(user)
             && self.front_end.get().is_some()
         {
             self.statuses.book_poll(token, status);
@@ -208,6 +257,16 @@ impl Admission {
     }
 
     async fn find(&self, user: &User, activity: Activity) -> Found {
+        if let Some(observer) = &self.observer {
+            if activity == Activity::User {
+                observer.touch(user);
+            }
+            return Found::NoPlace(Observer::answer(user));
+        }
+        self.limit_strangers(user, self.find_place(user, activity).await)
+    }
+
+    async fn find_place(&self, user: &User, activity: Activity) -> Found {
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         if user.tokens.iter().any(is_seat) {
             retry_while(Option::is_none, || self.front_end.get()).await;
@@ -225,12 +284,6 @@ impl Admission {
         let mut found = self.find_by_tokens(asks, user).await;
         if let Some(person) = &user.person {
             found = self.find_by_person(asks, person, found).await;
-        }
-        if let Found::Invitation(..) | Found::Nothing = found
-            && let Some(address) = user.address
-            && let Err(wait) = self.new_users.acquire(address, self.started.elapsed())
-        {
-            return Found::NoPlace(self.statuses.rate_limited(wait).into());
         }
         found
     }
@@ -252,8 +305,14 @@ impl Admission {
             }
             match self.poll(asks, token, Some(token)).await {
                 Some(answer) if answer.is_gone() => {
+                    let id = unverified_id(token);
+                    if let Some(successor) = id.and_then(|id| self.successor(id, user))
+                        && let Some(answer) = self.poll(asks, &successor, None).await
+                    {
+                        return Found::Place(answer, successor);
+                    }
                     if matches!(found, Found::Nothing) {
-                        found = Found::NoPlace(answer);
+                        found = Found::Gone(answer, id);
                     }
                 }
                 Some(answer) => return Found::Place(answer, token.clone()),
@@ -310,7 +369,11 @@ impl Admission {
         in_browser: Option<&String>,
     ) -> Option<Answer> {
         let is_seat = Kind::of(token)? == Kind::Seat;
-        if !is_seat && let Err(wait) = self.tickets.acquire(token, self.started.elapsed()) {
+        // A client can be in by its ticket, if no answer could give it the seat yet.
+        if !is_seat
+            && let Err(wait) = self.tickets.acquire(token, self.started.elapsed())
+            && !unverified_id(token).is_some_and(|id| asks.front_end.is_seated(id))
+        {
             return Some(self.statuses.rate_limited(wait).into());
         }
         let Asks {
@@ -356,38 +419,9 @@ impl Admission {
         Some(status.into())
     }
 
-    /// Whether a newcomer's browser has to work before the user gets a place.
-    fn must_work(&self, id: u64, invitation: &str, user: &User) -> bool {
-        let is_redeemed = self.invitations.token(redemption_id(id, user)).is_some();
-        let (work, now) = (user.work.as_deref(), self.started.elapsed());
-        let is_wanted = self.front_end.get();
-        let is_wanted = is_wanted.is_some_and(FrontEnd::wants_proof_of_work);
-        !is_redeemed
-            && !self
-                .proof_of_work
-                .admits(invitation, work, user.address, is_wanted, now)
-    }
-
-    /// Redeems an invitation.
-    fn arrive(&self, invitation: u64, user: &User) -> Answer {
-        let Some(front_end) = self.front_end.get() else {
-            return self.unreachable();
-        };
-        let queue_answer = self.invitations.redeem(
-            redemption_id(invitation, user),
-            || self.queue_by_class(front_end, user),
-            |token| front_end.poll(token),
-        );
-        let answer = match queue_answer {
-            Ok(answer) => self.statuses.for_queue_answer(answer, None),
-            Err(NoEntry::NotReady) => self.unreachable(),
-            Err(NoEntry::Full) => self.statuses.full().into(),
-            Err(NoEntry::Draining | NoEntry::NoSuchClass) => self.statuses.closed().into(),
-        };
-        if let (Some(person), Some(token)) = (&user.person, answer.new_token()) {
-            self.remember(front_end, person, token);
-        }
-        answer
+    /// Returns the token that a user got after the place with this id was gone.
+    fn successor(&self, id: u64, user: &User) -> Option<String> {
+        self.successors.get(redemption_id(id, user).into())
     }
 
     fn remember(&self, front_end: &FrontEnd, person: &Person, token: &str) {

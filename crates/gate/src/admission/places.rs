@@ -128,7 +128,10 @@ mod tests {
     fn person(first: u8) -> Person {
         let mut key = [0; 16];
         key[0] = first;
-        Person { key, class: None }
+        Person {
+            key,
+            ..Person::default()
+        }
     }
 
     #[test]

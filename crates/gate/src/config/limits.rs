@@ -55,7 +55,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             connections: 20_000,
-            header_bytes: 16 << 10,
+            header_bytes: 64 << 10,
             header_s: 20,
             body_bytes: 4 << 10,
             upload_bytes: 256 << 20,

@@ -7,6 +7,7 @@ mod error;
 mod identity;
 mod limits;
 mod page;
+mod rule;
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -21,10 +22,14 @@ pub use error::ConfigError;
 pub use identity::IdentityConfig;
 pub use limits::{Limits, RateLimits};
 pub use page::{Link, PageConfig};
+pub use rule::{Action, Credential, Network, Rule};
 
 use error::{check_range, check_text};
 
 const MAX_CLASS_RULES: u64 = 64;
+const MAX_RULES: u64 = 256;
+const MAX_CREDENTIALS: u64 = 8;
+const MAX_FRAME_ORIGINS: u64 = 32;
 
 /// Settings of a gate.
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -66,7 +71,17 @@ pub struct Config {
     pub class: Option<String>,
     /// Classes by the address that users open. The first one that applies counts.
     pub classes: Vec<ClassRule>,
-    /// Time without a poll after which a waiting user loses their place, in seconds.
+    /// Rules for requests. The first one that applies counts.
+    pub rules: Vec<Rule>,
+    /// Secrets by which apps hold a seat. The first one that a request has counts.
+    pub credentials: Vec<Credential>,
+    /// Other origins whose pages may show the waiting page in a frame.
+    pub frame_origins: Vec<String>,
+    /// Whether the gate blocks nothing, and only counts what it would have done.
+    pub observe: bool,
+    /// Limits that a gate assumes while it observes.
+    pub trial: Trial,
+    /// Time without a poll after which the queue moves on without a user, in seconds.
     pub poll_timeout_s: u32,
     /// Certificate for `listen`.
     pub https: Option<Https>,
@@ -78,6 +93,25 @@ pub struct Config {
     pub identity: Option<IdentityConfig>,
     /// Limits on what users and proxies can make the gate do.
     pub limits: Limits,
+}
+
+/// Limits that a gate assumes while it observes.
+#[derive(Debug, Clone, Copy, Deserialize, Serialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Trial {
+    /// Sessions beyond which users would wait. By default, the most that the region can have.
+    pub capacity: Option<u64>,
+    /// Time without activity after which a session would end, in seconds.
+    pub idle_s: u32,
+}
+
+impl Default for Trial {
+    fn default() -> Self {
+        Self {
+            capacity: None,
+            idle_s: 900,
+        }
+    }
 }
 
 /// Certificate files for connections to the nodes, in PEM format. The gate reads them again when they change.
@@ -128,6 +162,11 @@ impl Default for Config {
             trusted_proxies: loopback.into(),
             class: None,
             classes: Vec::new(),
+            rules: Vec::new(),
+            credentials: Vec::new(),
+            frame_origins: Vec::new(),
+            observe: false,
+            trial: Trial::default(),
             poll_timeout_s: 120,
             https: None,
             cookie: CookieConfig::default(),
@@ -154,13 +193,16 @@ impl Config {
     /// # Errors
     /// The first setting that can't be used.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        check_text("pool", &self.pool)?;
-        check_text("region", &self.region)?;
+        let needs_cluster = !self.observe || !self.nodes.is_empty();
+        if needs_cluster {
+            check_text("pool", &self.pool)?;
+            check_text("region", &self.region)?;
+        }
         if self.lease_file.is_some() && self.name.is_none() {
             let expected = "a name that stays the same over restarts, because lease_file is given";
             return Err(ConfigError::new("name", "nothing", expected));
         }
-        if self.nodes.is_empty() {
+        if needs_cluster && self.nodes.is_empty() {
             return Err(ConfigError::new("nodes", "none", "at least one host:port"));
         }
         check_range("poll_timeout_s", self.poll_timeout_s.into(), 30..=3_600)?;
@@ -172,6 +214,16 @@ impl Config {
         for rule in &self.classes {
             rule.validate()?;
         }
+        check_range("rules", self.rules.len() as u64, 0..=MAX_RULES)?;
+        self.rules.iter().try_for_each(Rule::validate)?;
+        let (credentials, origins) = (&self.credentials, &self.frame_origins);
+        check_range("credentials", credentials.len() as u64, 0..=MAX_CREDENTIALS)?;
+        credentials.iter().try_for_each(Credential::validate)?;
+        check_range("frame_origins", origins.len() as u64, 0..=MAX_FRAME_ORIGINS)?;
+        for origin in origins {
+            rule::check_frame_origin(origin)?;
+        }
+        check_range("trial.idle_s", self.trial.idle_s.into(), 1..=86_400)?;
         self.page.validate()?;
         self.cookie.validate()
     }

@@ -23,6 +23,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 /// Interval at which the gate refreshes its status.
 const REFRESH_EVERY: Duration = Duration::from_millis(200);
+/// Interval at which a gate that observes reads the budget.
+const READ_CAPACITY_EVERY: Duration = Duration::from_secs(10);
 
 /// Takes a lease, opens the waiting room, and refreshes its status until `stop`.
 pub async fn keep(
@@ -52,6 +54,27 @@ pub async fn keep(
             );
         }
     }
+}
+
+/// Tells a gate that observes how many slots its region can have, until `stop`. It takes no lease.
+pub async fn watch_capacity(
+    config: Config,
+    nodes: Nodes,
+    room: Arc<WaitingRoom>,
+    stop: CancellationToken,
+) {
+    let watch = async {
+        while let Some(observer) = &room.admission.observer {
+            if let Some(pool) = reopening::read_pool(&nodes, &config.pool).await {
+                let region = pool.regions.iter().find(|own| own.name == config.region);
+                let ceiling = region.and_then(|region| region.ceiling);
+                let capacity = pool.status.map(|status| status.capacity);
+                observer.set_region_capacity(ceiling.into_iter().chain(capacity).min());
+            }
+            sleep(READ_CAPACITY_EVERY).await;
+        }
+    };
+    stop.run_until_cancelled(watch).await;
 }
 
 /// Takes a lease, and retries until the coordinator grants one.

@@ -58,7 +58,7 @@ fn can_open(modes: &Modes) -> bool {
     matches!(modes.mode, Mode::Closed | Mode::Paused) || !modes.classes.is_empty()
 }
 
-async fn read_pool(nodes: &Nodes, pool: &str) -> Option<v1::Pool> {
+pub(super) async fn read_pool(nodes: &Nodes, pool: &str) -> Option<v1::Pool> {
     let request = v1::ListPoolsRequest {
         pool: pool.to_owned(),
         stale: true,

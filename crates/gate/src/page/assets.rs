@@ -19,6 +19,8 @@ pub struct Assets {
     pub js: String,
     /// Script for browsers that have to work before they get a place.
     pub work_js: String,
+    /// Script that keeps the fragment of the user's address.
+    pub links_js: String,
     /// Value of `Content-Security-Policy`.
     pub csp: HeaderValue,
 }
@@ -34,14 +36,17 @@ impl Assets {
         }
         let js = minified(include_str!("page.js"));
         let work_js = minified(include_str!("work.js"));
+        let links_js = minified(include_str!("links.js"));
         // Forms may lead to any host with HTTPS: browsers apply `form-action` to all redirects that follow, and a portal
         // may redirect an admitted user to its login.
         let csp = format!(
-            "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}' 'sha256-{}'; img-src data:; connect-src 'self'; \
+            "default-src 'none'; style-src 'sha256-{}'; \
+             script-src 'sha256-{}' 'sha256-{}' 'sha256-{}'; img-src data:; connect-src 'self'; \
              form-action 'self' https:; base-uri 'none'; frame-ancestors 'self'",
             STANDARD.encode(digest(&SHA256, css.as_bytes())),
             STANDARD.encode(digest(&SHA256, js.as_bytes())),
             STANDARD.encode(digest(&SHA256, work_js.as_bytes())),
+            STANDARD.encode(digest(&SHA256, links_js.as_bytes())),
         );
         // The policy is ASCII, so that this never fails.
         let csp = HeaderValue::from_str(&csp);
@@ -50,7 +55,17 @@ impl Assets {
             css,
             js,
             work_js,
+            links_js,
             csp,
+        }
+    }
+
+    /// Adds origins to `frame-ancestors`, with which the policy ends.
+    pub fn allow_frames(&mut self, origins: &[String]) {
+        let origins = origins.iter().map(|origin| origin.trim_end_matches('/'));
+        let parts: Vec<_> = self.csp.to_str().into_iter().chain(origins).collect();
+        if let Ok(csp) = HeaderValue::from_str(&parts.join(" ")) {
+            self.csp = csp;
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod assets;
 mod logo;
+mod messages;
 mod status_text;
 #[cfg(test)]
 mod tests;
@@ -17,13 +18,16 @@ use jiff::tz::TimeZone;
 
 use crate::admission::max_pause_s;
 use crate::config::{Link, PageConfig};
+use crate::return_path::{address, is_long};
 use crate::user_status::{PassForm, State, UserStatus};
 use assets::Assets;
 use logo::read_logo;
+use messages::KeptTexts;
 use status_text::Translator;
 use text_files::TextsError;
 use texts::{Language, Texts};
 
+pub use messages::{Banner, Submission};
 pub use status_text::StatusText;
 
 /// Script for the portal's own pages. It shows a message when the session ends soon or is over.
@@ -72,6 +76,15 @@ struct PageTemplate<'a> {
     rtl: bool,
     css: &'a str,
     js: &'a str,
+    links_js: &'a str,
+    /// Set if the page keeps a form. Nothing may then lead away from it.
+    kept: Option<KeptTexts>,
+    /// Says that the user's form has reached the portal.
+    delivered: Option<String>,
+    /// Address of the polls.
+    ask: String,
+    /// Query by which forms pass on a path that is too long for their body; else empty.
+    long_to: String,
     /// What the browser has to work for, and the script that does it.
     work: Option<(&'a str, &'a str)>,
     /// The portal's logo; that of Préau if there is none.
@@ -98,8 +111,6 @@ struct PageTemplate<'a> {
     meanwhile: String,
     links: &'a [Link],
     new_tab: String,
-    /// Address of the same page in another language, without the language.
-    here: String,
     languages: Vec<LanguageLink<'a>>,
     languages_label: String,
 }
@@ -107,6 +118,7 @@ struct PageTemplate<'a> {
 /// Texts about passes: a link, or the field to which it leads.
 struct PassTexts {
     offer: String,
+    address: String,
     field: Option<PassField>,
 }
 
@@ -126,6 +138,7 @@ struct LeaveButton {
 
 struct LanguageLink<'a> {
     tag: String,
+    address: String,
     name: &'a str,
 }
 
@@ -151,6 +164,12 @@ impl Page {
         })
     }
 
+    /// Lets pages of these origins show the page in a frame.
+    pub(crate) fn framed_by(mut self, origins: &[String]) -> Self {
+        self.assets.allow_frames(origins);
+        self
+    }
+
     /// Returns the language that a user has chosen, else the first known one of `Accept-Language`, else French.
     pub fn language(&self, chosen: Option<&str>, accepted: &str) -> &Language {
         self.texts.choose(chosen, accepted)
@@ -173,10 +192,34 @@ impl Page {
 
     /// Returns the page that shows a user's status. From there, the user goes on to the path `to`.
     pub fn html(&self, status: &UserStatus, language: &Language, to: &str) -> String {
+        self.html_after(None, status, language, to)
+    }
+
+    /// Like [`Page::html`], for a user who may have submitted a form.
+    pub fn html_after(
+        &self,
+        submission: Option<Submission>,
+        status: &UserStatus,
+        language: &Language,
+        to: &str,
+    ) -> String {
         let translator = self.translator(language);
         let text = |id| translator.text(id, &[]);
         let state = status.state;
+        let lang = language.tag();
+        let kept = submission.and_then(|submission| self.kept_texts(submission, language));
         let template = PageTemplate {
+            links_js: &self.assets.links_js,
+            delivered: (submission == Some(Submission::Delivered)).then(|| text("delivered")),
+            ask: match &kept {
+                Some(kept) => address("/preau/turn?", to, &[("lang", &lang), ("join", kept.from)]),
+                None => format!("/preau/turn?lang={lang}"),
+            },
+            kept,
+            long_to: match is_long(to) {
+                true => address("?", to, &[]),
+                false => String::new(),
+            },
             rtl: language.is_rtl(),
             css: &self.assets.css,
             js: &self.assets.js,
@@ -213,6 +256,7 @@ impl Page {
             again: state.is_gone().then(|| text("again")),
             pass: status.pass_form.map(|form| PassTexts {
                 offer: text("pass"),
+                address: here(state, to, &[("lang", &lang), ("code", "")]),
                 field: (form != PassForm::Link).then(|| PassField {
                     label: text("pass-code"),
                     button: text("pass-use"),
@@ -230,17 +274,17 @@ impl Page {
             meanwhile: text("meanwhile"),
             links: if state.is_in() { &[] } else { &self.links },
             new_tab: text("new-tab"),
-            here: here(state, to),
             languages: self
                 .languages()
                 .iter()
                 .map(|language| LanguageLink {
                     tag: language.tag(),
+                    address: here(state, to, &[("lang", &language.tag())]),
                     name: language.name(),
                 })
                 .collect(),
             languages_label: text("languages"),
-            lang: language.tag(),
+            lang,
         };
         // This can't fail, because the template only writes to memory.
         template.render().unwrap_or_default()
@@ -305,14 +349,13 @@ fn leave(state: State) -> Option<[&'static str; 3]> {
     }
 }
 
-/// Returns the address of the same page in another language, without the language.
-fn here(state: State, to: &str) -> String {
-    let to = form_urlencoded::byte_serialize(to.as_bytes());
-    let (path, left) = match state {
-        State::Seated | State::Ending => ("/preau/session", ""),
-        State::Over => ("/preau/session", "left=over&"),
-        State::Lost => ("/preau/session", "left=lost&"),
-        _ => ("/preau/enter", ""),
+/// Returns the address of the same page with other parameters.
+fn here(state: State, to: &str, parameters: &[(&str, &str)]) -> String {
+    let start = match state {
+        State::Seated | State::Ending => "/preau/session?",
+        State::Over => "/preau/session?left=over&",
+        State::Lost => "/preau/session?left=lost&",
+        _ => "/preau/enter?",
     };
-    format!("{path}?{left}to={}&", to.collect::<String>())
+    address(start, to, parameters)
 }

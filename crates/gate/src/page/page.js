@@ -13,6 +13,9 @@
   var signal = false;
   var sound = null;
   var enterBefore = 0;
+  // Set if this page is the answer to a form. A reload sends the form again.
+  var kept = document.getElementById('kept');
+  var leaving = false;
 
   function data(name) { return root.getAttribute('data-' + name); }
   function text(id) { return document.getElementById(id).textContent; }
@@ -111,9 +114,22 @@
     attempt(function () { sessionStorage.setItem('preau-signal', '1'); });
   }
 
+  // Telephones stop the scripts of a hidden page, and Chrome on Android throws instead of showing
+  // a notification. Frames of other sites may not ask for one.
+  function canSignal() {
+    var agent = navigator.userAgent;
+    var isTablet = /Macintosh/.test(agent) && navigator.maxTouchPoints > 1;
+    if (isTablet || /Android|Mobi|iPad/.test(agent) || window.top !== window) return false;
+    try {
+      // Without the permission, this shows nothing.
+      if (Notification.permission !== 'granted') new Notification('').close();
+    } catch (missing) { return false; }
+    return document.hidden !== undefined;
+  }
+
   function offerSignal() {
     var offer = document.getElementById('signal');
-    if (!offer || document.hidden === undefined) return;
+    if (!offer || !canSignal()) return;
     offer.hidden = false;
     attempt(function () { if (sessionStorage.getItem('preau-signal')) setSignal(); });
     offer.addEventListener('click', function () {
@@ -126,18 +142,38 @@
     }, false);
   }
 
+  function enter() {
+    var to = data('to');
+    // With a fragment, going to the same address would load nothing.
+    if (location.hash && to === location.pathname + location.search) location.reload();
+    else location.replace(to.indexOf('#') < 0 ? to + location.hash : to);
+  }
+
+  // Sends the kept form at most once, and never beside a reload by the user.
+  function sendKept(turn) {
+    show(turn);
+    say('kept', kept.getAttribute('data-turn'));
+    announce(text('kept'), true);
+    // Browsers treat a reload by script as a request of this site, with all its cookies.
+    if (kept.getAttribute('data-from') === 'here' && !leaving) location.reload();
+    leaving = true;
+    due = Infinity;
+  }
+
   function answered(turn) {
+    var isIn = turn.state === 'seated' || turn.state === 'ending';
     var hadFailed = failures > 1;
     failures = 0;
     if (turn.state === 'called') return callUser(turn);
     enterBefore = 0;
-    if (turn.state !== data('state')) {
+    if (kept && isIn) return sendKept(turn);
+    if (!kept && turn.state !== data('state')) {
       // The user is in, or the page needs other elements. If loading fails, the page polls again.
       later(20);
-      if (data('to') !== null && (turn.state === 'seated' || turn.state === 'ending')) {
+      if (data('to') !== null && isIn) {
         show(turn);
         announce(turn.page.title, true);
-        location.replace(data('to'));
+        enter();
       } else {
         location.reload();
       }
@@ -185,12 +221,13 @@
   function awake() { if (!document.hidden && (enterBefore || Date.now() >= due)) poll(); }
 
   if (!window.XMLHttpRequest || !window.JSON) {
-    setTimeout(function () { location.reload(); }, data('in') * 1000);
+    if (!kept) setTimeout(function () { location.reload(); }, data('in') * 1000);
     return;
   }
   announced = summary();
   document.addEventListener('visibilitychange', awake, false);
   window.addEventListener('online', function () { if (failures > 0) poll(); }, false);
+  window.addEventListener('beforeunload', function () { leaving = true; }, false);
   later(Number(data('in')));
   offerSignal();
 }());

@@ -1,4 +1,4 @@
-// For the portal's own pages: shows a message when the session ends soon or is over.
+// For the portal's own pages: counts typing as activity, and warns before the session ends.
 // Its classes begin with `preau-`.
 (function () {
   'use strict';
@@ -12,6 +12,9 @@
   var due = 0;
   var asking = false;
   var timer;
+  var isOut = false;
+  var typed = false;
+  var askedAt = 0;
 
   function later(seconds) {
     clearTimeout(timer);
@@ -25,12 +28,21 @@
     element.textContent = words || '';
     return element;
   }
+  function button(name, words, action) {
+    var element = make('button', 'min-height:44px;min-width:44px;margin-left:8px;' +
+      'padding:8px 12px;cursor:pointer;border:1px solid #a9c3ff;border-radius:6px;' +
+      'background:transparent;color:#fff;font:inherit', words);
+    element.className = name;
+    element.type = 'button';
+    element.onclick = action;
+    return element;
+  }
   function clear() {
     if (banner && banner.parentNode) banner.parentNode.removeChild(banner);
     banner = null;
     shown = '';
   }
-  function show(state, words) {
+  function show(state, words, lang) {
     if (closed === state) return;
     if (!banner) {
       banner = make('div', 'all:initial;position:fixed;left:0;right:0;bottom:0;z-index:2147483647;' +
@@ -38,7 +50,7 @@
         'font:16px/1.5 system-ui,sans-serif;text-align:center');
       banner.className = 'preau-banner';
       banner.setAttribute('role', 'alert');
-      banner.lang = words.lang;
+      banner.lang = lang;
       document.body.appendChild(banner);
     }
     // Otherwise only the time changes, so that the focus stays.
@@ -49,36 +61,63 @@
       var left = make('span', 'margin:0 8px');
       left.className = 'preau-left';
       left.setAttribute('aria-live', 'off');
-      var more = make('a', 'display:inline-block;padding:10px 8px;color:#a9c3ff', words.more);
-      more.className = 'preau-more';
-      more.href = '/preau/session?to=' + encodeURIComponent(location.pathname + location.search);
-      var close = make('button', 'min-height:44px;min-width:44px;margin-left:8px;padding:8px 12px;cursor:pointer;' +
-        'border:1px solid #a9c3ff;border-radius:6px;background:transparent;color:#fff;font:inherit', words.close);
-      close.className = 'preau-close';
-      close.type = 'button';
-      close.onclick = function () { closed = state; clear(); };
-      [title, left, more, close].forEach(function (part) { banner.appendChild(part); });
+      var parts = [title, left];
+      if (words.stay) parts.push(button('preau-stay', words.stay, stay));
+      if (words.more) {
+        var more = make('a', 'display:inline-block;padding:10px 8px;color:#a9c3ff', words.more);
+        more.className = 'preau-more';
+        more.href = '/preau/session?&at=' + location.pathname + location.search;
+        parts.push(more);
+      }
+      parts.push(button('preau-close', words.close, function () { closed = state; clear(); }));
+      parts.forEach(function (part) { banner.appendChild(part); });
     }
-    banner.querySelector('.preau-left').textContent = words.left;
+    banner.querySelector('.preau-left').textContent = words.text || words.left;
   }
 
   function answered(turn) {
     var isIn = turn.state === 'seated' || turn.state === 'ending';
-    var isGone = turn.state === 'over' || (turn.state === 'lost' && wasIn);
+    var isGone = turn.state === 'over' || turn.state === 'lost';
+    var words = turn.state === 'ending' ? turn.page : turn.banner;
     wasIn = wasIn || isIn;
+    isOut = !isIn;
     failures = 0;
-    if (turn.page && (turn.state === 'ending' || isGone)) show(turn.state, turn.page);
+    if (words && wasIn) show(turn.state, words, turn.page.lang);
     else { clear(); closed = ''; }
+    var soonest = Math.min(turn.left_s || 180, turn.idle_left_s || 180);
+    if (isIn) later(Math.max(1, Math.min(turn.ask_in_s || 60, soonest / 3)));
+    // The user asked for a place without leaving this page, and it is their turn.
+    else if (turn.state === 'called' && !document.hidden) stay();
     // After the end, there is nothing to poll for.
-    if (isIn) later(Math.max(5, Math.min(turn.ask_in_s || 60, (turn.left_s || 120) / 2)));
-    else if (!isGone) later(60);
+    else if (!isGone) later(turn.banner ? turn.ask_in_s : 60);
+  }
+
+  function stay() { typed = true; ask(); }
+  // Usually the next poll reports the activity.
+  function active() {
+    typed = true;
+    var isUrgent = !askedAt || isOut || shown === 'seated';
+    if (isUrgent && Date.now() - askedAt > (isOut ? 5000 : 500)) ask();
+  }
+  // Editors such as TinyMCE keep their text in a frame. Frames of other sites throw.
+  function listen(frame) {
+    try {
+      frame.document.addEventListener('keydown', active, true);
+      frame.document.addEventListener('input', active, true);
+    } catch (foreign) { return; }
+    for (var i = 0; i < frame.length; i += 1) listen(frame[i]);
   }
 
   function ask() {
     if (asking) return;
     asking = true;
     var request = new XMLHttpRequest();
-    request.open('GET', '/preau/turn?look=1&lang=' + encodeURIComponent(document.documentElement.lang || ''), true);
+    var lang = encodeURIComponent(document.documentElement.lang || '');
+    var how = typed && wasIn ? 'join=1&' : typed || !askedAt ? '' : 'look=1&';
+    request.open('GET', '/preau/turn?' + how + 'banner=1&lang=' + lang, true);
+    typed = false;
+    askedAt = Date.now();
+    listen(window);
     request.timeout = 20000;
     request.onreadystatechange = function () {
       if (request.readyState !== 4) return;
@@ -95,5 +134,8 @@
   document.addEventListener('visibilitychange', function () {
     if (!document.hidden && due && Date.now() >= due) ask();
   }, false);
-  later(5 + Math.random() * 10);
+  window.addEventListener('blur', function () { listen(window); }, false);
+  listen(window);
+  // A user who opens a page is there. The first poll turns a borrowed slot into their session.
+  later(1 + Math.random() * 2);
 }());

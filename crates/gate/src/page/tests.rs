@@ -89,6 +89,22 @@ fn every_built_in_text_is_used() {
     for (_, status) in statuses::statuses() {
         page.html(&status, page.language(None, ""), TO);
     }
+    let language = page.language(None, "");
+    for submission in [
+        Submission::Kept,
+        Submission::KeptFromElsewhere,
+        Submission::Delivered,
+    ] {
+        page.html_after(
+            Some(submission),
+            &UserStatus::new(State::Over),
+            language,
+            TO,
+        );
+    }
+    for state in State::ALL {
+        page.banner(state, Some((60, true)), language);
+    }
     let mut used = texts::USED.with_borrow(Clone::clone);
     used.insert("language-name".to_owned());
     let there: BTreeSet<String> = ids(include_str!("../../texts/fr.ftl"))
@@ -112,7 +128,7 @@ fn content_security_policy_allows_the_pages_own_style_and_script() {
         assert!(csp.contains(&format!("{source} 'sha256-{hash}'")), "{csp}");
         assert!(text.len() > 1_000 && !text.contains("</"), "{tag}");
     }
-    assert!(SESSION_JS.len() < 4_000, "{}", SESSION_JS.len());
+    assert!(SESSION_JS.len() < 6_000, "{}", SESSION_JS.len());
 }
 
 #[test]
@@ -267,6 +283,19 @@ fn page_leads_to_the_portal_or_back_to_the_queue() {
     let in_french = "/preau/enter?to=%2Fcours%3Fclasse%3D3%25C2%25B0B%26page%3D2&#38;lang=fr";
     assert!(html(State::Waiting).contains(in_french));
     assert!(html(State::Over).contains("/preau/session?left=over&#38;to=%2Fcours"));
+}
+
+#[test]
+fn nothing_leads_away_from_a_page_that_keeps_a_form() {
+    let page = page();
+    for (name, status) in statuses::statuses() {
+        let html = page.html_after(Some(Submission::Kept), &status, page.language(None, ""), TO);
+        for unwanted in ["<form", "http-equiv", "enter?work"] {
+            assert!(!html.contains(unwanted), "{name}: {unwanted}");
+        }
+        let in_new_tab = html.matches("target=\"_blank\"").count();
+        assert_eq!(html.matches("<a ").count(), in_new_tab, "{name}");
+    }
 }
 
 #[test]

@@ -47,7 +47,8 @@
   function work() {
     for (var i = 0; i < 2000; i += 1) {
       if (hash(text + number) >>> 16 === 0) {
-        location.replace('/preau/enter?work=' + number + '&to=' + encodeURIComponent(root.getAttribute('data-to')));
+        var to = root.getAttribute('data-to') + location.hash;
+        location.replace('/preau/enter?work=' + number + '&at=' + to);
         return;
       }
       number += 1;

@@ -20,9 +20,9 @@ use axum_reverse_proxy::{TunnelCancellation, TunnelGuard};
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::admission::Activity;
+use crate::admission::{Basis, Decision};
 use crate::metrics::EntryPoint;
-use crate::request::{PortalRequest, RequestKind, User};
+use crate::request::{PortalRequest, RequestKind, Target, User, host, peer};
 use crate::server::discard_body;
 use crate::waiting_room::WaitingRoom;
 use cache_control::make_private;
@@ -55,22 +55,37 @@ pub fn router(room: &Arc<WaitingRoom>, upstream: Upstream, watches: bool) -> Rou
 async fn pass(State(proxy): State<Proxy>, request: Request<Body>) -> Response {
     let (mut parts, body) = request.into_parts();
     let room = &proxy.room;
-    let user = room.user(&parts);
-    let answer = room.admission.check(&user, Activity::User).await;
+    let uri = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+    let target = Target {
+        method: parts.method.clone(),
+        host: host(&parts.headers),
+        uri: uri.as_bytes(),
+    };
+    let (mut user, wanted) =
+        room.requests
+            .portal_request(peer(&parts), Some(&target), &parts.headers);
+    let Decision { answer, basis } = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
     if !answer.is_in() {
         discard_body(&parts.headers, body).await;
-        let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-        let wanted = PortalRequest::new(&parts.method, path.as_bytes(), &parts.headers);
         return room.turn_away(EntryPoint::Proxy, &answer, &user, &wanted, &parts.headers);
     }
-    room.record(EntryPoint::Proxy, &answer, &user);
+    if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
+        user.set_token(token.clone());
+    }
+    let kind = wanted.kind;
     let tunnel = CancellationToken::new();
-    let guard = keep_active(Arc::clone(room), user.clone(), tunnel.clone());
+    let guard = keep_active(
+        Arc::clone(room),
+        user.clone(),
+        wanted,
+        basis,
+        tunnel.clone(),
+    );
     parts.extensions.insert(TunnelGuard::new(guard));
     parts.extensions.insert(TunnelCancellation(tunnel));
     // Images and scripts would hide that pages are slow, because they often come from a cache. Forms don't count, because
     // an upload also fails if its user gives up.
-    let is_page = RequestKind::of(&parts.method, &parts.headers) == RequestKind::Page;
+    let is_page = kind == RequestKind::Page;
     let slow_after = room
         .admission
         .slow_after()
@@ -91,21 +106,43 @@ async fn pass(State(proxy): State<Proxy>, request: Request<Body>) -> Response {
     response
 }
 
-/// Reports activity of a user until the guard is dropped. If the session ends before, it closes the tunnel, which is a
-/// connection that has switched to another protocol.
-fn keep_active(room: Arc<WaitingRoom>, mut user: User, tunnel: CancellationToken) -> DropGuard {
+/// Keeps the slot of a request until the guard is dropped. If the slot ends before and there is no
+/// room, it closes the tunnel, which is a connection that has switched to another protocol.
+fn keep_active(
+    room: Arc<WaitingRoom>,
+    mut user: User,
+    mut wanted: PortalRequest,
+    mut basis: Basis,
+    tunnel: CancellationToken,
+) -> DropGuard {
     let done = CancellationToken::new();
     let guard = done.clone().drop_guard();
+    // The request is at the portal already. It needs no place in the queue, and no late loan.
+    (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
         let pause = || done.run_until_cancelled(sleep(ACTIVITY_EVERY));
         while pause().await.is_some() {
-            let answer = room.admission.check(&user, Activity::User).await;
-            if !answer.is_in() {
+            let others_wait = room
+                .status_cache
+                .get()
+                .is_some_and(|now| now.queue.waiting > 0);
+            let goes_on = match &mut basis {
+                Basis::Bypass => true,
+                // A forgotten tab must not keep a borrowed slot from users.
+                Basis::Loan(slot) => !(others_wait && wanted.action.is_some()) && slot.renew(),
+                Basis::Session | Basis::SameDevice => false,
+            };
+            if goes_on {
+                continue;
+            }
+            let decision = Box::pin(room.admission.decide(&mut user, &wanted)).await;
+            if !decision.answer.is_in() {
                 return tunnel.cancel();
             }
-            if let Some(token) = answer.new_token() {
+            if let Some(token) = decision.answer.new_token() {
                 user.set_token(token.clone());
             }
+            basis = decision.basis;
         }
     });
     guard

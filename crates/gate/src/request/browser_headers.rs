@@ -1,7 +1,9 @@
 //! Headers in which browsers say what a request is for and which site it comes from.
 
 use axum::http::Uri;
-use axum::http::header::{ACCEPT, ACCEPT_LANGUAGE, HOST, HeaderMap, HeaderValue, ORIGIN};
+use axum::http::header::{
+    ACCEPT, ACCEPT_LANGUAGE, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderValue, ORIGIN, REFERER,
+};
 
 /// Values of `Sec-Fetch-Dest` for parts of a page.
 const PAGE_ASSETS: [&str; 8] = [
@@ -41,11 +43,35 @@ pub fn is_page_asset(headers: &HeaderMap) -> bool {
     dest.is_some_and(|dest| PAGE_ASSETS.iter().any(|asset| dest == asset))
 }
 
-/// Whether another site submits a form. The browser leaves out the gate's cookie then, and a new one would replace it.
-/// Browsers send `Origin` with a form, but not when a user follows a link.
+/// Whether another site submits a form. The browser may leave out the gate's cookie then, and a new
+/// one would replace it. Browsers send `Origin` with a form, but not when a user follows a link.
 pub fn is_cross_site_form(headers: &HeaderMap) -> bool {
-    let site = headers.get("sec-fetch-site");
-    site.is_some_and(|site| site == "cross-site") && headers.contains_key(ORIGIN)
+    is_cross_site(headers) && headers.contains_key(ORIGIN)
+}
+
+/// Whether a page of another site made this request. Over plain HTTP, only `Origin` tells.
+pub fn is_cross_site(headers: &HeaderMap) -> bool {
+    match headers.get("sec-fetch-site") {
+        Some(site) => site == "cross-site",
+        None => is_cross_origin(headers),
+    }
+}
+
+/// Whether the browser says that one of the portal's own pages made this request.
+pub fn is_same_origin(headers: &HeaderMap) -> bool {
+    match headers.get("sec-fetch-site") {
+        Some(site) => site == "same-origin",
+        None => headers.contains_key(ORIGIN) && !is_cross_origin(headers),
+    }
+}
+
+/// Whether a page asks for something without any credentials, such as a manifest or a preflight.
+pub fn is_anonymous_part(headers: &HeaderMap) -> bool {
+    let is_part = match text(headers, "sec-fetch-dest") {
+        Some(dest) => !matches!(dest, "document" | "frame" | "iframe"),
+        None => headers.contains_key(ORIGIN) || headers.contains_key(REFERER),
+    };
+    is_part && !headers.contains_key(COOKIE) && !headers.contains_key(AUTHORIZATION)
 }
 
 /// Whether a browser opens a page, and not a script or part of a page.
@@ -56,7 +82,8 @@ pub fn is_navigation(headers: &HeaderMap) -> bool {
     }
 }
 
-fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+/// Returns the value of a header, if it is ASCII.
+pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 

@@ -101,16 +101,34 @@ impl Cookies {
     }
 }
 
+/// Makes browsers send a cookie in frames and with the forms of other sites too. `Partitioned`
+/// keeps it apart for each site in the address bar, so browsers accept it as a third party's.
+pub fn across_sites(set_cookie: HeaderValue) -> Option<HeaderValue> {
+    let mut cookie = Cookie::parse(set_cookie.to_str().ok()?).ok()?;
+    cookie.set_same_site(SameSite::None);
+    cookie.set_secure(true);
+    cookie.set_partitioned(true);
+    HeaderValue::from_str(&cookie.to_string()).ok()
+}
+
 /// Returns the values of all cookies with this name that aren't too long for a token.
 fn values<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> {
+    cookie_values(headers, name).filter(|value| value.len() <= MAX_TOKEN_CHARS)
+}
+
+/// Returns the values of all cookies with this name, without quotes (RFC 6265, section 4.1.1).
+pub fn cookie_values<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> {
     let lines = headers.get_all(COOKIE).into_iter();
     // Bytes, not text: the portal's cookies needn't be valid UTF-8.
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-    let values = pairs.take(MAX_COOKIES).filter_map(move |pair| {
+    pairs.take(MAX_COOKIES).filter_map(move |pair| {
         let value = pair.trim_ascii().strip_prefix(name.as_bytes())?;
-        std::str::from_utf8(value.strip_prefix(b"=")?).ok()
-    });
-    values.filter(|value| value.len() <= MAX_TOKEN_CHARS)
+        let value = std::str::from_utf8(value.strip_prefix(b"=")?).ok()?;
+        let unquoted = value
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"'));
+        Some(unquoted.unwrap_or(value))
+    })
 }
 
 #[cfg(test)]

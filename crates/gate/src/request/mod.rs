@@ -4,24 +4,28 @@ mod browser_headers;
 mod cookies;
 pub mod identity;
 mod portal_request;
+mod rules;
 mod user;
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::net::SocketAddr;
 
 use axum::extract::connect_info::ConnectInfo;
-use axum::http::header::HOST;
+use axum::http::header::{HOST, USER_AGENT};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 
 pub use browser_headers::{accepted_languages, is_cross_origin};
-pub use cookies::Cookies;
+pub use cookies::{Cookies, across_sites};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
+pub use rules::{Target, plain_path};
 pub use user::User;
 
 use crate::address::TrustedProxies;
-use crate::config::{ClassRule, Config};
-use browser_headers::{is_cross_site_form, is_page_asset};
+use crate::config::{ClassRule, Config, Credential, Rule};
+use browser_headers::{is_cross_site_form, is_page_asset, text};
+use cookies::cookie_values;
 use identity::{IdentityError, LimitedIdentity};
 
 /// Header in which an app sends its token with requests to the portal.
@@ -40,6 +44,12 @@ pub struct RequestReader {
     classes: Vec<ClassRule>,
     /// Whether requests come over HTTPS if no header says so.
     over_https: bool,
+    /// Whether other sites show the portal in frames.
+    is_framed: bool,
+    rules: Vec<Rule>,
+    credentials: Vec<Credential>,
+    /// SipHash with a random key, which never leaves this process.
+    hasher: RandomState,
 }
 
 impl RequestReader {
@@ -59,6 +69,10 @@ impl RequestReader {
             // A gate that is the portal's own proxy knows it. Any other gate stands behind a proxy, which should send the
             // header.
             over_https: config.upstream.is_none() || config.https.is_some(),
+            is_framed: !config.frame_origins.is_empty(),
+            rules: config.rules.clone(),
+            credentials: config.credentials.clone(),
+            hasher: RandomState::new(),
         })
     }
 
@@ -69,18 +83,20 @@ impl RequestReader {
             self.trusted_proxies.client(peer.ip(), forwarded_for)
         });
         // Users who forge this header lose nothing but their own place.
-        let over_https = match headers.get("x-forwarded-proto") {
-            Some(scheme) => scheme != "http",
+        let over_https = match text(headers, "x-forwarded-proto") {
+            Some(schemes) => !is_plain_http(schemes),
             None => self.over_https,
         };
         let mut tokens = self.cookies.tokens(headers, over_https);
         tokens.extend(header_token(headers));
-        let person = self.identity.as_ref().and_then(|identity| {
-            identity.person(address, headers).unwrap_or_else(|error| {
-                tracing::debug!(%error, "ignoring an invalid identity token");
-                None
-            })
-        });
+        let person = self
+            .identity
+            .as_ref()
+            .and_then(|identity| identity.person(address, headers).ok()?);
+        // Older browsers refuse or misread `SameSite=None`. They don't send this header, and no
+        // browser sends it to a host from which it would refuse a `Secure` cookie.
+        let is_recent = headers.contains_key("sec-fetch-site");
+        let may_hide_cookie = tokens.is_empty() && is_cross_site_form(headers);
         User {
             address,
             tokens,
@@ -89,36 +105,93 @@ impl RequestReader {
             class: self.class(headers, "/"),
             work: None,
             over_https,
-            skip_cookie: is_page_asset(headers) || is_cross_site_form(headers),
+            skip_cookie: is_page_asset(headers) || may_hide_cookie,
+            cookie_crosses_sites: is_recent && (over_https || self.is_framed),
+            device: self.hasher.hash_one((address, headers.get(USER_AGENT))),
+            credential: None,
         }
     }
 
     /// Returns the class of users who open this path on the host that they name.
     pub fn class(&self, headers: &HeaderMap, path: &str) -> Option<String> {
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-        let mut rules = self.classes.iter();
-        let rule = rules.find(|rule| rule.applies(host.unwrap_or_default(), path));
+        self.class_at(host(headers), path)
+    }
+
+    fn class_at(&self, host: &str, path: &str) -> Option<String> {
+        let rule = self.classes.iter().find(|rule| rule.applies(host, path));
         rule.map(|rule| rule.class.clone())
     }
 
-    /// Returns the request that a proxy asks about, from the headers in which the proxy puts its path and method.
-    /// Returns `None` if the path is missing or the peer isn't a trusted proxy.
-    pub fn forwarded_request(
+    /// Reads a request to the portal: who makes it, and for what. Without a target, no rule applies.
+    pub fn portal_request(
         &self,
         peer: Option<SocketAddr>,
+        target: Option<&Target<'_>>,
         headers: &HeaderMap,
-        path_header: &str,
-        method_header: &str,
-    ) -> Option<PortalRequest> {
-        if peer.is_some_and(|peer| !self.trusted_proxies.contains(peer.ip())) {
+    ) -> (User, PortalRequest) {
+        let mut user = self.user(peer, headers);
+        user.credential = self.credential(target, headers);
+        let Some(target) = target else {
+            return (user, PortalRequest::new(&Method::GET, b"/", headers));
+        };
+        let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
+        wanted.action = target.action(&self.rules, user.address);
+        user.class = self.class_at(target.host, &wanted.path);
+        (user, wanted)
+    }
+
+    fn credential(&self, target: Option<&Target<'_>>, headers: &HeaderMap) -> Option<u128> {
+        let hash = |secret: &[u8]| {
+            let half = |nth: u8| u128::from(self.hasher.hash_one((nth, secret)));
+            (!secret.is_empty()).then(|| half(0) << 64 | half(1))
+        };
+        self.credentials.iter().find_map(|source| match source {
+            Credential::Header(name) => hash(headers.get(name)?.as_bytes()),
+            Credential::Cookie(name) => hash(cookie_values(headers, name).next()?.as_bytes()),
+            Credential::Query(name) => hash(target?.parameter(name).last()?.as_bytes()),
+        })
+    }
+
+    /// Returns the request that a proxy asks about. Returns `None` if the path is missing or the
+    /// peer isn't a trusted proxy.
+    pub fn forwarded_target<'a>(
+        &self,
+        parts: &'a Parts,
+        names: &TargetHeaders,
+    ) -> Option<Target<'a>> {
+        if peer(parts).is_some_and(|peer| !self.trusted_proxies.contains(peer.ip())) {
             return None;
         }
-        let path = headers.get(path_header)?.as_bytes();
-        let method = headers.get(method_header);
-        let method = method.and_then(|method| Method::from_bytes(method.as_bytes()).ok());
-        let method = method.unwrap_or(Method::GET);
-        Some(PortalRequest::new(&method, path, headers))
+        let headers = &parts.headers;
+        let method = text(headers, names.method).and_then(|method| method.parse().ok());
+        Some(Target {
+            method: method.unwrap_or(Method::GET),
+            host: text(headers, names.host).unwrap_or_else(|| host(headers)),
+            uri: headers.get(names.uri)?.as_bytes(),
+        })
     }
+}
+
+/// Names of the headers in which a proxy describes the request that it asks about.
+#[derive(Debug)]
+pub struct TargetHeaders {
+    /// Header with the method.
+    pub method: &'static str,
+    /// Header with the host.
+    pub host: &'static str,
+    /// Header with the path and the query.
+    pub uri: &'static str,
+}
+
+/// Returns the host that a request names.
+pub fn host(headers: &HeaderMap) -> &str {
+    text(headers, HOST.as_str()).unwrap_or_default()
+}
+
+/// Reads `X-Forwarded-Proto`. In a list, the first proxy's entry is the user's own scheme.
+fn is_plain_http(schemes: &str) -> bool {
+    let first = schemes.split(',').next().unwrap_or_default().trim();
+    first.eq_ignore_ascii_case("http") || first.eq_ignore_ascii_case("ws")
 }
 
 /// Returns the other end of the connection that a request came by.
@@ -153,15 +226,17 @@ mod tests {
             reader.user(None, &headers.collect()).over_https
         };
         assert!(over_https(None) && over_https(Some("https")));
-        assert!(!over_https(Some("http")));
+        for plain in ["http", "HTTP", "ws", "http, http"] {
+            assert!(!over_https(Some(plain)), "{plain}");
+        }
     }
 
-    /// HAProxy asks the gate with these headers only. Without the scheme, users over plain HTTP would never get in.
+    /// Without the scheme, users over plain HTTP would never get in.
     #[test]
     fn haproxy_passes_the_scheme_on() {
         let script = include_str!("../../../../deploy/haproxy/preau.lua");
-        let (_, headers) = script.split_once("local HEADERS = {").unwrap();
+        let (_, headers) = script.split_once("local SKIPPED = {").unwrap();
         let (headers, _) = headers.split_once('}').unwrap();
-        assert!(headers.contains("\"x-forwarded-proto\""), "{headers}");
+        assert!(!headers.contains("x-forwarded-proto"), "{headers}");
     }
 }

@@ -2,12 +2,14 @@
 
 use std::fmt::Write as _;
 
+use axum::http::header::REFERER;
 use axum::http::{HeaderMap, Method};
 
-use super::browser_headers::is_navigation;
+use super::browser_headers::{is_anonymous_part, is_cross_site, is_navigation, is_same_origin};
+use crate::config::Action;
 
 /// Longest path with query to which the gate sends a browser back, in bytes.
-pub const MAX_PATH_BYTES: usize = 2_000;
+pub const MAX_PATH_BYTES: usize = 8 << 10;
 
 /// A request to the portal, as the gate or a proxy received it.
 #[derive(Debug, Clone)]
@@ -16,6 +18,18 @@ pub struct PortalRequest {
     pub path: String,
     /// Kind of the request.
     pub kind: RequestKind,
+    /// Action of the operator's rule for the request.
+    pub action: Option<Action>,
+    /// Whether the method may change something, so that the request can contain a user's work.
+    pub is_submission: bool,
+    /// Whether one of the portal's own pages made the request.
+    pub is_same_origin: bool,
+    /// Whether a page of another site made the request.
+    pub is_cross_site: bool,
+    /// Whether a page reads something without any credentials.
+    pub is_anonymous_part: bool,
+    /// What kind of client asks for what, in metrics.
+    pub label: &'static str,
 }
 
 /// Kind of a request. It decides the form of the gate's answer.
@@ -32,10 +46,33 @@ pub enum RequestKind {
 impl PortalRequest {
     /// Reads a request for a path with its query. A path that isn't [local](local_path) becomes the front page.
     pub fn new(method: &Method, path: &[u8], headers: &HeaderMap) -> Self {
-        let path = percent_encoded(path);
+        let mut path = percent_encoded(path);
+        if path.starts_with("//") {
+            // Browsers drop the dot, and don't take the rest for a host.
+            path.insert_str(0, "/.");
+        }
+        let kind = RequestKind::of(method, headers);
+        let is_read = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
+        let is_cross_site = is_cross_site(headers);
         Self {
             path: local_path(&path).unwrap_or("/").to_owned(),
-            kind: RequestKind::of(method, headers),
+            kind,
+            action: None,
+            is_submission: matches!(
+                *method,
+                Method::POST | Method::PUT | Method::PATCH | Method::DELETE
+            ),
+            is_same_origin: is_same_origin(headers),
+            is_cross_site,
+            is_anonymous_part: is_read && kind == RequestKind::Other && is_anonymous_part(headers),
+            label: match kind {
+                RequestKind::Page => "page",
+                RequestKind::Form if is_cross_site => "cross-site-form",
+                RequestKind::Form => "form",
+                RequestKind::Other if method == Method::OPTIONS => "preflight",
+                RequestKind::Other if headers.contains_key(REFERER) => "page-part",
+                RequestKind::Other => "program",
+            },
         }
     }
 }
@@ -67,11 +104,13 @@ fn percent_encoded(path: &[u8]) -> String {
 /// Returns the path if it is safe to redirect a browser there: it must be on this host, and no browser may take it for
 /// an address on another one.
 pub fn local_path(path: &str) -> Option<&str> {
-    let is_safe = |byte: u8| byte.is_ascii_graphic() && byte != b'\\';
+    // Browsers read `\` as `/`, except in the query.
+    let before_query = path.split('?').next().unwrap_or_default();
     let is_local = path.len() <= MAX_PATH_BYTES
         && path.starts_with('/')
         && !path.starts_with("//")
-        && path.bytes().all(is_safe);
+        && !before_query.contains('\\')
+        && path.bytes().all(|byte| byte.is_ascii_graphic());
     is_local.then_some(path)
 }
 

@@ -23,6 +23,12 @@ pub struct User {
     pub over_https: bool,
     /// Whether the answer must not set a cookie.
     pub skip_cookie: bool,
+    /// Whether the browser gets a cookie that it also sends in frames and with other sites' forms.
+    pub cookie_crosses_sites: bool,
+    /// Keyed hash of the address and the `User-Agent`. The computers of a classroom share it.
+    pub device: u64,
+    /// Keyed hash of an app's own credential.
+    pub credential: Option<u128>,
 }
 
 impl User {

@@ -5,15 +5,14 @@ use axum::http::header::{HeaderValue, LOCATION};
 use axum::response::{IntoResponse as _, Response};
 
 use super::headers::no_store;
+use crate::return_path::address;
 
 /// Path at which a browser redeems its invitation and shows the waiting page.
 pub const ENTER_PATH: &str = "/preau/enter";
 
 /// Sends a browser to the queue. Once its user is in, it goes on to `path`.
 pub fn enter_queue(path: &str) -> Response {
-    let query = form_urlencoded::Serializer::new(String::new());
-    let query = { query }.append_pair("to", path).finish();
-    see_other(&format!("{ENTER_PATH}?{query}"))
+    see_other(&address(&format!("{ENTER_PATH}?"), path, &[]))
 }
 
 /// Sends a browser to a path, which it opens with GET.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use monitoring::{Metrics, Process};
 use tokio_util::sync::CancellationToken;
 
+use crate::admission::Observer;
 use crate::metrics::metrics;
 use crate::waiting_room::WaitingRoom;
 
@@ -21,11 +22,15 @@ pub struct Monitored {
 impl Process for Monitored {
     async fn metrics(&self) -> Metrics {
         let room = &self.room;
+        let identity = room.requests.identity.as_ref();
+        let observed = room.admission.observer.as_ref().map(Observer::observed);
         metrics(
             [&room.pool, &room.region],
             &room.answers,
             room.status_cache.get().as_deref(),
             self.tls.as_ref().and_then(tls::Client::certificate_expires),
+            &identity.map_or_else(Vec::new, |identity| identity.ignored.counts()),
+            observed.as_ref(),
         )
     }
 
@@ -33,6 +38,7 @@ impl Process for Monitored {
     async fn ready(&self) -> Result<(), String> {
         let why = match self.room.status_cache.get() {
             _ if self.stop.is_cancelled() => "the gate is stopping",
+            None if self.room.admission.observer.is_some() => return Ok(()),
             None => "the coordinator hasn't granted a lease yet",
             Some(status) if status.queue.lease.superseded => {
                 "another gate with the same name has taken over the lease; give each gate its own name"

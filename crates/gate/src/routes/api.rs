@@ -180,6 +180,18 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     ),
 )]
 async fn status(State(room): State<Arc<WaitingRoom>>) -> Response {
+    if room.admission.observer.is_some() {
+        let status = GateStatus {
+            pool: room.pool.clone(),
+            region: room.region.clone(),
+            mode: mode_name(Mode::Open),
+            reason: String::new(),
+            walk_in: true,
+            waiting: 0,
+            connected: false,
+        };
+        return no_store(Json(status).into_response());
+    }
     let Some(cached) = room.status_cache.get() else {
         return respond(&room, &room.admission.unreachable());
     };

@@ -7,16 +7,27 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, request};
+use axum::http::{StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get};
 
-use crate::admission::{Activity, Answer};
+use crate::admission::Answer;
 use crate::metrics::EntryPoint;
-use crate::request::{PortalRequest, User, peer};
+use crate::request::{PortalRequest, TargetHeaders, User, peer};
 use crate::responses::no_store;
 use crate::server::discard_body;
 use crate::waiting_room::WaitingRoom;
+
+const ORIGINAL: TargetHeaders = TargetHeaders {
+    method: "x-original-method",
+    host: "host",
+    uri: "x-original-uri",
+};
+const FORWARDED: TargetHeaders = TargetHeaders {
+    method: "x-forwarded-method",
+    host: "x-forwarded-host",
+    uri: "x-forwarded-uri",
+};
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
@@ -25,35 +36,41 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route("/preau/forward", any(forward))
 }
 
-/// Answers 204 if the user is in, else 401.
+/// Answers 204 if the request may pass, else 401.
 async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
-    let user = room.user(&parts);
-    let answer = room.admission.check(&user, Activity::User).await;
-    room.record(EntryPoint::Auth, &answer, &user);
-    match answer.is_in() {
-        true => let_through(&room, StatusCode::NO_CONTENT, &answer, &user),
-        false => no_store(StatusCode::UNAUTHORIZED.into_response()),
+    let (reader, headers) = (&room.requests, &parts.headers);
+    let target = reader.forwarded_target(&parts, &ORIGINAL);
+    let (mut user, wanted) = reader.portal_request(peer(&parts), target.as_ref(), headers);
+    let answer = room
+        .decide(EntryPoint::Auth, &mut user, &wanted)
+        .await
+        .detach();
+    if answer.is_in() {
+        return let_through(&room, StatusCode::NO_CONTENT, &answer, &user);
     }
+    room.record(EntryPoint::Auth, &answer, &user);
+    no_store(StatusCode::UNAUTHORIZED.into_response())
 }
 
 /// Answers a user who isn't in.
 async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
-    match Question::read(&room, request, "x-original-uri", "x-original-method").await {
-        Ok(question) => question.turn_away(&room, EntryPoint::Wait),
-        Err(header) => missing(header),
-    }
+    let Some((mut user, wanted, parts)) = read(&room, request, &ORIGINAL).await else {
+        return missing(ORIGINAL.uri);
+    };
+    let answer = room.admission.explain(&mut user, &wanted).await;
+    room.turn_away(EntryPoint::Wait, &answer, &user, &wanted, &parts.headers)
 }
 
-/// Answers 200 if the user is in. Otherwise, the answer is for the user.
+/// Answers 200 if the request may pass. Otherwise, the answer is for the user.
 async fn forward(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
-    match Question::read(&room, request, "x-forwarded-uri", "x-forwarded-method").await {
-        Ok(question) if question.answer.is_in() => {
-            let Question { answer, user, .. } = question;
-            room.record(EntryPoint::Forward, &answer, &user);
-            let_through(&room, StatusCode::OK, &answer, &user)
-        }
-        Ok(question) => question.turn_away(&room, EntryPoint::Forward),
-        Err(header) => missing(header),
+    let Some((mut user, wanted, parts)) = read(&room, request, &FORWARDED).await else {
+        return missing(FORWARDED.uri);
+    };
+    let entry = EntryPoint::Forward;
+    let answer = room.decide(entry, &mut user, &wanted).await.detach();
+    match answer.is_in() {
+        true => let_through(&room, StatusCode::OK, &answer, &user),
+        false => room.turn_away(entry, &answer, &user, &wanted, &parts.headers),
     }
 }
 
@@ -64,45 +81,19 @@ fn let_through(room: &WaitingRoom, code: StatusCode, answer: &Answer, user: &Use
     no_store(response)
 }
 
-/// A request that a proxy asks about, and whether its user may enter.
-struct Question {
-    wanted: PortalRequest,
-    user: User,
-    answer: Answer,
-    headers: HeaderMap,
-}
-
-impl Question {
-    /// Reads the question from the headers in which the proxy puts the request's path and method.
-    ///
-    /// # Errors
-    /// The name of the path's header, if it is missing or the sender isn't a trusted proxy.
-    async fn read(
-        room: &WaitingRoom,
-        request: Request,
-        path_header: &'static str,
-        method_header: &str,
-    ) -> Result<Self, &'static str> {
-        let (parts, body) = request.into_parts();
-        let (peer, headers) = (peer(&parts), &parts.headers);
-        let wanted = room
-            .requests
-            .forwarded_request(peer, headers, path_header, method_header);
-        let wanted = wanted.ok_or(path_header)?;
-        discard_body(headers, body).await;
-        let user = room.user(&parts);
-        let answer = room.admission.check(&user, Activity::User).await;
-        Ok(Self {
-            wanted,
-            user,
-            answer,
-            headers: parts.headers,
-        })
-    }
-
-    fn turn_away(&self, room: &WaitingRoom, entry: EntryPoint) -> Response {
-        room.turn_away(entry, &self.answer, &self.user, &self.wanted, &self.headers)
-    }
+/// Reads the request that a proxy asks about. Returns `None` if its path is missing, or the sender
+/// isn't a trusted proxy.
+async fn read(
+    room: &WaitingRoom,
+    request: Request,
+    names: &TargetHeaders,
+) -> Option<(User, PortalRequest, request::Parts)> {
+    let (parts, body) = request.into_parts();
+    let (reader, headers) = (&room.requests, &parts.headers);
+    let target = reader.forwarded_target(&parts, names)?;
+    let (user, wanted) = reader.portal_request(peer(&parts), Some(&target), headers);
+    discard_body(headers, body).await;
+    Some((user, wanted, parts))
 }
 
 fn missing(header: &str) -> Response {

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Form, Query, State};
+use axum::body::Bytes;
+use axum::extract::State;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
 use axum::http::{Method, StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+use super::parameters::Parameters;
 use crate::admission::{Activity, Answer};
 use crate::metrics::EntryPoint;
-use crate::page::{SESSION_JS, StatusText};
-use crate::request::{User, accepted_languages, is_cross_origin, local_path};
-use crate::responses::{
-    ENTER_PATH, INVITATION_PAUSE_S, enter_queue, no_store, repeat_request, see_other,
-};
+use crate::page::{Banner, SESSION_JS, StatusText};
+use crate::request::{User, accepted_languages, is_cross_origin};
+use crate::responses::{ENTER_PATH, enter_queue, no_store, repeat_request, see_other};
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::WaitingRoom;
 
@@ -24,6 +24,8 @@ const SESSION_PATH: &str = "/preau/session";
 const PASS_PATH: &str = "/preau/pass";
 /// Path to which browsers without a cookie come back with one.
 const BACK_PATH: &str = "/preau/pass/back";
+/// Time within which a browser follows a redirect, in seconds. A later request is from a bookmark.
+const REDIRECT_S: u64 = 10;
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
@@ -37,52 +39,17 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route("/preau/session.js", get(session_js))
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Parameters {
-    /// Path in the portal to which the user wants to go.
-    to: String,
-    /// Language that the user has chosen.
-    lang: Option<String>,
-    /// Present if the page polls by itself, while the user may be away.
-    look: Option<String>,
-    /// Proof of work for the invitation.
-    work: Option<String>,
-    /// State after the user has left: `over` or `lost`.
-    left: Option<String>,
-    /// Code of a pass. On the waiting page: the name of a [`PassForm`].
-    code: Option<String>,
-}
-
-impl Parameters {
-    fn to(&self) -> &str {
-        local_path(&self.to).unwrap_or("/")
-    }
-
-    /// Sends the browser to a path with the same `to` and `lang`, and with a code.
-    fn see_other(&self, path: &str, code: Option<&str>) -> Response {
-        let mut query = form_urlencoded::Serializer::new(String::new());
-        query.append_pair("to", self.to());
-        query.extend_pairs(code.map(|code| ("code", code)));
-        query.extend_pairs(self.lang.as_ref().map(|lang| ("lang", lang)));
-        see_other(&format!("{path}?{}", query.finish()))
-    }
-}
-
 /// Redeems the invitation in the cookie. Then it sends an admitted user on to the portal, and shows the others the
 /// page.
-async fn enter(
-    State(room): State<Arc<WaitingRoom>>,
-    Query(parameters): Query<Parameters>,
-    parts: request::Parts,
-) -> Response {
+async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    let parameters = Parameters::read(&parts, &[]);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
     let user = User {
         class: room.requests.class(&parts.headers, to),
         work: parameters.work.clone(),
         ..room.user(&parts)
     };
-    let answer = room.admission.check_or_arrive(&user).await;
+    let answer = room.admission.check_or_enter(&user).await;
     room.record(EntryPoint::Page, &answer, &user);
     let page = |status: &UserStatus| {
         let mut status = status.clone();
@@ -97,7 +64,14 @@ async fn enter(
         Answer::Status(status, _) => page(status),
         // The cookie is there, but its token has expired. The response sets a new one.
         Answer::Invitation(_) if !user.tokens.is_empty() => enter_queue(to),
-        Answer::Invitation(_) => page(&UserStatus::new(user_status::State::NoCookies)),
+        Answer::Invitation(_) => {
+            let now_s = jiff::Timestamp::now().as_second();
+            let tried_s = parameters.tried.as_ref().and_then(|text| text.parse().ok());
+            match tried_s.is_some_and(|tried_s| now_s.abs_diff(tried_s) <= REDIRECT_S) {
+                true => page(&UserStatus::new(user_status::State::NoCookies)),
+                false => parameters.see_other(ENTER_PATH, Some(("tried", &now_s.to_string()))),
+            }
+        }
     };
     room.set_cookie(&mut response, &answer, &user);
     response
@@ -108,28 +82,39 @@ struct PollBody {
     state: &'static str,
     ask_in_s: Option<u32>,
     left_s: Option<u32>,
+    /// Time until the session ends if the user stays idle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    idle_left_s: Option<u32>,
     page: StatusText,
+    /// Message that `session.js` shows instead of the page's title.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    banner: Option<Banner>,
 }
 
 /// Answers a poll of the page with the user's status as text.
-async fn poll(
-    State(room): State<Arc<WaitingRoom>>,
-    Query(parameters): Query<Parameters>,
-    parts: request::Parts,
-) -> Response {
-    let user = room.user(&parts);
+async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    let parameters = Parameters::read(&parts, &[]);
+    let user = User {
+        class: room.requests.class(&parts.headers, parameters.to()),
+        ..room.user(&parts)
+    };
     let activity = match parameters.look {
         Some(_) => Activity::Background,
         None => Activity::User,
     };
-    let answer = room.admission.check(&user, activity).await;
+    let joins = parameters.join.is_some() && !is_cross_origin(&parts.headers);
+    let answer = match joins {
+        true => room.admission.check_or_rejoin(&user).await,
+        false => room.admission.check(&user, activity).await,
+    };
+    if parameters.join.as_deref() == Some("elsewhere") && joins {
+        room.admission.expect_form(&user, &answer, parameters.to());
+    }
+    let idle = room.admission.idle_left(&user, &answer);
     room.record(EntryPoint::Page, &answer, &user);
     let status = match &answer {
         Answer::Status(status, _) => status.clone(),
-        Answer::Invitation(_) => UserStatus {
-            ask_in_s: Some(INVITATION_PAUSE_S),
-            ..UserStatus::new(user_status::State::Checking)
-        },
+        Answer::Invitation(_) => WaitingRoom::joining(),
     };
     let accepted = accepted_languages(&parts.headers);
     let language = room.page.language(parameters.lang.as_deref(), accepted);
@@ -137,7 +122,11 @@ async fn poll(
         state: answer.state_name(),
         ask_in_s: status.ask_in_s,
         left_s: status.left_s,
+        idle_left_s: idle.map(|(left_s, _)| left_s),
         page: room.page.status_text(&status, language),
+        banner: parameters
+            .banner
+            .and_then(|_| room.page.banner(status.state, idle, language)),
     };
     let mut response = Json(body).into_response();
     room.set_cookie(&mut response, &answer, &user);
@@ -164,8 +153,9 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
 async fn queue_again(
     State(room): State<Arc<WaitingRoom>>,
     parts: request::Parts,
-    Form(parameters): Form<Parameters>,
+    form: Bytes,
 ) -> Response {
+    let parameters = Parameters::read(&parts, &form);
     if is_cross_origin(&parts.headers) {
         return cross_origin();
     }
@@ -199,8 +189,9 @@ async fn queue_again(
 async fn take_pass(
     State(room): State<Arc<WaitingRoom>>,
     parts: request::Parts,
-    Form(parameters): Form<Parameters>,
+    form: Bytes,
 ) -> Response {
+    let parameters = Parameters::read(&parts, &form);
     let user = room.user(&parts);
     let code = parameters.code.as_deref().unwrap_or_default();
     if user.tokens.is_empty() {
@@ -210,8 +201,11 @@ async fn take_pass(
         // Mail programs open links to check them. They keep no cookies, and so don't come back and use up the pass.
         let mut response = match parts.method {
             // A typed code stays out of the address, and so out of the logs of proxies.
-            Method::POST => repeat_request(BACK_PATH),
-            _ => parameters.see_other(BACK_PATH, Some(code)),
+            Method::POST => match parts.uri.query() {
+                Some(query) => repeat_request(&format!("{BACK_PATH}?{query}")),
+                None => repeat_request(BACK_PATH),
+            },
+            _ => parameters.see_other(BACK_PATH, Some(("code", code))),
         };
         room.set_cookie(&mut response, &Answer::Invitation(None), &user);
         return response;
@@ -220,12 +214,13 @@ async fn take_pass(
         Some((proof, max_age_s)) => {
             let mut response = parameters.see_other(ENTER_PATH, None);
             let cookies = &room.requests.cookies;
-            if let Some(cookie) = cookies.set_pass(&proof, max_age_s, user.over_https) {
+            let cookie = cookies.set_pass(&proof, max_age_s, user.over_https);
+            if let Some(cookie) = WaitingRoom::for_browser(cookie, &user) {
                 response.headers_mut().append(SET_COOKIE, cookie);
             }
             response
         }
-        None => parameters.see_other(ENTER_PATH, Some(PassForm::Wrong.name())),
+        None => parameters.see_other(ENTER_PATH, Some(("code", PassForm::Wrong.name()))),
     }
 }
 
@@ -236,11 +231,8 @@ fn cross_origin() -> Response {
 }
 
 /// Shows the page of the session: the time left, and a button to end it.
-async fn session(
-    State(room): State<Arc<WaitingRoom>>,
-    Query(parameters): Query<Parameters>,
-    parts: request::Parts,
-) -> Response {
+async fn session(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    let parameters = Parameters::read(&parts, &[]);
     let user = room.user(&parts);
     let answer = room.admission.check(&user, Activity::Background).await;
     room.record(EntryPoint::Page, &answer, &user);

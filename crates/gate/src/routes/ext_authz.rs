@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::to_bytes;
+use axum::http::header::HOST;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::response::Response as HttpResponse;
 use tokio::net::{TcpListener, TcpStream};
@@ -17,9 +18,8 @@ use tonic::transport::server::{Connected, TcpConnectInfo, TcpIncoming};
 use tonic::{Request, Response, Status};
 
 use crate::address::{TrustedProxies, truncated};
-use crate::admission::Activity;
 use crate::metrics::EntryPoint;
-use crate::request::PortalRequest;
+use crate::request::Target;
 use crate::server::TimedStream;
 use crate::waiting_room::WaitingRoom;
 
@@ -33,7 +33,7 @@ use v3::authorization_server::{Authorization, AuthorizationServer};
 use v3::check_response::HttpResponse as Verdict;
 
 /// Largest page that the gate sends to Envoy, in bytes. All pages are smaller.
-const MAX_PAGE_BYTES: usize = 64 << 10;
+const MAX_PAGE_BYTES: usize = 1 << 20;
 /// Codes of `google.rpc.Code`.
 const OK: i32 = 0;
 const PERMISSION_DENIED: i32 = 7;
@@ -143,16 +143,27 @@ impl Authorization for ExtAuthz {
                 "attributes.request.http: missing; expected the user's HTTP request",
             )
         })?;
-        let headers = headers(&http);
+        let mut headers = headers(&http);
+        if let Ok(host) = HeaderValue::try_from(&http.host) {
+            headers.insert(HOST, host);
+        }
         // The other end of Envoy's connection: the user, or a proxy before Envoy.
         let source = attributes.source.and_then(|source| source.address);
         let source = source.and_then(|address| address.socket_address);
         let peer: Option<IpAddr> = source.and_then(|socket| socket.address.parse().ok());
         let room = &self.room;
-        let user = room.requests.user(peer.map(|ip| (ip, 0).into()), &headers);
-        let answer = room.admission.check(&user, Activity::User).await;
+        let target = Target {
+            method: http.method.parse().unwrap_or(Method::GET),
+            host: &http.host,
+            uri: http.path.as_bytes(),
+        };
+        let peer = peer.map(|ip| (ip, 0).into());
+        let (mut user, wanted) = room.requests.portal_request(peer, Some(&target), &headers);
+        let answer = room
+            .decide(EntryPoint::Envoy, &mut user, &wanted)
+            .await
+            .detach();
         let (code, verdict) = if answer.is_in() {
-            room.record(EntryPoint::Envoy, &answer, &user);
             let mut response = HttpResponse::default();
             room.set_cookie(&mut response, &answer, &user);
             let response_headers_to_add = header_options(response.headers());
@@ -161,8 +172,6 @@ impl Authorization for ExtAuthz {
             };
             (OK, Verdict::OkResponse(ok))
         } else {
-            let method = http.method.parse().unwrap_or(Method::GET);
-            let wanted = PortalRequest::new(&method, http.path.as_bytes(), &headers);
             let response = room.turn_away(EntryPoint::Envoy, &answer, &user, &wanted, &headers);
             let denied = denied_response(response).await;
             (PERMISSION_DENIED, Verdict::DeniedResponse(denied))

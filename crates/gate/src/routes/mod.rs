@@ -6,6 +6,7 @@ mod auth;
 mod browser;
 pub mod ext_authz;
 mod openapi;
+mod parameters;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,15 +23,14 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns a router for all paths below `/preau`. It accepts bodies of at most `body_bytes`.
 pub fn router(room: &Arc<WaitingRoom>, body_bytes: usize) -> Router {
-    let router = Router::new()
-        .merge(auth::router())
-        .merge(browser::router())
-        .merge(api::router());
+    let router = Router::new().merge(browser::router()).merge(api::router());
     router
         .layer(DefaultBodyLimit::max(body_bytes))
         .layer(map_request(async |request: Request| {
             request.map(|body| with_total_timeout(body, BODY_TIMEOUT))
         }))
+        // HAProxy sends the whole upload of a user who has to wait.
+        .merge(auth::router())
         .with_state(Arc::clone(room))
 }
 

@@ -8,9 +8,10 @@ use axum::http::header::EXPECT;
 use http_body_util::BodyExt as _;
 use tokio::time::timeout;
 
-/// Limits for reading a body. If it is larger or slower, its sender may lose the answer.
-const MAX_BYTES: usize = 16 << 20;
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// Limits for reading a body. If it is larger or slower, its sender may lose the answer. They fit an
+/// upload from a home, because the answer is the page that keeps it.
+const MAX_BYTES: usize = 256 << 20;
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Reads a body and drops it. If the gate closed the connection while the other end still sends, TCP would reset it and
 /// the answer would be lost: HAProxy and browsers would have nothing to show.

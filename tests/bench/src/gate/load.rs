@@ -368,7 +368,7 @@ impl Requester for FloodClient {
             from,
             header,
         };
-        expect(connection.send(request).await, &[200, 401, 429, 503]).map(drop)
+        expect(connection.send(request).await, &[200, 303, 401, 429, 503]).map(drop)
     }
 }
 

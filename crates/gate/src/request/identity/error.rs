@@ -1,7 +1,9 @@
 //! Reasons why the gate can't identify a person.
 
+use jsonwebtoken::errors::ErrorKind;
+
 /// Longest identity token, in bytes.
-pub const MAX_TOKEN_BYTES: usize = 4 << 10;
+pub const MAX_TOKEN_BYTES: usize = 32 << 10;
 
 /// Reason why the gate can't verify identity tokens, or ignores one.
 #[derive(Debug, thiserror::Error)]
@@ -39,4 +41,27 @@ pub enum IdentityError {
     /// The rate limit for forged tokens refuses the token.
     #[error("too many forged identity tokens come from this address or network")]
     TooMany,
+}
+
+impl IdentityError {
+    /// Reason for ignoring a token, in metrics and the log. It contains nothing of the token.
+    pub fn reason(&self) -> &'static str {
+        match self {
+            Self::TooLong => "too-long",
+            Self::NoKey | Self::File { .. } | Self::NoRandom => "unknown-key",
+            Self::NotBefore => "malformed",
+            Self::NoSubject => "missing-claim",
+            Self::TooMany => "rate-limit",
+            Self::Token(error) => match error.kind() {
+                ErrorKind::InvalidSignature => "signature",
+                ErrorKind::InvalidAlgorithm => "algorithm",
+                ErrorKind::ExpiredSignature => "expired",
+                ErrorKind::ImmatureSignature => "not-yet-valid",
+                ErrorKind::InvalidIssuer => "issuer",
+                ErrorKind::InvalidAudience => "audience",
+                ErrorKind::MissingRequiredClaim(_) => "missing-claim",
+                _ => "malformed",
+            },
+        }
+    }
 }

@@ -9,6 +9,7 @@ use axum::http::HeaderMap;
 use jsonwebtoken::errors::ErrorKind;
 
 use super::error::IdentityError;
+use super::ignored::IgnoredTokens;
 use super::verifier::{Identity, Person};
 use crate::config::{IdentityConfig, RateLimits};
 use crate::rate_limits::AddressLimiter;
@@ -20,6 +21,8 @@ const VALID_TOKENS: usize = 1 << 16;
 /// accepts from there only tokens that were valid lately.
 #[derive(Debug)]
 pub struct LimitedIdentity {
+    /// Tokens that gave no identity or no class.
+    pub ignored: IgnoredTokens,
     identity: Identity,
     forged: AddressLimiter,
     valid: ValidTokens,
@@ -67,6 +70,7 @@ impl LimitedIdentity {
         Ok(Self {
             identity: Identity::new(config)?,
             forged: AddressLimiter::new(rates),
+            ignored: IgnoredTokens::default(),
             valid: ValidTokens::new(),
             started: Instant::now(),
         })
@@ -89,9 +93,18 @@ impl LimitedIdentity {
         address: Option<IpAddr>,
         headers: &HeaderMap,
     ) -> Result<Option<Person>, IdentityError> {
-        let Some(token) = self.identity.token(headers) else {
-            return Ok(None);
-        };
+        let person = self
+            .identity
+            .first_valid(headers, |token| self.verify(address, token));
+        match &person {
+            Ok(Some(person)) if person.lacks_class_claim => self.ignored.count("no-class-claim"),
+            Ok(_) => {}
+            Err(error) => self.ignored.count(error.reason()),
+        }
+        person
+    }
+
+    fn verify(&self, address: Option<IpAddr>, token: &str) -> Result<Person, IdentityError> {
         let now = self.started.elapsed();
         let is_limited = address.is_some_and(|address| !self.forged.has_room(address, now));
         if is_limited && !self.valid.contains(token) {
@@ -110,7 +123,7 @@ impl LimitedIdentity {
             }
             _ => {}
         }
-        person.map(Some)
+        person
     }
 }
 

@@ -2,8 +2,13 @@
 
 use std::path::Path;
 
-use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, JwkSet};
-use jsonwebtoken::{Algorithm, DecodingKey, decode_header};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::errors::{Error, ErrorKind};
+use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyOperations, PublicKeyUse};
+use jsonwebtoken::{Algorithm, DecodingKey};
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::error::IdentityError;
 use crate::config::IdentityConfig;
@@ -12,6 +17,29 @@ use crate::config::IdentityConfig;
 pub const MAX_FILE_BYTES: u64 = 256 << 10;
 /// Shortest and longest secret, in bytes.
 const SECRET_BYTES: (usize, usize) = (32, 4 << 10);
+
+/// A JSON Web Key Set. The gate skips keys that it doesn't understand (RFC 7517, section 5).
+#[derive(Deserialize)]
+struct KeySet {
+    keys: Vec<Value>,
+}
+
+/// The part of a token's header that selects the key.
+#[derive(Deserialize)]
+struct Header {
+    alg: Algorithm,
+    kid: Option<String>,
+    crit: Option<Value>,
+}
+
+impl Header {
+    fn read(token: &str) -> Option<Self> {
+        let json = URL_SAFE_NO_PAD.decode(token.split('.').next()?).ok()?;
+        let header: Self = serde_json::from_slice(&json).ok()?;
+        // The gate knows no extension, and must refuse critical ones (RFC 7515, section 4.1.11).
+        header.crit.is_none().then_some(header)
+    }
+}
 
 /// Keys that verify identity tokens.
 pub enum Keys {
@@ -49,11 +77,16 @@ impl Keys {
     /// # Errors
     /// If the token has no valid header or no key fits it.
     pub fn find(&self, token: &str) -> Result<(&DecodingKey, Vec<Algorithm>), IdentityError> {
+        let header = Header::read(token).ok_or_else(|| Error::from(ErrorKind::InvalidToken))?;
         match self {
             Self::Secret(key) => Ok((key, vec![Algorithm::HS256])),
             Self::Public(keys) => {
-                let id = decode_header(token)?.kid;
-                let named = keys.iter().find(|(jwk, _)| jwk.common.key_id == id);
+                let id = header.kid;
+                // Keys of different types may share an id (RFC 7517, section 4.5).
+                let fits = |jwk| algorithms(jwk).is_some_and(|all| all.contains(&header.alg));
+                let named = keys
+                    .iter()
+                    .find(|(jwk, _)| jwk.common.key_id == id && fits(jwk));
                 let only = || keys.first().filter(|_| id.is_none() && keys.len() == 1);
                 let (jwk, key) = named.or_else(only).ok_or(IdentityError::NoKey)?;
                 Ok((key, algorithms(jwk).ok_or(IdentityError::NoKey)?))
@@ -67,7 +100,7 @@ fn read_secret(path: &Path) -> Result<Keys, IdentityError> {
     let expected = format!("{min} to {max} bytes");
     let refuse = |why: String| refuse("identity.secret", path, why, &expected);
     let text = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
-    let secret = text.trim();
+    let secret = text.trim_start_matches('\u{feff}').trim();
     if !(min..=max).contains(&secret.len()) {
         return Err(refuse(format!("{} bytes", secret.len())));
     }
@@ -83,8 +116,10 @@ fn read_key_set(path: &Path) -> Result<Keys, IdentityError> {
         return Err(refuse(why));
     }
     let text = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
-    let set: JwkSet = serde_json::from_str(&text).map_err(|error| refuse(error.to_string()))?;
+    let text = text.trim_start_matches('\u{feff}');
+    let set: KeySet = serde_json::from_str(text).map_err(|error| refuse(error.to_string()))?;
     let usable = set.keys.into_iter().filter_map(|jwk| {
+        let jwk = serde_json::from_value(jwk).ok().filter(is_for_signatures)?;
         algorithms(&jwk)?;
         let key = DecodingKey::from_jwk(&jwk).ok()?;
         Some((jwk, key))
@@ -94,6 +129,13 @@ fn read_key_set(path: &Path) -> Result<Keys, IdentityError> {
         return Err(refuse("no usable key".into()));
     }
     Ok(Keys::Public(usable))
+}
+
+fn is_for_signatures(jwk: &Jwk) -> bool {
+    let signs = |does: &_| matches!(does, KeyOperations::Verify | KeyOperations::Sign);
+    let operations = jwk.common.key_operations.as_ref();
+    jwk.common.public_key_use != Some(PublicKeyUse::Encryption)
+        && operations.is_none_or(|all| all.iter().any(signs))
 }
 
 /// Returns the algorithms with which a public key can sign; `None` if the gate doesn't support the key.

@@ -4,6 +4,7 @@
 
 mod error;
 mod forgery_limit;
+mod ignored;
 mod keys;
 #[cfg(test)]
 mod test_login;

@@ -56,11 +56,12 @@ fn subject_makes_the_person_and_unknown_classes_are_ignored() {
         let token = login.token(Some("ec"), &claims(others));
         identity.person(&bearer(&token)).unwrap().unwrap()
     };
-    let pupil = person(json!({}));
+    let pupil = person(json!({ "class": "pupil" }));
+    assert_eq!((pupil.key, &pupil.class), (person(json!({})).key, &None));
     assert_ne!(pupil.key, person(json!({ "sub": "another" })).key);
     for class in [
         json!("principal"),
-        json!(["teacher"]),
+        json!(["principal"]),
         json!(7),
         json!(null),
     ] {
@@ -239,4 +240,79 @@ fn people_of_two_issuers_never_share_a_key() {
     let apart = [("ab", "c"), ("a", "bc"), ("", "abc")];
     let [a, b, c] = apart.map(|(iss, sub)| person(json!({ "iss": iss, "sub": sub })));
     assert!(a != b && b != c && a != c);
+}
+
+#[test]
+fn class_is_found_in_lists_and_nested_claims() {
+    let login = Login::new();
+    let group = |nth| format!("cn=classe-{nth},ou=groupes,dc=ac-normandie,dc=example");
+    let groups: Vec<_> = (0..200).map(group).chain(["teacher".into()]).collect();
+    for (class_claim, others) in [
+        ("groups", json!({ "groups": groups })),
+        (
+            "realm_access.roles",
+            json!({ "realm_access": { "roles": [7, "teacher"] } }),
+        ),
+        (
+            "https://ent.example/role",
+            json!({ "https://ent.example/role": "teacher" }),
+        ),
+        (
+            "a.ent.fr.roles",
+            json!({ "a": { "ent.fr": { "roles": "teacher" } } }),
+        ),
+    ] {
+        let config = IdentityConfig {
+            class_claim: class_claim.into(),
+            ..login.config()
+        };
+        let token = login.token(Some("ec"), &claims(others));
+        let person = Identity::new(&config).unwrap().verify(&token).unwrap();
+        assert_eq!(person.class.as_deref(), Some("teachers"), "{class_claim}");
+    }
+}
+
+#[test]
+fn token_is_found_beside_other_cookies_and_credentials() {
+    let identity = Login::new().identity();
+    let mut beside_basic = by_header("cookie", &format!("id={RSA_TOKEN}"));
+    beside_basic.extend(by_header("authorization", "Basic YTpi"));
+    for headers in [
+        by_header("authorization", &format!("bEARER   {RSA_TOKEN}")),
+        by_header("cookie", &format!("matiere=géo; id={RSA_TOKEN}")),
+        by_header("cookie", &format!("id=\"{RSA_TOKEN}\"")),
+        by_header("cookie", &format!("id=; id=outdated; id={RSA_TOKEN}")),
+        beside_basic,
+    ] {
+        assert!(identity.person(&headers).unwrap().is_some(), "{headers:?}");
+    }
+}
+
+#[test]
+fn unsupported_keys_and_keys_for_encryption_are_skipped() {
+    let login = Login::new();
+    login.publish(&json!({ "keys": [
+        { "kty": "AKP", "alg": "ML-DSA-44", "pub": "AAAA" },
+        { "kty": "EC", "crv": "secp256k1", "x": "AAAA", "y": "AAAA" },
+        { "kty": "OKP", "crv": "Ed25519", "kid": "rsa", "x": "AAAA" },
+        { "kty": "RSA", "kid": "rsa", "use": "enc", "n": "AAAA", "e": "AQAB" },
+        { "kty": "RSA", "kid": "rsa", "n": RSA_N, "e": "AQAB" },
+    ] }));
+    assert!(login.identity().verify(RSA_TOKEN).is_ok());
+}
+
+#[test]
+fn ignored_tokens_are_counted_by_reason() {
+    let login = Login::new();
+    let identity = LimitedIdentity::new(&login.config(), &Default::default()).unwrap();
+    for others in [
+        json!({ "exp": 1 }),
+        json!({ "exp": 2 }),
+        json!({ "aud": "a" }),
+        json!({}),
+    ] {
+        let _ = identity.person(None, &bearer(&login.token(Some("ec"), &claims(others))));
+    }
+    let expected = [("audience", 1), ("expired", 2), ("no-class-claim", 1)];
+    assert_eq!(identity.ignored.counts(), expected);
 }

@@ -1,29 +1,35 @@
 //! Verifies identity tokens.
 
-use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
 use axum::http::HeaderMap;
-use axum::http::header::COOKIE;
 use jsonwebtoken::{Validation, decode};
 use ring::hmac;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::error::{IdentityError, MAX_TOKEN_BYTES};
 use super::keys::Keys;
 use crate::config::IdentityConfig;
+use crate::request::cookies::cookie_values;
+
+/// Maximum number of tokens that the gate verifies for one request.
+const MAX_TOKENS: usize = 3;
 
 /// Accepted difference between the issuer's clock and the gate's, in seconds.
 pub const LEEWAY_S: u64 = 30;
 
 /// A person, as the portal's login identifies them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Person {
     /// Keyed hash of the issuer and the subject. The gate doesn't keep these themselves.
     pub key: [u8; 16],
     /// The person's priority class in the pool.
     pub class: Option<String>,
+    /// Further classes, if the claim has several values. The one that enters first counts.
+    pub other_classes: Vec<String>,
+    /// Whether the token has no claim of the name that the settings give.
+    pub lacks_class_claim: bool,
 }
 
 /// Verifies identity tokens.
@@ -41,7 +47,7 @@ struct Claims {
     #[serde(default)]
     sub: String,
     #[serde(flatten)]
-    others: BTreeMap<String, Value>,
+    others: Map<String, Value>,
 }
 
 impl Identity {
@@ -74,25 +80,32 @@ impl Identity {
     /// # Errors
     /// If the token is invalid.
     pub fn person(&self, headers: &HeaderMap) -> Result<Option<Person>, IdentityError> {
-        self.token(headers)
-            .map(|token| self.verify(token))
-            .transpose()
+        self.first_valid(headers, |token| self.verify(token))
     }
 
-    /// Returns the identity token of a request, without verifying it.
-    pub fn token<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
-        if let Some(value) = headers.get(&self.config.header) {
-            let value = value.to_str().ok()?.trim();
-            let token = value.strip_prefix("Bearer ").unwrap_or(value);
-            return Some(token.trim_start());
+    /// Returns the person in the first token that `verify` accepts. The header may hold another
+    /// kind of credential, and a browser may keep an outdated cookie beside the current one.
+    pub(super) fn first_valid(
+        &self,
+        headers: &HeaderMap,
+        verify: impl Fn(&str) -> Result<Person, IdentityError>,
+    ) -> Result<Option<Person>, IdentityError> {
+        let lines = headers.get_all(&self.config.header).into_iter();
+        let in_header = lines.filter_map(|line| line.to_str().ok());
+        let in_cookie = self
+            .config
+            .cookie
+            .iter()
+            .flat_map(|name| cookie_values(headers, name));
+        let tokens = in_header.chain(in_cookie).filter_map(without_scheme);
+        let mut first_error = None;
+        for token in tokens.take(MAX_TOKENS) {
+            match verify(token) {
+                Ok(person) => return Ok(Some(person)),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
         }
-        let name = self.config.cookie.as_ref()?;
-        let lines = headers.get_all(COOKIE).into_iter();
-        let lines = lines.filter_map(|line| line.to_str().ok());
-        let pairs = lines.flat_map(|line| line.split(';'));
-        let mut pairs = pairs.filter_map(|pair| pair.trim().split_once('='));
-        let (_, token) = pairs.find(|(other, _)| other == name)?;
-        Some(token)
+        first_error.map_or(Ok(None), Err)
     }
 
     /// Returns the person in an identity token.
@@ -115,11 +128,21 @@ impl Identity {
         hash.update(claims.sub.as_bytes());
         let mut key = [0; 16];
         key.copy_from_slice(&hash.sign().as_ref()[..16]);
-        let class = claims.others.get(&self.config.class_claim);
-        let class = class.and_then(|class| self.config.classes.get(class.as_str()?));
+        let claim = find_claim(&claims.others, &self.config.class_claim);
+        let values = match claim {
+            Some(Value::Array(values)) => values.as_slice(),
+            Some(value) => std::slice::from_ref(value),
+            None => &[],
+        };
+        let mut classes = values.iter().filter_map(|value| match value {
+            Value::String(text) => self.config.classes.get(text),
+            other => self.config.classes.get(&other.to_string()),
+        });
         Ok(Person {
             key,
-            class: class.cloned(),
+            class: classes.next().cloned(),
+            other_classes: classes.cloned().collect(),
+            lacks_class_claim: claim.is_none() && !self.config.classes.is_empty(),
         })
     }
 
@@ -150,4 +173,21 @@ impl Identity {
             _ => Ok(claims),
         }
     }
+}
+
+/// Returns a token that stands alone or after `Bearer`, in any case (RFC 9110, section 11.1).
+fn without_scheme(value: &str) -> Option<&str> {
+    match value.trim().split_once([' ', '\t']) {
+        Some((scheme, token)) => scheme.eq_ignore_ascii_case("bearer").then(|| token.trim()),
+        None => Some(value.trim()).filter(|token| !token.is_empty()),
+    }
+}
+
+/// Finds a claim by a path such as `realm_access.roles`. Names may contain dots themselves.
+fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    claims.get(path).or_else(|| {
+        path.match_indices('.').find_map(|(dot, _)| {
+            find_claim(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..])
+        })
+    })
 }

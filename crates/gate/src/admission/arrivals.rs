@@ -1,0 +1,138 @@
+//! Gives a place or a session to users who show an invitation, or a token whose place is gone.
+
+use std::time::{Duration, Instant};
+
+use client::queue::NoEntry;
+use client::{FrontEnd, QueueAnswer};
+
+use super::lending::HOLD;
+use super::{Activity, Admission, Answer, Found, redemption_id};
+use crate::request::User;
+
+impl Admission {
+    /// Returns how a user stands. A user with an invitation redeems it for a place or a session.
+    pub async fn check_or_arrive(&self, user: &User) -> Answer {
+        match self.find(user, Activity::User).await {
+            Found::Gone(answer, _) => answer,
+            found => self.arrive(user, found),
+        }
+    }
+
+    /// Like [`Admission::check_or_arrive`]. A user whose place or session is gone gets a new one.
+    pub async fn check_or_rejoin(&self, user: &User) -> Answer {
+        self.arrive(user, self.find(user, Activity::User).await)
+    }
+
+    /// Like [`Admission::check_or_arrive`], but waits for a slot that may be moments away.
+    pub async fn check_or_enter(&self, user: &User) -> Answer {
+        let deadline = Instant::now() + HOLD;
+        match self.find(user, Activity::User).await {
+            Found::Gone(answer, _) => answer,
+            found => self.enter(user, found, deadline).await,
+        }
+    }
+
+    /// Gives a user a place if they have none, and waits for a slot that may be moments away.
+    pub(super) async fn enter(&self, user: &User, found: Found, deadline: Instant) -> Answer {
+        let shown = match &found {
+            Found::Place(_, token) => Some(token.clone()),
+            _ => None,
+        };
+        let answer = self.arrive(user, found);
+        if answer.is_known_here()
+            && !answer.is_in()
+            && let Some(front_end) = self.front_end.get()
+            && let Some(ticket) = answer.new_token().or(shown.as_ref())
+            && let Some(seat) = self.lender.await_entry(front_end, ticket, deadline).await
+        {
+            return self.statuses.for_queue_answer(seat, None);
+        }
+        answer
+    }
+
+    fn arrive(&self, user: &User, found: Found) -> Answer {
+        let Some(front_end) = self.front_end.get() else {
+            return found.into_answer();
+        };
+        let queue_answer = match found {
+            Found::Invitation(id, invitation) => {
+                let id = redemption_id(id, user);
+                if self.invitations.token(id).is_none() && !self.admits_newcomer(&invitation, user)
+                {
+                    return self.statuses.working(&invitation).into();
+                }
+                let arrive = || self.queue_by_class(front_end, user);
+                self.invitations
+                    .redeem(id, arrive, |token| front_end.poll(token))
+            }
+            Found::Gone(answer, Some(id)) => {
+                if let Err(wait) = self.count_stranger(user) {
+                    return self.statuses.rate_limited(wait).into();
+                }
+                if !self.admits_newcomer("", user) {
+                    return answer;
+                }
+                self.succeed(front_end, id, user)
+            }
+            found => return found.into_answer(),
+        };
+        let answer = match queue_answer {
+            Ok(answer) => self.statuses.for_queue_answer(answer, None),
+            Err(NoEntry::NotReady) => self.unreachable(),
+            Err(NoEntry::Full) => self.statuses.full().into(),
+            Err(NoEntry::Draining | NoEntry::NoSuchClass) => self.statuses.closed().into(),
+        };
+        self.remember_new(front_end, user, &answer);
+        answer
+    }
+
+    /// Gives a user whose place is gone a new one. A page sends many requests with the old token
+    /// at once, and they all get the same place.
+    fn succeed(&self, front_end: &FrontEnd, id: u64, user: &User) -> Result<QueueAnswer, NoEntry> {
+        self.successors
+            .update(redemption_id(id, user).into(), |successor| {
+                if let Some(Ok(answer)) = successor.as_ref().map(|token| front_end.poll(token)) {
+                    return Ok(answer);
+                }
+                let answer = self.queue_by_class(front_end, user)?;
+                if let QueueAnswer::Seated { seat: token, .. }
+                | QueueAnswer::Waiting { ticket: token, .. } = &answer
+                {
+                    *successor = Some(token.clone());
+                }
+                Ok(answer)
+            })
+    }
+
+    pub(super) fn remember_new(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
+        if let (Some(person), Some(token)) = (&user.person, answer.new_token()) {
+            self.remember(front_end, person, token);
+        }
+    }
+
+    /// Counts a newcomer, and returns whether they have done the work that is wanted now.
+    pub(super) fn admits_newcomer(&self, invitation: &str, user: &User) -> bool {
+        let (work, now) = (user.work.as_deref(), self.started.elapsed());
+        let is_wanted = self
+            .front_end
+            .get()
+            .is_some_and(FrontEnd::wants_proof_of_work);
+        self.proof_of_work
+            .admits(invitation, work, user.address, is_wanted, now)
+    }
+
+    /// Refuses a user without a ticket or a seat if too many come from the same address.
+    pub(super) fn limit_strangers(&self, user: &User, found: Found) -> Found {
+        if let Found::Invitation(..) | Found::Nothing = found
+            && let Err(wait) = self.count_stranger(user)
+        {
+            return Found::NoPlace(self.statuses.rate_limited(wait).into());
+        }
+        found
+    }
+
+    pub(super) fn count_stranger(&self, user: &User) -> Result<(), Duration> {
+        let count = |address| self.new_users.acquire(address, self.started.elapsed());
+        user.address.map_or(Ok(()), count)
+    }
+}

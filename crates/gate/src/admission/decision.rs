@@ -1,0 +1,280 @@
+//! Decides about a request to the portal: while there is room it passes, whoever sends it.
+
+use std::time::{Duration, Instant};
+
+use client::FrontEnd;
+use client::tokens::{Kind, unverified_id};
+
+use super::hints::Hint;
+use super::lending::{Borrowed, HOLD};
+use super::{Activity, Admission, Answer, Found};
+use crate::config::Action;
+use crate::request::{PortalRequest, RequestKind, User};
+use crate::user_status::{State, UserStatus};
+
+/// Time for which a request keeps a borrowed slot if the gate can't see its end.
+const ASSUMED_REQUEST: Duration = Duration::from_secs(1);
+/// Redirects by which a script's submission keeps waiting for a slot. Browsers follow 20.
+const MAX_REPEATS: u64 = 7;
+
+/// Decision about a request to the portal. It passes if the answer [is in](Answer::is_in).
+#[derive(Debug)]
+pub struct Decision {
+    /// How the user stands, and their new token.
+    pub answer: Answer,
+    /// What the decision rests on.
+    pub basis: Basis,
+}
+
+/// What a decision rests on.
+#[derive(Debug)]
+pub enum Basis {
+    /// The user's session, or the lack of one.
+    Session,
+    /// A slot for this request.
+    Loan(Borrowed),
+    /// The session of the browser that left out its cookie.
+    SameDevice,
+    /// The request needs no slot.
+    Bypass,
+}
+
+impl Decision {
+    fn pass(basis: Basis) -> Self {
+        let answer = UserStatus::new(State::Seated).into();
+        Self { answer, basis }
+    }
+
+    /// Name in metrics and in the log.
+    pub fn name(&self) -> &'static str {
+        match self.basis {
+            Basis::Session => self.answer.state_name(),
+            Basis::Loan(_) => "borrowed",
+            Basis::SameDevice => "same-device",
+            Basis::Bypass => "bypass",
+        }
+    }
+
+    /// Returns the answer for a proxy that passes the request on by itself.
+    pub fn detach(self) -> Answer {
+        if let Basis::Loan(slot) = self.basis {
+            tokio::spawn(async move {
+                tokio::time::sleep(ASSUMED_REQUEST).await;
+                drop(slot);
+            });
+        }
+        self.answer
+    }
+}
+
+impl From<Answer> for Decision {
+    fn from(answer: Answer) -> Self {
+        let basis = Basis::Session;
+        Self { answer, basis }
+    }
+}
+
+impl Admission {
+    /// Decides about a request to the portal. This may take a few seconds if few slots are free.
+    pub async fn decide(&self, user: &mut User, wanted: &PortalRequest) -> Decision {
+        if let Some(observer) = &self.observer {
+            let (answer, basis) = (observer.observe(user, wanted), Basis::Bypass);
+            return Decision { answer, basis };
+        }
+        if wanted.action == Some(Action::Bypass) {
+            return Decision::pass(Basis::Bypass);
+        }
+        let deadline = Instant::now() + HOLD;
+        let kept = self.add_kept_token(user, wanted);
+        let found = self.find_place(user, activity(wanted)).await;
+        let decision = match (found, self.front_end.get()) {
+            (Found::Place(answer, token), _) if answer.is_in() => {
+                user.set_token(token);
+                answer.into()
+            }
+            // Boxed, so that the requests of seated users don't carry its large state.
+            (found, Some(front_end)) => {
+                Box::pin(self.without_seat(front_end, user, wanted, found, deadline)).await
+            }
+            (_, None) => self.unreachable().into(),
+        };
+        self.keep_token(user, kept, &decision.answer);
+        let seat = match decision.basis {
+            Basis::Session if decision.answer.is_in() => decision.answer.token_of(user),
+            Basis::Loan(_) if wanted.kind == RequestKind::Page => decision.answer.new_token(),
+            _ => None,
+        };
+        if let Some(id) = seat.and_then(|seat| unverified_id(seat)) {
+            self.hints.set(
+                Hint::Seat {
+                    device: user.device,
+                },
+                id,
+            );
+            // Another site must not send a user back to the queue.
+            if wanted.action == Some(Action::Logout) && !wanted.is_cross_site {
+                Box::pin(self.leave(user)).await;
+            }
+        }
+        decision
+    }
+
+    /// Returns the answer for a request that [`Admission::decide`] has just refused.
+    pub async fn explain(&self, user: &mut User, wanted: &PortalRequest) -> Answer {
+        self.add_kept_token(user, wanted);
+        match wanted.kind {
+            RequestKind::Form => self.check_or_arrive(user).await,
+            _ => self.check(user, activity(wanted)).await,
+        }
+    }
+
+    async fn without_seat(
+        &self,
+        front_end: &FrontEnd,
+        user: &User,
+        wanted: &PortalRequest,
+        found: Found,
+        deadline: Instant,
+    ) -> Decision {
+        if self.is_of_seated_device(front_end, user, wanted) {
+            return Decision::pass(Basis::SameDevice);
+        }
+        let found = self.limit_strangers(user, found);
+        if matches!(found, Found::NoPlace(_)) {
+            return found.into_answer().into();
+        }
+        let class = self.arrival_class(front_end, user);
+        let has_room = front_end.may_have_room(&class);
+        let may_begin = activity(wanted) == Activity::User;
+        // An app can't press the button that joins the queue.
+        let is_app = user.credential.is_some() && wanted.kind == RequestKind::Other;
+        let answer = match found {
+            Found::Place(..) if may_begin => self.enter(user, found, deadline).await,
+            Found::Gone(..) | Found::Invitation(..) if may_begin && (has_room || is_app) => {
+                self.enter(user, found, deadline).await
+            }
+            Found::Gone(..) | Found::Invitation(..) | Found::Nothing if has_room => {
+                match self.lend(front_end, user, wanted, &class, deadline).await {
+                    Some(loan) => return loan,
+                    None => found.into_answer(),
+                }
+            }
+            _ => found.into_answer(),
+        };
+        if answer.is_in() {
+            return answer.into();
+        }
+        if let Some(seat) = late_seat(user, wanted) {
+            self.hints.take(Hint::Delivered { seat });
+            if let Some(slot) = self.lender.lend_late(front_end, seat, deadline).await {
+                self.hints.take(Hint::Repeats { seat });
+                if wanted.kind == RequestKind::Form {
+                    self.hints.set(Hint::Delivered { seat }, 1);
+                }
+                return Decision::pass(Basis::Loan(slot));
+            }
+        }
+        // The browser keeps a form until its user's turn, so the user needs a place.
+        match wanted.kind {
+            RequestKind::Form if !user.tokens.is_empty() => self.check_or_rejoin(user).await.into(),
+            _ => answer.into(),
+        }
+    }
+
+    async fn lend(
+        &self,
+        front_end: &FrontEnd,
+        user: &User,
+        wanted: &PortalRequest,
+        class: &str,
+        deadline: Instant,
+    ) -> Option<Decision> {
+        if !self.admits_newcomer("", user)
+            || !user.tokens.is_empty() && self.count_stranger(user).is_err()
+        {
+            return None;
+        }
+        let may_begin = activity(wanted) == Activity::User;
+        let gets_cookie = wanted.kind != RequestKind::Other && !user.skip_cookie;
+        let is_known = user.credential.is_some() || user.person.is_some();
+        let awaits_cookie = may_begin && (gets_cookie || is_known);
+        let (slot, seat) = self
+            .lender
+            .lend(front_end, class, awaits_cookie, deadline)
+            .await?;
+        let mut decision = Decision::pass(Basis::Loan(slot));
+        if may_begin {
+            decision.answer = self.statuses.for_queue_answer(seat, None);
+            self.remember_new(front_end, user, &decision.answer);
+        }
+        Some(decision)
+    }
+
+    /// Whether a browser that is in has left out its cookie, as it must for some requests.
+    fn is_of_seated_device(
+        &self,
+        front_end: &FrontEnd,
+        user: &User,
+        wanted: &PortalRequest,
+    ) -> bool {
+        let is_stranger = user.tokens.is_empty();
+        let is_anonymous = is_stranger && user.credential.is_none() && user.person.is_none();
+        let (device, path) = (user.device, wanted.path.as_str());
+        let seat = match wanted.kind {
+            RequestKind::Form if is_stranger => self.hints.take(Hint::Form { device, path }),
+            _ if is_anonymous && wanted.is_anonymous_part => self.hints.get(Hint::Seat { device }),
+            _ => None,
+        };
+        let now = self.started.elapsed();
+        seat.is_some_and(|id| front_end.is_seated(id) && self.parts.acquire(id, now).is_ok())
+    }
+
+    /// Lets a user who is in send another site's form once, although it comes without the cookie.
+    pub fn expect_form(&self, user: &User, answer: &Answer, path: &str) {
+        if let Some(id) = self.session_id(user, answer) {
+            let device = user.device;
+            self.hints.set(Hint::Form { device, path }, id);
+        }
+    }
+
+    /// Whether a refused submission may still get a slot if its client keeps the ended seat.
+    pub fn may_submit_late(&self, user: &User, wanted: &PortalRequest) -> bool {
+        let both = self.front_end.get().zip(late_seat(user, wanted));
+        both.is_some_and(|(front_end, seat)| front_end.may_lend_late(seat))
+    }
+
+    /// Counts a redirect that lets a script's submission wait longer; `false` after too many.
+    pub fn count_repeat(&self, user: &User, wanted: &PortalRequest) -> bool {
+        let Some(seat) = late_seat(user, wanted).filter(|_| wanted.is_same_origin) else {
+            return false;
+        };
+        let repeats = self.hints.take(Hint::Repeats { seat }).unwrap_or(0);
+        if repeats < MAX_REPEATS {
+            self.hints.set(Hint::Repeats { seat }, repeats + 1);
+        }
+        repeats < MAX_REPEATS
+    }
+
+    /// Whether the user has yet to learn that their form reached the portal after the session's end.
+    pub fn take_delivery(&self, user: &User) -> bool {
+        let seat = user.tokens.first();
+        seat.is_some_and(|seat| self.hints.take(Hint::Delivered { seat }).is_some())
+    }
+}
+
+/// Logouts and background requests begin no session.
+fn activity(wanted: &PortalRequest) -> Activity {
+    match wanted.action {
+        None => Activity::User,
+        Some(_) => Activity::Background,
+    }
+}
+
+/// Returns the seat with which a request hands in work, or logs out of a shared computer.
+fn late_seat<'a>(user: &'a User, wanted: &PortalRequest) -> Option<&'a str> {
+    let is_urgent = wanted
+        .action
+        .map_or(wanted.is_submission, |action| action == Action::Logout);
+    let seat = user.tokens.first()?.as_str();
+    (is_urgent && Kind::of(seat) == Some(Kind::Seat)).then_some(seat)
+}

@@ -1,0 +1,64 @@
+//! Small facts about recent requests, in a fixed amount of memory and without locks.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Each cell has 16 bytes, so that the table takes 4 MiB.
+const CELLS: usize = 1 << 18;
+
+/// What a hint is about.
+#[derive(Debug, Clone, Copy, Hash)]
+pub enum Hint<'a> {
+    /// The id of the last session that a device has used.
+    Seat { device: u64 },
+    /// The id of the session whose device is about to send another site's form again.
+    Form { device: u64, path: &'a str },
+    /// How often a script has repeated a submission with this ended seat.
+    Repeats { seat: &'a str },
+    /// The last form with this ended seat has reached the portal.
+    Delivered { seat: &'a str },
+}
+
+/// A cache in which each hint has one cell, where another hint can replace it.
+#[derive(Debug)]
+pub struct Hints {
+    hasher: RandomState,
+    /// The value, and its XOR with the hint's hash. Halves of two writes don't fit together.
+    cells: Box<[[AtomicU64; 2]]>,
+}
+
+impl Default for Hints {
+    fn default() -> Self {
+        Self {
+            hasher: RandomState::new(),
+            cells: (0..CELLS).map(|_| Default::default()).collect(),
+        }
+    }
+}
+
+impl Hints {
+    pub fn set(&self, hint: Hint<'_>, new: u64) {
+        let ([value, check], hash) = self.cell(hint);
+        value.store(new, Relaxed);
+        check.store(new ^ hash, Relaxed);
+    }
+
+    pub fn get(&self, hint: Hint<'_>) -> Option<u64> {
+        let ([value, check], hash) = self.cell(hint);
+        Some(value.load(Relaxed)).filter(|value| value ^ hash == check.load(Relaxed))
+    }
+
+    /// Removes a hint. Of several callers, one gets its value.
+    pub fn take(&self, hint: Hint<'_>) -> Option<u64> {
+        let ([value, check], hash) = self.cell(hint);
+        let value = value.load(Relaxed);
+        let taken = check.compare_exchange(value ^ hash, value, Relaxed, Relaxed);
+        taken.is_ok().then_some(value)
+    }
+
+    fn cell(&self, hint: Hint<'_>) -> (&[AtomicU64; 2], u64) {
+        let hash = self.hasher.hash_one(hint);
+        (&self.cells[hash as usize % CELLS], hash)
+    }
+}

@@ -1,0 +1,212 @@
+//! Settings that treat some requests differently: rules, and the credentials of apps.
+
+use std::net::IpAddr;
+
+use axum::http::{HeaderName, Method};
+use ipnet::IpNet;
+use serde::{Deserialize, Serialize};
+
+use super::error::{ConfigError, check_text};
+
+/// What a rule does with a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Action {
+    /// The request reaches the portal without a slot.
+    Bypass,
+    /// The request needs a slot, but neither begins a session nor keeps one alive.
+    Background,
+    /// The request ends its user's session.
+    Logout,
+}
+
+/// A rule for the requests that meet all of its conditions.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rule {
+    /// What happens to the requests.
+    pub action: Action,
+    /// Host name, without a port.
+    pub host: Option<String>,
+    /// A path, which includes the paths below it.
+    pub path: Option<String>,
+    /// One parameter of the query, as `name=value`.
+    pub query: Option<String>,
+    /// Methods, of which the request must have one.
+    pub methods: Option<Vec<String>>,
+    /// Networks, from one of which the request must come.
+    pub networks: Option<Vec<Network>>,
+}
+
+/// A network, or one address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String")]
+pub struct Network(pub IpNet);
+
+impl TryFrom<String> for Network {
+    type Error = ConfigError;
+
+    fn try_from(text: String) -> Result<Self, ConfigError> {
+        let address = || text.trim().parse::<IpAddr>().map(IpNet::from);
+        let network = text.trim().parse().or_else(|_| address());
+        let expected = "a network such as 10.0.0.0/8, or one address";
+        let refuse = |_| ConfigError::new("rules.networks", format!("{text:?}"), expected);
+        network.map(Self).map_err(refuse)
+    }
+}
+
+impl Rule {
+    pub(super) fn validate(&self) -> Result<(), ConfigError> {
+        if let Some(host) = &self.host {
+            let expected = "a host name without scheme, port or *, such as cdn.ent.example";
+            require("rules.host", host, is_host_name(host), expected)?;
+        }
+        if let Some(path) = &self.path {
+            let is_plain = path.starts_with('/')
+                && path.trim() == path
+                && !path.contains(['?', '*', '%', '#', '\\'])
+                && !path.contains("//")
+                && !path.split('/').any(|part| matches!(part, "." | ".."));
+            let expected = "a plain path such as /public/, without * or %. It includes the paths \
+                below it; a parameter goes into rules.query";
+            require("rules.path", path, is_plain, expected)?;
+        }
+        if let Some(query) = &self.query {
+            let is_pair = query.find('=').is_some_and(|at| at > 0)
+                && query.trim() == query
+                && !query.contains(['&', '?']);
+            require(
+                "rules.query",
+                query,
+                is_pair,
+                "one parameter, such as do=logout",
+            )?;
+        }
+        for method in self.methods.iter().flatten() {
+            let is_method = method != "*" && method.parse::<Method>().is_ok();
+            require("rules.methods", method, is_method, "a method, such as GET")?;
+        }
+        let lists = [
+            ("rules.methods", self.methods.as_ref().map(Vec::len)),
+            ("rules.networks", self.networks.as_ref().map(Vec::len)),
+        ];
+        if let Some((field, _)) = lists.iter().find(|(_, length)| *length == Some(0)) {
+            return Err(ConfigError::new(
+                field,
+                "[]",
+                "at least one, or no such line",
+            ));
+        }
+        let has_text = self.host.is_some() || self.path.is_some() || self.query.is_some();
+        if !has_text && self.methods.is_none() && self.networks.is_none() {
+            let expected = "at least one of host, path, query, methods and networks";
+            return Err(ConfigError::new("rules", "only an action", expected));
+        }
+        Ok(())
+    }
+}
+
+/// Where an app that keeps no cookie of the gate sends its own secret, such as a login token.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Credential {
+    /// The header of this name.
+    Header(String),
+    /// The cookie of this name.
+    Cookie(String),
+    /// The query parameter of this name.
+    Query(String),
+}
+
+impl Credential {
+    pub(super) fn validate(&self) -> Result<(), ConfigError> {
+        let (Self::Header(name) | Self::Cookie(name) | Self::Query(name)) = self;
+        let is_name = name.parse::<HeaderName>().is_ok();
+        require(
+            "credentials",
+            name,
+            is_name,
+            "a name alone, such as Authorization",
+        )
+    }
+}
+
+/// Checks an origin whose pages may show the waiting page in a frame.
+pub(super) fn check_frame_origin(origin: &str) -> Result<(), ConfigError> {
+    let authority = origin
+        .strip_prefix("https://")
+        .or(origin.strip_prefix("http://"));
+    let is_origin = authority.is_some_and(|authority| {
+        let authority = authority.strip_suffix('/').unwrap_or(authority);
+        let (host, port) = authority.split_once(':').unwrap_or((authority, "443"));
+        is_host_name(host.strip_prefix("*.").unwrap_or(host)) && port.parse::<u16>().is_ok()
+    });
+    let expected = "an origin without a path, such as https://ent.example or https://*.ent.example";
+    require("frame_origins", origin, is_origin, expected)
+}
+
+fn is_host_name(host: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+    !host.is_empty() && host.chars().all(is_plain)
+}
+
+fn require(field: &str, given: &str, is_valid: bool, expected: &str) -> Result<(), ConfigError> {
+    check_text(field, given)?;
+    match is_valid {
+        true => Ok(()),
+        false => Err(ConfigError::new(field, format!("{given:?}"), expected)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn rules_that_could_never_apply_are_refused_with_their_field() {
+        for (field, value) in [
+            ("host", json!("https://ent.example")),
+            ("host", json!("ent.example:8443")),
+            ("path", json!("public/")),
+            ("path", json!("/public/*")),
+            ("path", json!("/public/ ")),
+            ("path", json!("/doku.php?do=logout")),
+            ("query", json!("a=1&b=2")),
+            ("methods", json!(["GET, POST"])),
+            ("methods", json!([])),
+            ("networks", json!([])),
+            ("networks", json!(["10.0.0.*"])),
+        ] {
+            let rule = serde_json::from_value::<Rule>(json!({ "action": "bypass", field: value }));
+            let error = match rule {
+                Ok(rule) => rule.validate().unwrap_err().to_string(),
+                Err(error) => error.to_string(),
+            };
+            assert!(error.starts_with(&format!("rules.{field}: ")), "{error}");
+        }
+    }
+
+    #[test]
+    fn frame_origins_add_nothing_else_to_the_policy() {
+        for good in [
+            "https://ent.example/",
+            "https://*.ent.example",
+            "http://localhost:81",
+        ] {
+            assert_eq!(check_frame_origin(good), Ok(()));
+        }
+        for bad in [
+            "*",
+            "ent.example",
+            "https://a; script-src *",
+            "https://a/b",
+            "https://*",
+        ] {
+            assert!(check_frame_origin(bad).is_err(), "{bad}");
+        }
+    }
+}

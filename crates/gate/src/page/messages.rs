@@ -1,0 +1,93 @@
+//! What users read about their work: a form that they submitted, or a page that they are on.
+
+use serde::Serialize;
+
+use super::Page;
+use super::texts::Language;
+use crate::user_status::State;
+
+/// What became of a form that a user submitted without a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Submission {
+    /// The browser keeps it, and the page sends it again when the user is in.
+    Kept,
+    /// The browser keeps it, and the user sends it again with the reload button. A reload by
+    /// script would make another site's form look like one of the portal's own.
+    KeptFromElsewhere,
+    /// It has reached the portal.
+    Delivered,
+}
+
+/// Texts of a page that keeps a form.
+pub(super) struct KeptTexts {
+    /// Value of the polls' parameter `join`.
+    pub from: &'static str,
+    pub waiting: String,
+    pub turn: String,
+    pub without_script: String,
+    pub queue_link: String,
+}
+
+/// A message that `session.js` shows on a page of the portal.
+#[derive(Debug, Serialize)]
+pub struct Banner {
+    title: String,
+    text: String,
+    /// Label of the button that keeps the session, or asks for a new one.
+    stay: Option<String>,
+    close: String,
+}
+
+impl Page {
+    pub(super) fn kept_texts(
+        &self,
+        submission: Submission,
+        language: &Language,
+    ) -> Option<KeptTexts> {
+        let text = |id| self.translator(language).text(id, &[]);
+        let (from, waiting, turn) = match submission {
+            Submission::Kept => ("here", "kept", "kept-turn"),
+            Submission::KeptFromElsewhere => ("elsewhere", "kept-elsewhere", "kept-elsewhere-turn"),
+            Submission::Delivered => return None,
+        };
+        Some(KeptTexts {
+            from,
+            waiting: text(waiting),
+            turn: text(turn),
+            without_script: text("kept-without-script"),
+            queue_link: text("kept-queue"),
+        })
+    }
+
+    /// Returns the message for a user who is idle or no longer in. `idle` has the seconds that an
+    /// idle user has left, and whether to warn them.
+    pub(crate) fn banner(
+        &self,
+        state: State,
+        idle: Option<(u32, bool)>,
+        language: &Language,
+    ) -> Option<Banner> {
+        let translator = self.translator(language);
+        let text = |id| translator.text(id, &[]);
+        let (title, body, stay) = match (state, idle) {
+            (State::Seated, Some((left_s, true))) => {
+                let time = [("time", translator.duration(left_s).into())];
+                (
+                    "idle-title",
+                    translator.text("idle-what", &time),
+                    Some("idle-stay"),
+                )
+            }
+            _ if state.is_gone() => ("over-title", text("unsaved"), Some("again")),
+            _ if state.is_queued_here() => ("waiting-title", text("unsaved"), None),
+            _ => return None,
+        };
+        Some(Banner {
+            title: text(title),
+            text: body,
+            stay: stay.map(text),
+            close: text("close"),
+        })
+    }
+}

@@ -1,0 +1,157 @@
+//! Finds the operator's rule for a request.
+
+use std::borrow::Cow;
+use std::net::IpAddr;
+
+use axum::http::Method;
+use percent_encoding::percent_decode;
+
+use crate::config::{Action, Rule};
+
+/// Method and URL of a request to the portal, as its client sent them.
+#[derive(Debug, Clone)]
+pub struct Target<'a> {
+    /// The method.
+    pub method: Method,
+    /// The host, which may have a port.
+    pub host: &'a str,
+    /// Path and query.
+    pub uri: &'a [u8],
+}
+
+impl Target<'_> {
+    fn path_and_query(&self) -> (&[u8], &[u8]) {
+        let mut parts = self.uri.splitn(2, |byte| *byte == b'?');
+        (
+            parts.next().unwrap_or_default(),
+            parts.next().unwrap_or_default(),
+        )
+    }
+
+    /// Returns the values of a query parameter.
+    pub fn parameter(&self, name: &str) -> impl Iterator<Item = Cow<'_, str>> {
+        let pairs = form_urlencoded::parse(self.path_and_query().1);
+        pairs.filter_map(move |(own, value)| (own == name).then_some(value))
+    }
+
+    /// Returns the action of the first rule that applies to a request from this address.
+    pub fn action(&self, rules: &[Rule], address: Option<IpAddr>) -> Option<Action> {
+        if rules.is_empty() {
+            return None;
+        }
+        let path = plain_path(self.path_and_query().0);
+        let host = self.host.split(':').next().unwrap_or_default();
+        let host = host.trim_end_matches('.');
+        let is_method = |method: &String| method.eq_ignore_ascii_case(self.method.as_str());
+        let is_path = |wanted: &str| path.as_ref().is_some_and(|path| is_below(path, wanted));
+        let applies = |rule: &&Rule| {
+            rule.host
+                .as_ref()
+                .is_none_or(|own| own.eq_ignore_ascii_case(host))
+                && rule.path.as_deref().is_none_or(is_path)
+                && rule.query.as_ref().is_none_or(|pair| self.has_pair(pair))
+                && rule
+                    .methods
+                    .as_ref()
+                    .is_none_or(|all| all.iter().any(is_method))
+                && rule.networks.as_ref().is_none_or(|all| {
+                    address.is_some_and(|address| all.iter().any(|net| net.0.contains(&address)))
+                })
+        };
+        rules.iter().find(applies).map(|rule| rule.action)
+    }
+
+    /// Portals disagree on which value of a repeated parameter counts, so all must match.
+    fn has_pair(&self, pair: &str) -> bool {
+        form_urlencoded::parse(pair.as_bytes()).all(|(name, wanted)| {
+            let mut values = self.parameter(&name).peekable();
+            values.peek().is_some() && values.all(|value| value == wanted)
+        })
+    }
+}
+
+fn is_below(path: &str, wanted: &str) -> bool {
+    let rest = path.strip_prefix(wanted);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || wanted.ends_with('/'))
+}
+
+/// Decodes a path; `None` if servers disagree on where it leads. Tomcat reads `..;` as `..`, IIS
+/// reads `\` as `/`, and some chains of proxies decode twice. No normal form is right for all.
+pub fn plain_path(raw: &[u8]) -> Option<Cow<'_, str>> {
+    let path = percent_decode(raw).decode_utf8().ok()?;
+    let slashes = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == b'/').count();
+    let is_dots = |segment: &str| {
+        let name = segment.split([';', '?', '#']).next().unwrap_or_default();
+        name.contains('.') && name.trim_matches(['.', ' ']).is_empty()
+    };
+    let is_plain = path.starts_with('/')
+        && slashes(raw) == slashes(path.as_bytes())
+        && percent_decode(path.as_bytes()).eq(path.bytes())
+        && !path.contains("%u")
+        && !path.contains(|c: char| c == '\\' || c.is_control())
+        && !path.split('/').any(is_dots);
+    is_plain.then_some(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn action(method: Method, host: &str, uri: &str, from: &str) -> Option<Action> {
+        let rules = json!([
+            { "action": "background", "path": "/public/chat" },
+            { "action": "bypass", "path": "/public/" },
+            { "action": "bypass", "path": "/élèves", "methods": ["get"] },
+            { "action": "logout", "query": "do=logout" },
+            { "action": "bypass", "host": "cdn.example", "networks": ["10.0.0.0/8", "::1"] },
+        ]);
+        let rules: Vec<Rule> = serde_json::from_value(rules).unwrap();
+        let uri = uri.as_bytes();
+        Target { method, host, uri }.action(&rules, from.parse().ok())
+    }
+
+    fn get(uri: &str) -> Option<Action> {
+        action(Method::GET, "ent.example", uri, "")
+    }
+
+    #[test]
+    fn first_rule_whose_conditions_all_hold_counts() {
+        assert_eq!(get("/public/chat/7"), Some(Action::Background));
+        for uri in [
+            "/public/chats",
+            "/p%75blic/a..b?x=/../",
+            "/%C3%A9l%C3%A8ves",
+        ] {
+            assert_eq!(get(uri), Some(Action::Bypass), "{uri}");
+        }
+        assert_eq!(action(Method::POST, "", "/élèves", ""), None);
+        assert_eq!(get("/?id=1&do=logout"), Some(Action::Logout));
+        assert_eq!(get("/?do=logout&do=edit"), None);
+        let from = |address| action(Method::GET, "CDN.example.:8443", "/", address);
+        let bypass = Some(Action::Bypass);
+        assert_eq!(
+            ["10.1.2.3", "::1", "192.0.2.1", ""].map(from),
+            [bypass, bypass, None, None]
+        );
+    }
+
+    #[test]
+    fn paths_that_may_leave_a_folder_match_no_rule_for_it() {
+        let ways = r"../ %2e%2E/ .%2e/ ..%2f %252e%252e/ ..;a/ ..%3b/ ..\ ..%5c ..%20/ ..%00/
+            %c0%ae%c0%ae/ %u002e%u002e/ a/../../ .../ ..# ..%09/";
+        for way in ways.split_whitespace() {
+            assert_eq!(get(&format!("/public/{way}private")), None, "{way}");
+        }
+        for uri in [
+            "/public%2fa",
+            "/publicity",
+            "/private/../public/a",
+            "/a?/public/",
+            "",
+        ] {
+            assert_eq!(get(uri), None, "{uri}");
+        }
+    }
+}
