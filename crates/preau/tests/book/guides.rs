@@ -33,6 +33,7 @@ const GUIDES: &[&str] = &[
     "how-to/measure",
     "how-to/recover",
     "how-to/members",
+    "how-to/observe",
 ];
 
 /// Whether the tests here run the commands of this page.
