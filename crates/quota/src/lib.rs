@@ -22,7 +22,7 @@
 //! A [`State`] applies [`Batch`]es of [`Call`]s and returns an [`Outcome`] for each. A call is a [`Command`] and the
 //! caller who gave it. The state has no I/O, no clock, no randomness and no hash order. All nodes that apply the same
 //! batches have the same state, to the byte, and give the same answers. Therefore a [`Batch`] keeps its meaning in each later
-//! release.
+//! release, and a new rule applies only from a new [version](State::version) on.
 //!
 //! `mutation::on(…)` marks deliberate bugs for the tests. Normal builds leave them out.
 //!
@@ -91,11 +91,14 @@ pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
 pub use messages::settings::calendar::{Action, CalendarEntry, When};
 pub use messages::settings::change::{Change, Configure, SetPool, SetRegion};
+pub use messages::settings::option::RegionOption;
 pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};
+pub use messages::version::{FIRST_VERSION, NEWEST_VERSION};
 pub use state::State;
 pub use view::audit::AuditFilter;
+pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::leases::{LeasePhase, LeaseView};
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};
 pub use view::queues::{ClassView, QueueView, ReportView};

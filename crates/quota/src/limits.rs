@@ -108,6 +108,8 @@ pub fn session_age(seconds: u32) -> usize {
     SESSION_AGES_S.partition_point(|&from_s| from_s <= seconds) - 1
 }
 
+/// Most gates that a region can [expect](crate::RegionOption::MinGates).
+pub const MAX_MIN_GATES: u32 = 1_000;
 /// A region's [`slow_ms`](crate::PortalSettings::slow_ms), in milliseconds.
 pub const SLOW_MS: RangeInclusive<u32> = 10..=60_000;
 /// Default of [`SLOW_MS`], in milliseconds.

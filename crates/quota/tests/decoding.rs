@@ -194,8 +194,12 @@ fn errors_name_what_is_wrong_with_a_snapshot() {
     );
     check(b"PREAUQ\0", "snapshot is damaged: its format is 0");
     check(
-        b"PREAUQ\x02",
-        "snapshot is of format 2, and this version reads up to 1: upgrade this node",
+        b"PREAUQ\x05",
+        "snapshot is of format 5, and this version reads up to 4: upgrade this node",
+    );
+    check(
+        b"PREAUQ\x03",
+        "snapshot is damaged: its format is 3, from before release 0.1.0; see `preau migrate --help`",
     );
     check(b"PREAUQ\x01abc", "snapshot is damaged: it has no checksum");
     let mut longer = whole[..whole.len() - 4].to_vec();
@@ -217,8 +221,8 @@ fn errors_name_what_is_wrong_with_a_batch() {
     check(b"", "batch is damaged: it is empty");
     check(b"\0", "batch is damaged: its format is 0");
     check(
-        b"\x02",
-        "batch is of format 2, and this version reads up to 1: upgrade this node",
+        b"\x03",
+        "batch is of format 3, and this version reads up to 2: upgrade this node",
     );
     check(
         &[batch(), vec![0, 0]].concat(),

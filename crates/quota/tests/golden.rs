@@ -11,6 +11,8 @@ mod access;
 mod common;
 #[path = "golden/queues.rs"]
 mod queues;
+#[path = "golden/versions.rs"]
+mod versions;
 
 use std::collections::HashSet;
 use std::fmt::Write as _;
@@ -241,17 +243,23 @@ fn log_and_snapshot_of_callers_keep_their_meaning() {
 }
 
 #[test]
+fn log_and_snapshot_of_version_2_keep_their_meaning() {
+    check_golden("versions", versions::story(), versions::tail());
+}
+
+#[test]
 fn golden_logs_have_every_command_and_change() {
     let stories = [story(), queues::story(), access::story()];
-    let batches = stories.into_iter().flatten();
+    let later = [versions::story(), versions::tail()];
+    let batches = stories.into_iter().chain(later).flatten();
     let calls = batches.flat_map(|batch| batch.calls);
     let commands: Vec<Command> = calls.map(|call| call.command).collect();
     let kinds: HashSet<_> = commands.iter().map(std::mem::discriminant).collect();
-    assert_eq!(kinds.len(), 9);
+    assert_eq!(kinds.len(), 11);
     let changes = commands.iter().filter_map(|command| match command {
         Command::Configure(configure) => Some(&configure.changes),
         _ => None,
     });
     let kinds = changes.flatten().map(std::mem::discriminant);
-    assert_eq!(kinds.collect::<HashSet<_>>().len(), 16);
+    assert_eq!(kinds.collect::<HashSet<_>>().len(), 17);
 }

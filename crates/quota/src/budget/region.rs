@@ -13,6 +13,7 @@ use crate::budget::reserves::Reserves;
 use crate::index::LeaseIndex;
 use crate::leases::demand_index::DemandIndex;
 use crate::leases::totals::LeaseTotals;
+use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::portal::PortalSettings;
 
 /// A region of a pool.
@@ -26,6 +27,7 @@ pub(crate) struct Region {
     /// IANA name of its time zone; empty if none was set.
     pub zone: String,
     pub reserves: Reserves,
+    pub options: RegionOptions,
 
     /// Whether the modes of the region and its pool admit users. Single classes can still be shut.
     pub admits: bool,
@@ -57,6 +59,7 @@ impl Region {
             modes: Modes::default(),
             zone: String::new(),
             reserves: Reserves::default(),
+            options: RegionOptions::default(),
             admits: true,
             share: 0,
             leases: LeaseTotals::default(),

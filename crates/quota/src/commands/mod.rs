@@ -12,15 +12,17 @@ mod renew;
 mod report;
 mod restore;
 mod return_lease;
+mod rewind_calendars;
 mod run_calendar;
 mod take;
+mod version;
 
 use crate::index::CallerId;
 use crate::messages::batch::Batch;
 use crate::messages::call::Call;
 use crate::messages::command::Command;
 use crate::messages::refusal::Refusal;
-use crate::messages::reply::Outcome;
+use crate::messages::reply::{Configured, Outcome, Reply};
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 use crate::state::audit::Author;
@@ -40,6 +42,7 @@ impl State {
 
     fn call(&mut self, call: &Call) -> Outcome {
         self.allows(call.by, &call.command)?;
+        self.knows(&call.command)?;
         if let Some(origin) = &call.origin {
             origin.check()?;
         }
@@ -48,6 +51,14 @@ impl State {
             origin: call.origin.as_deref(),
         };
         self.run(author, &call.command)
+    }
+
+    /// Returns the reply to a command that has no result but the budget's revision.
+    fn revision_reply(&self) -> Reply {
+        Reply::Configured(Configured {
+            revision: self.revision,
+            over_capacity: Vec::new(),
+        })
     }
 
     fn run(&mut self, author: Author<'_>, command: &Command) -> Outcome {
@@ -63,6 +74,8 @@ impl State {
             }
             Command::Restore(restore) => self.restore_part(author, restore, command.checksum()),
             Command::RecoverPools => Ok(self.recover_all_pools(author)),
+            Command::RaiseVersion(version) => self.raise_version(*version),
+            Command::RewindCalendars { now_s } => Ok(self.rewind_calendars(author, *now_s)),
         }
     }
 }
@@ -77,6 +90,7 @@ impl Command {
             Self::Take(take) => take.check(),
             // The state looks for their lease, or for earlier parts, before it checks anything else.
             Self::Renew(_) | Self::Return(_) | Self::Restore(_) | Self::RecoverPools => Ok(()),
+            Self::RaiseVersion(_) | Self::RewindCalendars { .. } => Ok(()),
             Self::RemoveHolder(_)
             | Self::Configure(_)
             | Self::RunCalendarEntry(_)

@@ -9,7 +9,7 @@
 //! | `Configure` | an operator who may make each of its changes, see `State::allows_change` |
 //! | `RunCalendarEntry` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
-//! | `RecoverPools` | the cluster itself |
+//! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
 //!
 //! An admin may do what an operator may. Only a front-end takes leases.
 
@@ -96,6 +96,8 @@ impl State {
             Command::RecordMembers(_) => Who::Admin.check(caller, "change the cluster's members"),
             Command::Restore(_) => Who::Admin.check(caller, "restore a backup"),
             Command::RecoverPools => Who::Cluster.check(caller, "let all pools recover"),
+            Command::RaiseVersion(_) => Who::Cluster.check(caller, "raise the cluster version"),
+            Command::RewindCalendars { .. } => Who::Cluster.check(caller, "rewind calendars"),
         }
     }
 
@@ -116,6 +118,10 @@ impl State {
             Change::SetPortal { pool, region, .. } => {
                 let region = Some(region.as_str());
                 (Who::Operator { pool, region }, "set this portal")
+            }
+            Change::SetOption { pool, region, .. } => {
+                let region = Some(region.as_str());
+                (Who::Operator { pool, region }, "set this option")
             }
             Change::SetMode { pool, region, .. } => {
                 let region = region.as_deref();

@@ -50,6 +50,8 @@ impl State {
             let expected = "what `preau backup` wrote";
             invalid("part", error, expected)
         })?;
+        // A member of an older release can't read it, and must get to the same state.
+        self.require_version(backup.version())?;
         if !replaces && !self.pool_names.is_empty() {
             let expected = "true, because the cluster has pools, which it would lose";
             return Err(invalid("replaces", false, expected));

@@ -81,7 +81,7 @@ impl State {
 
 impl Pool {
     /// The modes that a calendar entry changes. `None` if the entry's region or class was removed.
-    fn modes_of_mut(&mut self, entry: &CalendarEntry) -> Option<&mut Modes> {
+    pub(super) fn modes_of_mut(&mut self, entry: &CalendarEntry) -> Option<&mut Modes> {
         let mut class = entry.class.iter();
         if !class.all(|class| self.rules.has_class(class)) {
             return None;
@@ -96,7 +96,7 @@ impl Pool {
     }
 
     /// The mode or capacity that a calendar entry sets, as it is now. `None` if the entry's region was removed.
-    fn setting_of(&self, entry: &CalendarEntry) -> Option<Change> {
+    pub(super) fn setting_of(&self, entry: &CalendarEntry) -> Option<Change> {
         let pool = self.name.to_string();
         if let Action::SetCapacity(_) = entry.action {
             let capacity = self.capacity;

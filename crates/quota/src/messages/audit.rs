@@ -199,6 +199,7 @@ impl Setting {
             | Change::SetZone { pool, region, .. }
             | Change::SetReserve { pool, region, .. }
             | Change::SetPortal { pool, region, .. }
+            | Change::SetOption { pool, region, .. }
             | Change::SetMode {
                 pool,
                 region: Some(region),

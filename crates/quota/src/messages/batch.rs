@@ -7,12 +7,13 @@ use crate::codec::DecodeError;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMANDS};
 use crate::messages::call::Call;
 use crate::messages::command::Command;
+use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION};
 
 /// One log entry: commands to apply in order, and the cluster time at which the leader proposed them. An empty batch
 /// only advances the time.
 ///
-/// Its first byte is its format. All nodes apply a batch by the rules of its format, so that nodes of two releases have the same
-/// state. Whoever changes a rule, a command or a field therefore adds a format, and keeps the old one.
+/// Its first byte is its format: the newest [version](Command::version) that one of its commands
+/// needs. An older node thus says that it needs an upgrade, and doesn't report damage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
     /// Cluster time in milliseconds. If it is before the current time, the current time counts.
@@ -20,9 +21,6 @@ pub struct Batch {
     /// At most [`MAX_COMMANDS`].
     pub calls: Vec<Call>,
 }
-
-/// The format of an encoded batch: its first byte.
-const BATCH_FORMAT: u8 = 1;
 
 /// Why a batch is too large for the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -50,6 +48,11 @@ impl Batch {
         }
     }
 
+    fn format(&self) -> u8 {
+        let versions = self.calls.iter().map(|call| call.command.version());
+        versions.max().unwrap_or(FIRST_VERSION)
+    }
+
     /// Returns the bytes for the log. They have no checksum, because the log adds one to each record.
     ///
     /// # Errors
@@ -61,7 +64,7 @@ impl Batch {
         }
         // A renewal takes 11 to 22 bytes.
         let mut bytes = Vec::with_capacity(16 + 20 * given);
-        bytes.push(BATCH_FORMAT);
+        bytes.push(self.format());
         let bytes = codec::append(bytes, self);
         match bytes.len() {
             given if given > MAX_BATCH_BYTES => Err(EncodeError::Bytes { given }),
@@ -82,11 +85,14 @@ impl Batch {
         }
         match bytes.split_first() {
             None => Err(damaged("it is empty".into())),
-            Some((&BATCH_FORMAT, rest)) => {
+            Some((&format @ FIRST_VERSION..=NEWEST_VERSION, rest)) => {
                 let (batch, left) =
                     postcard::take_from_bytes::<Self>(rest).map_err(|e| damaged(e.to_string()))?;
                 if !left.is_empty() {
                     return Err(damaged(format!("{} bytes follow its end", left.len())));
+                }
+                if batch.format() != format {
+                    return Err(damaged(format!("its commands aren't of format {format}")));
                 }
                 match batch.calls.len() {
                     given if given > MAX_COMMANDS => {
@@ -99,7 +105,7 @@ impl Batch {
             Some((&found, _)) => Err(DecodeError::Newer {
                 what: WHAT,
                 found,
-                newest: BATCH_FORMAT,
+                newest: NEWEST_VERSION,
             }),
         }
     }

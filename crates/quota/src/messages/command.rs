@@ -11,8 +11,8 @@ use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Configure;
 
-/// One request. The encoding uses the positions of commands and of their fields. A new one needs a new
-/// [format](crate::Batch).
+/// One request. The encoding uses the positions of commands and of their fields. A new one goes to the end, and
+/// needs a new [version](Command::version).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Take a lease.
@@ -33,6 +33,13 @@ pub enum Command {
     Restore(Restore),
     /// Let all pools recover, because leases that other nodes acknowledged may be missing here.
     RecoverPools,
+    /// Raise the [cluster version](crate::State::version), because every member supports this one.
+    RaiseVersion(u8),
+    /// Take back what calendars have done ahead of time, because a wall clock was wrong.
+    RewindCalendars {
+        /// The right time, in seconds since 1970 (UTC).
+        now_s: i64,
+    },
 }
 
 /// Takes a lease. A holder has one live lease in a pool: a higher epoch supersedes it, and the same epoch resizes it.

@@ -13,3 +13,4 @@ pub(crate) mod reply;
 pub(crate) mod schedule;
 pub(crate) mod settings;
 pub(crate) mod time;
+pub(crate) mod version;

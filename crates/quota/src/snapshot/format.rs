@@ -1,4 +1,4 @@
-//! Format 1 of a snapshot.
+//! The formats of a snapshot.
 
 use std::borrow::Cow;
 
@@ -25,7 +25,11 @@ use crate::state::requests::Request;
 use crate::state::restore_parts::RestoreParts;
 
 pub(crate) const MAGIC: &str = "PREAUQ";
-pub(crate) const FORMAT: u8 = 1;
+/// Format of cluster version 1: a [`StateV1`].
+pub(crate) const POSITIONAL: u8 = 1;
+/// Format of later versions: the version, a [`StateV1`], and [tagged fields](super::fields).
+/// Builds before the first release wrote formats 2 and 3. A number is never used twice.
+pub(crate) const TAGGED: u8 = 4;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StateV1<'a> {

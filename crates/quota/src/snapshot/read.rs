@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 
+use serde::Deserialize;
 use smol_str::SmolStr;
 
 use crate::budget::passes;
@@ -17,14 +18,25 @@ use crate::limits::{
 use crate::messages::check;
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
 use crate::messages::time::ClusterTime;
+use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION, Version};
+use crate::snapshot::fields::Field;
 use crate::snapshot::format::{
-    AnswerV1, FORMAT, GrantV1, HolderV1, LeaseV1, MAGIC, PoolV1, SNAPSHOT, StateV1, damaged, ensure,
+    AnswerV1, GrantV1, HolderV1, LeaseV1, MAGIC, POSITIONAL, PoolV1, SNAPSHOT, StateV1, TAGGED,
+    damaged, ensure,
 };
 use crate::snapshot::read_region::{reserves_sum, restore_region};
 use crate::state::State;
 use crate::state::access::AccessList;
 use crate::state::audit::AuditTrail;
 use crate::state::requests::Requests;
+
+/// Decodes a value that takes all of the bytes.
+fn whole<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, DecodeError> {
+    let (value, left) =
+        postcard::take_from_bytes(bytes).map_err(|error| damaged(error.to_string()))?;
+    ensure(left.is_empty(), || "bytes follow its end".into())?;
+    Ok(value)
+}
 
 impl State {
     /// Reads what [`State::snapshot`] wrote.
@@ -40,17 +52,22 @@ impl State {
                 found: String::from_utf8_lossy(found).into_owned(),
             });
         };
-        let Some((&found, rest)) = rest.split_first() else {
+        let Some((&format, rest)) = rest.split_first() else {
             return Err(damaged("it ends after its first bytes"));
         };
-        match found {
+        match format {
             0 => return Err(damaged("its format is 0")),
-            FORMAT => {}
-            _ => {
+            POSITIONAL | TAGGED => {}
+            2 | 3 => {
+                return Err(damaged(format!(
+                    "its format is {format}, from before release 0.1.0; see `preau migrate --help`"
+                )));
+            }
+            found => {
                 return Err(DecodeError::Newer {
                     what: SNAPSHOT,
                     found,
-                    newest: FORMAT,
+                    newest: TAGGED,
                 });
             }
         }
@@ -66,13 +83,24 @@ impl State {
                 found,
             });
         }
-        let (state, left) = postcard::take_from_bytes::<StateV1<'_>>(body)
-            .map_err(|error| damaged(error.to_string()))?;
-        ensure(left.is_empty(), || "bytes follow its end".into())?;
-        Self::from_v1(state)
+        let (version, state, fields) = match (format, body) {
+            (POSITIONAL, _) => (FIRST_VERSION, whole(body)?, Vec::new()),
+            (_, &[found, ..]) if found > NEWEST_VERSION => {
+                return Err(DecodeError::Newer {
+                    what: "the snapshot's cluster",
+                    found,
+                    newest: NEWEST_VERSION,
+                });
+            }
+            (_, &[0..=FIRST_VERSION, ..]) => return Err(damaged("its version is too low")),
+            _ => whole::<(u8, StateV1<'_>, Vec<Field>)>(body)?,
+        };
+        let mut state = Self::from_v1(version, state)?;
+        state.restore_fields(&fields)?;
+        Ok(state)
     }
 
-    fn from_v1(from: StateV1<'_>) -> Result<Self, DecodeError> {
+    fn from_v1(version: u8, from: StateV1<'_>) -> Result<Self, DecodeError> {
         let number = from.next_number;
         ensure((1..=MAX_LEASE_NUMBER + 1).contains(&number), || {
             format!("its next lease has number {number}")
@@ -81,6 +109,7 @@ impl State {
         let access = access.map(|(caller, entry)| (caller, entry.into_owned()));
         let audit = from.audit.into_iter().map(Cow::into_owned).collect();
         let mut state = Self {
+            version: Version(version),
             now: from.now,
             revision: from.revision,
             requests: Requests::restore(from.requests)

@@ -11,16 +11,17 @@ use crate::index::{PoolIndex, RegionIndex};
 use crate::leases::holders::Holder;
 use crate::leases::lease::{AnswerKind, Granted, Lease};
 use crate::messages::time::ClusterTime;
+use crate::messages::version::FIRST_VERSION;
 use crate::snapshot::format::{
-    AnswerV1, FORMAT, GrantV1, HolderV1, LeaseV1, MAGIC, PoolV1, PromiseV1, QueueV1, RegionV1,
-    ReservesV1, StateV1,
+    AnswerV1, GrantV1, HolderV1, LeaseV1, MAGIC, POSITIONAL, PoolV1, PromiseV1, QueueV1, RegionV1,
+    ReservesV1, StateV1, TAGGED,
 };
 use crate::state::State;
 
 impl State {
     /// Returns the whole state as bytes. They are equal on all nodes that have applied the same batches.
     pub fn snapshot(&self) -> Vec<u8> {
-        encode(&self.v1())
+        self.encode(&self.v1())
     }
 
     /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot) without leases, audit
@@ -32,7 +33,18 @@ impl State {
         for pool in &mut state.pools {
             pool.holders = Vec::new();
         }
-        encode(&state)
+        self.encode(&state)
+    }
+
+    fn encode(&self, state: &StateV1<'_>) -> Vec<u8> {
+        let magic = MAGIC.as_bytes().to_vec();
+        let mut bytes = match self.version() {
+            FIRST_VERSION => codec::append(magic, &(POSITIONAL, state)),
+            version => codec::append(magic, &(TAGGED, version, state, self.fields())),
+        };
+        let checksum = crc32c::crc32c(&bytes);
+        bytes.extend_from_slice(&checksum.to_le_bytes());
+        bytes
     }
 
     fn v1(&self) -> StateV1<'_> {
@@ -96,15 +108,6 @@ impl State {
         let leases = holder.leases();
         leases.map(|index| lease_v1(&self.leases[index])).collect()
     }
-}
-
-fn encode(state: &StateV1<'_>) -> Vec<u8> {
-    let mut bytes = MAGIC.as_bytes().to_vec();
-    bytes.push(FORMAT);
-    let mut bytes = codec::append(bytes, state);
-    let checksum = crc32c::crc32c(&bytes);
-    bytes.extend_from_slice(&checksum.to_le_bytes());
-    bytes
 }
 
 fn region_v1(index: RegionIndex, region: &Region) -> RegionV1<'_> {

@@ -19,6 +19,7 @@ use crate::leases::table::LeaseTable;
 use crate::leases::totals::LeaseTotals;
 use crate::messages::refusal::Refusal;
 use crate::messages::time::ClusterTime;
+use crate::messages::version::Version;
 use crate::state::access::AccessList;
 use crate::state::audit::AuditTrail;
 use crate::state::requests::Requests;
@@ -28,6 +29,7 @@ use crate::state::restore_parts::RestoreParts;
 /// time.
 #[derive(Debug, Default)]
 pub struct State {
+    pub(crate) version: Version,
     pub(crate) now: ClusterTime,
     /// How many times the budget was configured.
     pub(crate) revision: u64,

@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod audit;
+pub(crate) mod health;
 pub(crate) mod leases;
 pub(crate) mod pools;
 pub(crate) mod queues;

@@ -8,6 +8,7 @@ use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
 use crate::budget::sharing::{Part, fill};
 use crate::messages::reply::ClassMode;
+use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::rules::{Mode, Rules};
@@ -176,6 +177,15 @@ impl State {
             portal: portal_view(region),
         });
         views.collect()
+    }
+
+    /// The options of a region that differ from their defaults. Empty if it does not exist.
+    pub fn options(&self, pool: &str, region: &str) -> &[RegionOption] {
+        let found = self.find_pool(pool).and_then(|pool| {
+            let index = *pool.region_names.get(region)?;
+            Some(pool.regions[index].options.all())
+        });
+        found.unwrap_or_default()
     }
 
     /// The passes of one pool, the oldest first. Empty if the pool does not exist.

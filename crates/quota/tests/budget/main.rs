@@ -12,3 +12,4 @@ mod model;
 mod recovery;
 mod reference;
 mod sharing;
+mod versions;

@@ -15,6 +15,7 @@ use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Change;
+use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::rules::Rules;
@@ -48,6 +49,7 @@ pub(crate) struct RegionDraft {
     pub modes: Modes,
     pub zone: String,
     pub portal: PortalSettings,
+    pub options: RegionOptions,
     /// Only the configured slots count.
     pub reserves: Reserves,
 }
@@ -126,6 +128,14 @@ impl Draft {
                 region,
                 portal,
             } => self.pool(state, pool)?.region(pool, region)?.portal = *portal,
+            Change::SetOption {
+                pool,
+                region,
+                option,
+            } => {
+                let draft = self.pool(state, pool)?.region(pool, region)?;
+                draft.options.set(*option);
+            }
             Change::SetReserve {
                 pool,
                 region,
@@ -234,6 +244,7 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         modes: r.modes.clone(),
         zone: r.zone.clone(),
         portal: r.portal,
+        options: r.options.clone(),
         reserves: r.reserves.clone(),
     };
     let regions = pool

@@ -269,6 +269,7 @@ impl Pool {
             (region.nominal, region.ceiling, region.weight) =
                 (terms.nominal, terms.ceiling, terms.weight);
             (region.modes, region.zone, region.portal) = (terms.modes, terms.zone, terms.portal);
+            region.options = terms.options;
         });
         self.change_reserves(index, |reserves| {
             reserves.shared = terms.reserves.shared;

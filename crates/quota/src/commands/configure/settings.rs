@@ -7,6 +7,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::AccessEntry;
 use crate::messages::settings::calendar::CalendarEntry;
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
+use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::pass::{Pass, PassStatus};
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
@@ -74,6 +75,14 @@ impl Draft {
                 .regions
                 .get(region)?
                 .portal(pool, region),
+            Change::SetOption {
+                pool,
+                region,
+                option,
+            } => {
+                let draft = self.pool(state, pool).ok()?.regions.get(region)?;
+                set_option(pool, region, draft.options.get(*option))
+            }
             Change::SetCalendar { pool, .. } => self.pool(state, pool).ok()?.calendar(pool),
             Change::SetPass {
                 pool,
@@ -217,6 +226,8 @@ impl RegionDraft {
         let mut all = vec![self.terms(pool, name)];
         all.extend(without(others(self), &others(&Self::default())));
         all.extend(class_modes(pool, Some(name), &self.modes));
+        let options = self.options.all().iter();
+        all.extend(options.map(|option| set_option(pool, name, *option)));
         all.extend(holders.map(|holder| self.reserve(pool, name, Some(holder))));
         all
     }
@@ -240,6 +251,14 @@ fn class_modes(pool: &str, region: Option<&str>, modes: &Modes) -> Vec<Change> {
     let shut = classes.filter(|(_, status)| status.mode != Mode::Open);
     let modes = shut.map(|(class, _)| mode(pool, region, Some(class), modes));
     modes.collect()
+}
+
+fn set_option(pool: &str, region: &str, option: RegionOption) -> Change {
+    Change::SetOption {
+        pool: pool.into(),
+        region: region.into(),
+        option,
+    }
 }
 
 fn set_pass(pool: &str, known: &PassStatus) -> Change {

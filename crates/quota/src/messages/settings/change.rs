@@ -8,6 +8,7 @@ use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, check_caller};
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
+use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::pass::Pass;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::rules::{Mode, Rules, check_class_mode, check_reason};
@@ -139,6 +140,15 @@ pub enum Change {
         /// The pass's name.
         name: String,
     },
+    /// Set one option of a region.
+    SetOption {
+        /// The pool's name.
+        pool: String,
+        /// The region's name.
+        region: String,
+        /// The option with its new value.
+        option: RegionOption,
+    },
 }
 
 /// Adds or changes a pool.
@@ -240,6 +250,15 @@ impl Change {
                 name("set_portal.pool", pool)?;
                 name("set_portal.region", region)?;
                 portal.check(|name| field(&format!("set_portal.portal.{name}")))
+            }
+            Self::SetOption {
+                pool,
+                region,
+                option,
+            } => {
+                name("set_option.pool", pool)?;
+                name("set_option.region", region)?;
+                option.check(|name| field(&format!("set_option.option.{name}")))
             }
             Self::SetPass { pool, pass } => {
                 name("set_pass.pool", pool)?;

@@ -1,0 +1,46 @@
+//! The cluster version: which rules and formats all members know.
+//!
+//! Nodes of two releases apply one log, and must compute one state. The state therefore has a
+//! version, and a log entry raises it once every member supports the new one.
+//!
+//! | version | what it adds |
+//! | ---: | --- |
+//! | 1 | the rules and formats of release 0.1.0 |
+//! | 2 | tagged options; a calendar that recovers from a wrong clock; corrected admission |
+
+use crate::messages::command::Command;
+use crate::messages::settings::change::Change;
+
+/// Version of a new state.
+pub const FIRST_VERSION: u8 = 1;
+/// Newest version that this release supports.
+pub const NEWEST_VERSION: u8 = 2;
+
+/// The version of a state.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Version(pub u8);
+
+impl Default for Version {
+    fn default() -> Self {
+        Self(FIRST_VERSION)
+    }
+}
+
+impl Command {
+    /// Returns the first version that knows this command. A node of an older one can't decode it,
+    /// so it must stay out of the log until every member supports that version.
+    pub fn version(&self) -> u8 {
+        match self {
+            Self::RaiseVersion(version) => *version.max(&2),
+            Self::RewindCalendars { .. } => 2,
+            Self::Configure(configure) => {
+                let options = configure.changes.iter().filter_map(|change| match change {
+                    Change::SetOption { option, .. } => Some(option.version()),
+                    _ => None,
+                });
+                options.max().unwrap_or(FIRST_VERSION)
+            }
+            _ => FIRST_VERSION,
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! What later versions have added to the state, as a list of tagged fields.
+
+use serde::{Deserialize, Serialize};
+
+use crate::codec::DecodeError;
+use crate::messages::settings::option::RegionOption;
+use crate::snapshot::format::{damaged, ensure};
+use crate::state::State;
+
+/// One field. The position of a variant is its tag, so a new one goes to the end.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Field {
+    RegionOption {
+        pool: String,
+        region: String,
+        option: RegionOption,
+    },
+}
+
+impl State {
+    /// Returns the fields that differ from their defaults.
+    pub(super) fn fields(&self) -> Vec<Field> {
+        let mut fields = Vec::new();
+        for pool in self.pools_by_name() {
+            for region in pool.regions_by_name() {
+                fields.extend(
+                    region
+                        .options
+                        .all()
+                        .iter()
+                        .map(|option| Field::RegionOption {
+                            pool: pool.name.to_string(),
+                            region: region.name.to_string(),
+                            option: *option,
+                        }),
+                );
+            }
+        }
+        fields
+    }
+
+    pub(super) fn restore_fields(&mut self, fields: &[Field]) -> Result<(), DecodeError> {
+        for field in fields {
+            let restored = self.restore_field(field);
+            restored.ok_or_else(|| damaged(format!("{field:?} is not valid")))?;
+        }
+        ensure(self.fields() == fields, || {
+            "its fields are repeated or out of order".into()
+        })
+    }
+
+    fn restore_field(&mut self, field: &Field) -> Option<()> {
+        let Field::RegionOption {
+            pool,
+            region,
+            option,
+        } = field;
+        option.check(str::to_owned).ok()?;
+        let index = self.pool_index(pool).ok()?;
+        let pool = &mut self.pools[index];
+        let index = *pool.region_names.get(region.as_str())?;
+        pool.regions[index].options.set(*option);
+        Some(())
+    }
+}
