@@ -186,7 +186,7 @@ impl From<PoolView> for v1::PoolStatus {
     }
 }
 
-/// Converts a region and its queue. `rules` are those of its pool.
+/// Converts a region and its queue, without its options. `rules` are those of its pool.
 pub fn region(region: RegionView, queue: Option<QueueView>, rules: &Rules) -> v1::RegionStatus {
     let class = |class: ClassView| v1::ClassStatus {
         class: class_name(rules, class.class),
@@ -222,6 +222,7 @@ pub fn region(region: RegionView, queue: Option<QueueView>, rules: &Rules) -> v1
         in_use,
         walk_in,
         portal: Some(region.portal.into()),
+        options: Vec::new(),
     }
 }
 

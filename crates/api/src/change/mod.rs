@@ -41,7 +41,7 @@ fn change(field: &str, change: v1::Change) -> Result<Change, Refusal> {
     let Some(change) = change.change else {
         let expected = "one of set_pool, remove_pool, set_region, remove_region, set_rules, set_mode, \
                         set_capacity, set_zone, set_reserve, set_calendar, set_access, remove_access, recover_pool, set_portal, \
-                        set_pass and remove_pass";
+                        set_pass, remove_pass and set_option";
         return Err(invalid(&format!("{field}.change"), "nothing", expected));
     };
     Ok(match change {
@@ -96,6 +96,17 @@ fn change(field: &str, change: v1::Change) -> Result<Change, Refusal> {
             pool: set.pool,
             region: set.region,
             portal: set.portal.unwrap_or_default().into(),
+        },
+        Said::SetOption(set) => Change::SetOption {
+            pool: set.pool,
+            region: set.region,
+            option: set
+                .option
+                .and_then(v1::RegionOption::known)
+                .ok_or_else(|| {
+                    let field = format!("{field}.set_option.option");
+                    invalid(&field, "nothing", "an option that this node knows")
+                })?,
         },
         Said::SetAccess(entry) => {
             let field = format!("{field}.set_access.role");
@@ -228,6 +239,15 @@ impl From<Change> for v1::Change {
                 pool,
                 region,
                 portal: Some(portal.into()),
+            }),
+            Change::SetOption {
+                pool,
+                region,
+                option,
+            } => Said::SetOption(v1::SetOption {
+                pool,
+                region,
+                option: Some(option.into()),
             }),
             Change::SetCalendar {
                 pool,
