@@ -10,7 +10,6 @@ use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
@@ -21,7 +20,8 @@ use crate::proxy::{self, HealthAddress, Upstream};
 use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{self, admin, ext_authz};
-use crate::server::{self, SHUTDOWN_TIMEOUT, ServerLimits, TlsError};
+use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError};
+use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
 
 /// Interval at which the gate reads the keys that verify identities again.
@@ -74,8 +74,7 @@ pub struct Gate {
     listen: SocketAddr,
     admin: SocketAddr,
     ext_authz: Option<SocketAddr>,
-    stop: CancellationToken,
-    tasks: JoinSet<()>,
+    tasks: Tasks,
     /// Answers operators until the gate has stopped.
     _monitoring: JoinSet<()>,
     room: Arc<WaitingRoom>,
@@ -102,7 +101,7 @@ impl Gate {
         let Parts {
             node_tls,
             nodes,
-            tls,
+            https,
             room,
             upstream,
             health_address,
@@ -119,53 +118,69 @@ impl Gate {
             None => None,
         };
         let stop = CancellationToken::new();
-        let mut tasks = JoinSet::new();
+        let mut tasks = Tasks::new(stop.clone());
 
         let mut router = routes::router(&room, config.limits.body_bytes);
         if let Some(upstream) = upstream {
             router = router.merge(proxy::router(&room, upstream, health_address.is_none()));
         }
         let limits = server_limits(&config);
-        tasks.spawn(server::serve(public, tls, limits, router, stop.clone()));
+        let tls = https.clone().map(Certificate::acceptor).transpose()?;
+        tasks.spawn(
+            "the server",
+            server::serve(public, tls, limits, router, stop.clone()),
+        );
         let monitored = admin::Monitored {
             room: Arc::clone(&room),
             tls: node_tls,
+            https,
             stop: stop.clone(),
         };
         let mut monitoring = JoinSet::new();
         monitoring.spawn(monitoring::serve(private, monitored));
         let ext_authz = envoy.map(|(listener, address)| {
             let (room, stop) = (Arc::clone(&room), stop.clone());
-            tasks.spawn(ext_authz::serve(listener, room, SHUTDOWN_TIMEOUT, stop));
+            let serve = ext_authz::serve(listener, room, SHUTDOWN_TIMEOUT, stop);
+            tasks.spawn("the server for Envoy", serve);
             address
         });
 
         if let Some(health_address) = health_address {
-            tasks.spawn(health_address.watch(Arc::clone(&room), stop.clone()));
+            let watch = health_address.watch(Arc::clone(&room), stop.clone());
+            tasks.spawn("the portal's health check", watch);
         }
-        tasks.spawn(refresh_identity_keys(Arc::clone(&room), stop.clone()));
+        let refresh = keep_identity_keys(Arc::clone(&room), stop.clone());
+        tasks.spawn("the task for identity keys", refresh);
         if config.observe {
             tracing::warn!("the gate only observes, and lets every request through");
         }
         if let Some(nodes) = nodes {
             let (room, stop) = (Arc::clone(&room), stop.clone());
             if config.observe {
-                tasks.spawn(lease::watch_capacity(config, nodes, room, stop));
+                tasks.spawn(
+                    "the observer",
+                    lease::watch_capacity(config, nodes, room, stop),
+                );
             } else {
-                tasks.spawn(lease::watch_reopening(
-                    config.clone(),
-                    nodes.clone(),
-                    Arc::clone(&room),
-                    stop.clone(),
-                ));
-                tasks.spawn(lease::keep(config, nodes, room, lease_file.clone(), stop));
+                tasks.spawn(
+                    "the task for openings",
+                    lease::watch_reopening(
+                        config.clone(),
+                        nodes.clone(),
+                        Arc::clone(&room),
+                        stop.clone(),
+                    ),
+                );
+                tasks.spawn(
+                    "the lease",
+                    lease::keep(config, nodes, room, lease_file.clone(), stop),
+                );
             }
         }
         Ok(Self {
             listen,
             admin,
             ext_authz,
-            stop,
             tasks,
             _monitoring: monitoring,
             room,
@@ -197,11 +212,21 @@ impl Gate {
         self.ext_authz
     }
 
+    /// Waits until the gate can't go on, and returns why. The process should then end.
+    pub async fn stopped(&self) -> String {
+        let task = self.tasks.failure().await;
+        format!("{task} has ended, which is a bug: start the gate again, and report its log")
+    }
+
+    /// Reads the keys that verify identities again now.
+    pub fn reload(&self) {
+        refresh_identity_keys(&self.room);
+    }
+
     /// Stops the gate after the requests in progress. If it has a lease file, it keeps its lease: the gate that starts next
     /// can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
-        self.stop.cancel();
-        while self.tasks.join_next().await.is_some() {}
+        self.tasks.stop().await;
         if self.lease_file.is_none() {
             let returned = timeout(RETURNED_WITHIN, self.room.admission.hand_over());
             if returned.await.is_err() {
@@ -216,7 +241,7 @@ struct Parts {
     node_tls: Option<tls::Client>,
     /// A gate that observes may have none.
     nodes: Option<Nodes>,
-    tls: Option<TlsAcceptor>,
+    https: Option<Arc<Certificate>>,
     room: Arc<WaitingRoom>,
     upstream: Option<Upstream>,
     health_address: Option<HealthAddress>,
@@ -235,7 +260,7 @@ impl Parts {
         Ok(Self {
             nodes: nodes.transpose()?,
             node_tls,
-            tls: config.https.as_ref().map(server::acceptor).transpose()?,
+            https: config.https.as_ref().map(Certificate::load).transpose()?,
             room: WaitingRoom::new(config, page, RequestReader::new(config)?),
             upstream: Upstream::new(config)?,
             health_address: HealthAddress::new(config)?,
@@ -268,14 +293,15 @@ async fn bind(
     Ok((listener, address))
 }
 
-async fn refresh_identity_keys(room: Arc<WaitingRoom>, stop: CancellationToken) {
-    let Some(identity) = &room.requests.identity else {
-        return;
-    };
+async fn keep_identity_keys(room: Arc<WaitingRoom>, stop: CancellationToken) {
     let pause = || stop.run_until_cancelled(tokio::time::sleep(REFRESH_KEYS_EVERY));
     while pause().await.is_some() {
-        if let Err(error) = identity.refresh() {
-            tracing::warn!(%error, "can't read the identity keys again; using the old ones");
-        }
+        refresh_identity_keys(&room);
+    }
+}
+
+fn refresh_identity_keys(room: &WaitingRoom) {
+    if let Some(Err(error)) = room.requests.identity.as_ref().map(|keys| keys.refresh()) {
+        tracing::warn!(%error, "can't read the identity keys again; using the old ones");
     }
 }

@@ -35,7 +35,7 @@
 //! | `config/` | settings |
 //!
 //! Each of them uses only those below it, and the small files beside them: `address.rs`, `metrics.rs`, `rate_limits.rs`,
-//! `return_path.rs` and `user_status.rs`.
+//! `return_path.rs`, `tasks.rs` and `user_status.rs`.
 
 mod address;
 mod admission;
@@ -53,6 +53,7 @@ mod responses;
 mod return_path;
 mod routes;
 mod server;
+mod tasks;
 mod user_status;
 mod waiting_room;
 

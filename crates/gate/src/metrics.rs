@@ -125,7 +125,7 @@ pub fn metrics(
     let expires = certificate_expires.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
     to.gauge(
         "certificate_expiry_timestamp_seconds",
-        "When the certificate expires by which the gate calls nodes, in seconds since 1970",
+        "When the first of the gate's certificates and authorities expires, as a Unix time",
         expires.map(|at| at.as_secs_f64()),
     );
     to.counters(
@@ -136,6 +136,7 @@ pub fn metrics(
             .iter()
             .map(|&(reason, count)| ([reason.into()], count as f64)),
     );
+    to.dropped_log_lines();
     add_observed(&mut to, observed);
     to
 }

@@ -163,8 +163,9 @@ pub enum OpenError {
     },
     /// Another version of this crate wrote the directory.
     #[error(
-        "data directory {dir} has format {found}, and this version reads format {expected} only; start the version \
-         that wrote it"
+        "data directory {dir} has format {found}, and this version reads format {expected} \
+         only; {}",
+        cure_for_format(*found)
     )]
     OtherFormat {
         /// The directory.
@@ -177,4 +178,15 @@ pub enum OpenError {
     /// A file is damaged, or can't be read or written.
     #[error(transparent)]
     Failed(#[from] Failure),
+}
+
+/// Builds before the first release wrote format 2. A later format must not take that number.
+fn cure_for_format(found: u32) -> &'static str {
+    match found {
+        2 => {
+            "it is from before release 0.1.0, and is left as it is. To carry its budget over to a \
+             new directory, follow `preau migrate --help`"
+        }
+        _ => "start the version that wrote it",
+    }
 }

@@ -47,6 +47,7 @@ struct Loaded {
     callers: Arc<dyn ClientCertVerifier>,
     servers: Arc<WebPkiServerVerifier>,
     own: Chain,
+    expires: Option<SystemTime>,
 }
 
 impl fmt::Debug for Credentials {
@@ -122,9 +123,9 @@ impl Credentials {
         Ok(())
     }
 
-    /// When the certificate of this process expires.
+    /// When the first one expires of this process's certificate, its issuers and the authorities.
     pub fn expires(&self) -> Option<SystemTime> {
-        self.current().loaded.own.first().and_then(expires)
+        self.current().loaded.expires
     }
 
     /// Returns the current configuration. Reloads the files if they have changed. If the new files can't be used, the
@@ -167,8 +168,9 @@ impl Loaded {
         };
         let provider = Arc::new(default_provider());
         let mut roots = RootCertStore::empty();
-        for authority in files::certificates("tls.ca", &files.ca)? {
-            roots.add(authority).map_err(|error| {
+        let authorities = files::certificates("tls.ca", &files.ca)?;
+        for authority in &authorities {
+            roots.add(authority.clone()).map_err(|error| {
                 let expected = "certificates of authorities in PEM";
                 refuse("tls.ca", &files.ca, error.to_string(), expected)
             })?;
@@ -232,6 +234,7 @@ impl Loaded {
             client: Arc::new(client),
             callers,
             servers,
+            expires: own.iter().chain(&authorities).filter_map(expires).min(),
             own: own.into(),
         })
     }
@@ -300,6 +303,14 @@ mod tests {
         let (_dir, _, files) = setting(0);
         let error = Credentials::load(files).expect_err("expired").to_string();
         assert!(error.contains("own.pem: it has expired"), "{error}");
+    }
+
+    #[test]
+    fn expiry_is_that_of_the_authority_if_it_comes_first() {
+        let (_dir, _, files) = setting(400);
+        let credentials = Credentials::load(files).expect("valid files");
+        assert!(credentials.expires() <= Some(SystemTime::now() + 10 * DAY));
+        assert!(credentials.expires() > Some(SystemTime::now() + 9 * DAY));
     }
 
     #[test]

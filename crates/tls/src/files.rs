@@ -1,6 +1,7 @@
 //! Reads certificates and keys from PEM files.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use tokio_rustls::rustls::pki_types::pem::{Error as PemError, PemObject};
@@ -110,7 +111,32 @@ fn describe(error: &PemError) -> String {
 }
 
 /// When the files last changed, and their sizes. A difference means that they have to be read again.
-pub(crate) type Stamp = Vec<Option<(SystemTime, u64)>>;
+#[derive(Debug, PartialEq, Eq)]
+pub struct Stamp {
+    files: Vec<Option<(SystemTime, u64)>>,
+    reloads: u64,
+}
+
+static RELOADS: AtomicU64 = AtomicU64::new(0);
+
+/// Makes this process read all certificates again, even if their files look unchanged.
+pub fn reload() {
+    RELOADS.fetch_add(1, Ordering::Relaxed);
+}
+
+impl Stamp {
+    /// Looks at the files.
+    pub fn of<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Self {
+        let files = paths.into_iter().map(|path| {
+            let metadata = std::fs::metadata(path).ok()?;
+            Some((metadata.modified().ok()?, metadata.len()))
+        });
+        Self {
+            files: files.collect(),
+            reloads: RELOADS.load(Ordering::Relaxed),
+        }
+    }
+}
 
 impl Files {
     /// The files of a certificate where `preau cert` puts them: `ca.pem`, `NAME.pem` and `NAME.key` in one directory.
@@ -125,12 +151,6 @@ impl Files {
 
     pub(crate) fn stamp(&self) -> Stamp {
         let files = [&self.ca, &self.cert, &self.key].into_iter();
-        let files = files.chain(&self.crl);
-        files
-            .map(|path| {
-                let metadata = std::fs::metadata(path).ok()?;
-                Some((metadata.modified().ok()?, metadata.len()))
-            })
-            .collect()
+        Stamp::of(files.chain(&self.crl))
     }
 }

@@ -47,6 +47,10 @@ pub async fn keep(
     while stop.run_until_cancelled(refresh.tick()).await.is_some() {
         room.status_cache.refresh(front_end);
         let status = *lease_status.borrow();
+        // Without the task that renews the lease, users would stay in until it has expired.
+        if lease_status.has_changed().is_err() && !lease_status.borrow().superseded {
+            return;
+        }
         if status.superseded && !was_superseded {
             was_superseded = true;
             tracing::error!(

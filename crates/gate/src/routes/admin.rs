@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admission::Observer;
 use crate::metrics::metrics;
+use crate::server::Certificate;
 use crate::waiting_room::WaitingRoom;
 
 /// A gate that answers its operators.
@@ -15,6 +16,8 @@ pub struct Monitored {
     pub room: Arc<WaitingRoom>,
     /// The certificate by which the gate calls nodes.
     pub tls: Option<tls::Client>,
+    /// The certificate for users.
+    pub https: Option<Arc<Certificate>>,
     /// Cancelled when the gate stops.
     pub stop: CancellationToken,
 }
@@ -24,11 +27,13 @@ impl Process for Monitored {
         let room = &self.room;
         let identity = room.requests.identity.as_ref();
         let observed = room.admission.observer.as_ref().map(Observer::observed);
+        let to_nodes = self.tls.as_ref().and_then(tls::Client::certificate_expires);
+        let to_users = self.https.as_ref().and_then(|https| https.expires());
         metrics(
             [&room.pool, &room.region],
             &room.answers,
             room.status_cache.get().as_deref(),
-            self.tls.as_ref().and_then(tls::Client::certificate_expires),
+            to_nodes.into_iter().chain(to_users).min(),
             &identity.map_or_else(Vec::new, |identity| identity.ignored.counts()),
             observed.as_ref(),
         )

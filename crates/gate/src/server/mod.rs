@@ -38,7 +38,7 @@ use timeouts::with_stall_timeout;
 pub use discard_body::discard_body;
 pub use observed_body::{ObservedBody, Observer, Part};
 pub use timeouts::{TimedStream, with_total_timeout};
-pub use tls::{TlsError, acceptor};
+pub use tls::{Certificate, TlsError};
 
 /// Pause after the system has refused a connection, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);

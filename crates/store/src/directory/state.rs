@@ -15,7 +15,7 @@ pub(crate) const NAME: &str = "state";
 
 const MAGIC: &[u8; 8] = b"PREAUST\n";
 
-/// Version of the whole data directory.
+/// Version of the whole data directory. The next one is 3: builds before the first release wrote 2.
 const FORMAT: u32 = 1;
 
 /// The last purge of the log.
