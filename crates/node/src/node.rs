@@ -24,7 +24,9 @@ use crate::forecasts::make_forecasts;
 use crate::history::{self, History};
 use crate::leadership::record_leadership;
 use crate::metrics::Monitored;
-use crate::raft::{Applied, Disk, Replica, ReplicaError, Role};
+use crate::raft::{
+    Applied, Disk, Gossip, Replica, ReplicaError, Role, refuse_diverged, watch_progress,
+};
 use crate::server;
 use crate::services::Context;
 
@@ -74,7 +76,7 @@ pub struct Node {
     context: Context,
     monitored: Monitored,
     health: HealthReporter,
-    /// Tasks that report the node's health, apply calendar entries, and record when the node becomes the leader.
+    /// Tasks beside Raft, such as the calendar.
     background: JoinSet<()>,
     /// Answers operators until the node has stopped.
     monitoring: JoinSet<()>,
@@ -106,6 +108,7 @@ impl Node {
             Some(address) => Some(bind("admin", address).await?),
             None => None,
         };
+        refuse_diverged(&config.data_dir)?;
         let disk = Replica::open(&config).await?;
         let connector = Connector {
             tls,
@@ -184,27 +187,42 @@ impl Node {
         history: Option<Arc<History>>,
     ) -> Result<Self, StartError> {
         let replica = Replica::start(disk, &config, connector.clone()).await?;
-        let context = Context::new(replica.clone(), connector, &config, history.clone());
+        let advertised = config.advertise.clone();
+        let advertised = advertised.unwrap_or_else(|| address.to_string());
+        let data_dir = history.is_some().then(|| config.data_dir.clone());
+        let version = config.max_cluster_version;
+        let gossip = Gossip::new(replica.clone(), version, advertised.clone(), data_dir);
+        let context = Context::new(
+            replica.clone(),
+            gossip.clone(),
+            connector,
+            &config,
+            history.clone(),
+        );
         let health = HealthReporter::new();
         server::set_health(&health, false).await;
 
         let (mut background, mut server) = (JoinSet::new(), JoinSet::new());
-        background.spawn(server::report_health(replica.clone(), health.clone()));
-        background.spawn(apply_calendars(replica.clone()));
-        background.spawn(record_leadership(replica.clone()));
+        let stop = replica.stop_reason().clone();
+        let report_health = server::report_health(replica.clone(), health.clone());
+        background.spawn(stop.vital("the health check", report_health));
+        background.spawn(stop.vital("the watchdog", watch_progress(replica.clone())));
+        background.spawn(stop.vital("the exchange of news", gossip.run()));
+        background.spawn(stop.vital("the calendar", apply_calendars(replica.clone())));
+        background.spawn(stop.vital("the audit of leaders", record_leadership(replica.clone())));
+        // Forecasts and history aren't worth a node: the same input would stop the others too.
         background.spawn(make_forecasts(replica.clone()));
         if let Some(history) = history {
             background.spawn(history::record(replica.clone(), history));
         }
         let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));
         let monitored = Monitored::new(context.clone(), places.clone(), &config);
-        let advertised = config.advertise.unwrap_or_else(|| address.to_string());
         if let Some(cluster) = config.new_cluster {
             let own = advertised.clone();
             background.spawn(async move { replica.members().form(&cluster, &own).await });
         }
         let stop_server = watch::Sender::new(false);
-        server.spawn(server::serve(
+        let serve = server::serve(
             incoming,
             recognition,
             places,
@@ -212,7 +230,8 @@ impl Node {
             config.limits.clone(),
             health.clone(),
             stop_server.subscribe(),
-        ));
+        );
+        server.spawn(stop.vital("the server", serve));
         Ok(Self {
             address,
             admin: None,

@@ -7,7 +7,9 @@ use std::task::{Context as TaskContext, Poll};
 use api::v1;
 use api::v1::budget_service_server::BudgetServiceServer;
 use api::v1::cluster_service_server::ClusterServiceServer;
+use api::v1::gossip_service_server::GossipServiceServer;
 use api::v1::lease_service_server::LeaseServiceServer;
+use api::v1::maintenance_service_server::MaintenanceServiceServer;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::Request;
@@ -23,7 +25,7 @@ use crate::access::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
-use crate::services::{Budget, CallCounts, Cluster, Context, CountedCall, Leases};
+use crate::services::{Budget, CallCounts, Cluster, Context, CountedCall, Leases, Maintenance};
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
 const LEASE_MESSAGE_BYTES: usize = 64 << 10;
@@ -52,6 +54,7 @@ pub(crate) async fn serve(
     health: HealthReporter,
     stop: watch::Receiver<bool>,
 ) {
+    let stop_reason = context.replica.stop_reason().clone();
     let served = run(
         incoming,
         recognition,
@@ -63,7 +66,9 @@ pub(crate) async fn serve(
     );
     let served = served.await;
     if let Err(error) = served {
-        tracing::error!(%error, "the server has failed");
+        stop_reason.set(format!(
+            "the server has failed: {error}; start the node again"
+        ));
     }
 }
 
@@ -103,11 +108,15 @@ async fn run(
     let leases = LeaseServiceServer::new(Leases(context.clone()))
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
+    let gossip = GossipServiceServer::new(context.gossip.clone());
+    let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context));
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
         .add_service(budget.max_decoding_message_size(message_bytes))
         .add_service(cluster.max_decoding_message_size(message_bytes))
+        .add_service(maintenance.max_decoding_message_size(message_bytes))
+        .add_service(InterceptedService::new(gossip, require_node))
         .add_service(tonic_health::pb::health_server::HealthServer::new(health))
         .add_service(InterceptedService::new(
             reflection().build_v1()?,

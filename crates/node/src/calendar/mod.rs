@@ -2,6 +2,7 @@
 
 mod entries;
 mod recurrence;
+mod rewind;
 mod task;
 
 pub use entries::planned_entries;

@@ -9,6 +9,7 @@ use quota::{Command, State};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::entries::due_entries;
+use super::rewind::Rewind;
 use crate::raft::{Replica, RequestError};
 use crate::wall_clock::unix_time_s;
 
@@ -20,6 +21,7 @@ pub(crate) async fn apply_calendars(replica: Replica) {
     let mut look = interval(LOOK_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut waiting: Option<Waiting> = None;
+    let mut rewind = Rewind::default();
     loop {
         look.tick().await;
         if !replica.leader().is_some_and(|leader| leader.is_me) {
@@ -27,6 +29,11 @@ pub(crate) async fn apply_calendars(replica: Replica) {
             continue;
         }
         let now_s = unix_time_s();
+        if let Some(command) = replica.with_state(|state| rewind.due(state, now_s))
+            && let Ok(Ok(_)) = replica.propose(command).await
+        {
+            tracing::warn!("the wall clock was ahead; took back what the calendar did too early");
+        }
         let revision = replica.with_state(State::revision);
         if waiting
             .as_ref()

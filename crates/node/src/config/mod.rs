@@ -36,6 +36,8 @@ pub struct Config {
     pub first_admin: Option<String>,
     /// The cluster that this node forms with others by itself. `None`: an operator founds it, or adds the node to one.
     pub new_cluster: Option<NewCluster>,
+    /// Highest cluster version that this node agrees to, 1 to 255. One node can hold back all.
+    pub max_cluster_version: u64,
     /// Raft's timers and sizes.
     pub raft: RaftConfig,
     /// Limits on requests and connections.
@@ -55,6 +57,7 @@ impl Config {
             insecure: false,
             first_admin: None,
             new_cluster: None,
+            max_cluster_version: quota::NEWEST_VERSION.into(),
             raft: RaftConfig::default(),
             limits: Limits::default(),
         }
@@ -100,6 +103,7 @@ impl Config {
         if let Some(cluster) = &self.new_cluster {
             cluster.validate()?;
         }
+        check("max_cluster_version", self.max_cluster_version, 1..=255)?;
         self.raft.validate()?;
         self.limits.validate()
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use monitoring::Metrics;
-use quota::{ClassView, Mode, PoolView, QueueView, RegionView, State, UserTotals};
+use quota::{ClassView, Mode, PoolView, QueueView, RegionHealth, RegionView, State, UserTotals};
 
 use crate::forecasts::Forecasts;
 
@@ -30,8 +30,16 @@ struct Region {
     labels: [Arc<str>; 2],
     view: RegionView,
     queue: QueueView,
+    health: RegionHealth,
     /// Names of the pool's classes.
     classes: Arc<[Arc<str>]>,
+}
+
+impl Region {
+    fn gates(&self, is_silent: bool) -> u64 {
+        let gates = self.health.gates.iter();
+        gates.filter(|gate| gate.is_silent == is_silent).count() as u64
+    }
 }
 
 impl Budget {
@@ -41,6 +49,8 @@ impl Budget {
             now_s: state.now_ms() / 1_000,
             ..Self::default()
         };
+        // It has the regions in the same order.
+        let mut health = state.health(state.now_ms()).into_iter();
         for pool in state.pools() {
             let name: Arc<str> = pool.name.as_str().into();
             let room = MAX_REGIONS - this.regions.len();
@@ -52,13 +62,16 @@ impl Budget {
                 let regions = regions
                     .into_iter()
                     .zip(state.queues(&name, &forecasts.of(&name)))
-                    .take(room);
-                this.regions.extend(regions.map(|(view, queue)| Region {
-                    labels: [name.clone(), view.name.as_str().into()],
-                    view,
-                    queue,
-                    classes: classes.clone(),
-                }));
+                    .take(room)
+                    .zip(&mut health);
+                this.regions
+                    .extend(regions.map(|((view, queue), health)| Region {
+                        labels: [name.clone(), view.name.as_str().into()],
+                        view,
+                        queue,
+                        health,
+                        classes: classes.clone(),
+                    }));
             } else {
                 this.has_more = true;
             }
@@ -130,6 +143,31 @@ impl Budget {
             "region_open",
             "1 while the region and its pool are open, 0 while either is closed, paused, frozen or draining",
             |region| u64::from(region.queue.mode == Mode::Open),
+        );
+        add(
+            "region_paused",
+            "1 while the region or its pool is paused, frozen or draining, else 0",
+            |region| u64::from(!matches!(region.queue.mode, Mode::Open | Mode::Closed)),
+        );
+        add(
+            "region_reporting_gates",
+            "Gates that have reported within 10 seconds",
+            |region| region.gates(false),
+        );
+        add(
+            "region_silent_gates",
+            "Gates that hold a lease, and have not reported for 10 seconds",
+            |region| region.gates(true),
+        );
+        add(
+            "region_expected_gates",
+            "The region's `min_gates`, and at least 1 if a gate has reported within a day",
+            |region| region.health.expected_gates.into(),
+        );
+        add(
+            "region_stuck_slots",
+            "Slots in leases that no holder renews, besides those of silent gates",
+            |region| region.health.stuck.iter().map(|lease| lease.slots).sum(),
         );
         let limited = self.regions.iter().filter_map(|region| {
             let limit = region.view.portal.limit?;

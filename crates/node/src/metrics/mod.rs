@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use monitoring::{Description, Metrics, Process};
+use quota::State;
 use rustix::fs::{StatVfs, statvfs};
 use tokio::task::spawn_blocking;
 
@@ -42,6 +43,10 @@ struct Figures {
     /// Free space and size of the disk, in bytes.
     disk: Option<[u64; 2]>,
     certificate_expires_s: Option<i64>,
+    cluster_version: u8,
+    lost_entries: u64,
+    /// Members whose state differs from this node's.
+    differing: Vec<u64>,
     /// `None` unless the node leads: one node's figures are enough, and the leader's are the newest.
     budget: Option<Budget>,
 }
@@ -75,8 +80,9 @@ impl Process for Monitored {
         // Both read the disk.
         let read = move || (replica.status(), statvfs(&data_dir).ok());
         let (status, disk) = spawn_blocking(read).await.unwrap_or_default();
-        let leads = status.role == Role::Leader && is_in_touch;
-        let replica = &self.context.replica;
+        let (replica, gossip) = (&self.context.replica, &self.context.gossip);
+        let leads = status.role == Role::Leader && is_in_touch && !replica.is_stalled();
+        let members = status.members.iter().map(|member| member.node_id);
         let figures = Figures {
             is_ready,
             leads,
@@ -87,6 +93,9 @@ impl Process for Monitored {
                 [disk.f_bavail, disk.f_blocks].map(|blocks| blocks * disk.f_frsize)
             }),
             certificate_expires_s: self.context.certificate_expires_s(),
+            cluster_version: replica.with_state(State::version),
+            lost_entries: replica.lost_entries(),
+            differing: members.filter(|&id| gossip.differs(id)).collect(),
             budget: leads
                 .then(|| replica.with_state(|state| Budget::read(state, replica.forecasts()))),
             status,
@@ -104,6 +113,10 @@ impl Process for Monitored {
             "the node belongs to no cluster yet; create one with `preau init`, or add the node to one with `preau \
              member add`"
                 .into()
+        } else if let Some(advice) = context.gossip.move_advice() {
+            advice
+        } else if context.replica.is_stalled() {
+            "the node applies no entries; check its disk".into()
         } else if !self.is_in_touch().await {
             "the node knows no leader that has a majority: an election is in progress, or too many nodes can't be \
              reached"
@@ -202,7 +215,7 @@ impl Figures {
         );
         to.gauge(
             "certificate_expiry_timestamp_seconds",
-            "When the node's certificate expires, in seconds since 1970",
+            "When the first of the node's certificates and authorities expires, as a Unix time",
             self.certificate_expires_s.map(|at| at as f64),
         );
         to.gauge(
@@ -215,6 +228,7 @@ impl Figures {
             "Cluster time, by which leases expire; it goes on only with changes",
             status.cluster_time_ms as f64 / 1e3,
         );
+        to.dropped_log_lines();
         self.budget.unwrap_or_default().add_to(to);
         metrics
     }
@@ -240,6 +254,26 @@ impl Figures {
             "raft_applied_index",
             "Last log entry that the node has applied",
             status.applied_index as f64,
+        );
+        to.gauge(
+            "cluster_version",
+            "Cluster version that the node has applied",
+            f64::from(self.cluster_version),
+        );
+        to.gauge(
+            "raft_lost_entries",
+            "Committed entries that the node's disk had lost when it started",
+            self.lost_entries as f64,
+        );
+        let differs = status.members.iter().map(|member| {
+            let differs = self.differing.contains(&member.node_id);
+            ([member.node_id.to_string().into()], f64::from(differs))
+        });
+        to.gauges(
+            "raft_member_state_differs",
+            ["member"],
+            "1 if a member's state differs from this node's after the same log entry, else 0",
+            differs,
         );
         let members = status.members.iter().filter(|_| self.leads);
         let lag = members.map(|member| {

@@ -5,8 +5,10 @@
 mod blocking;
 mod cluster_clock;
 mod cluster_id;
+mod comparison;
 pub(crate) mod encoding;
 mod error;
+mod gossip;
 mod latencies;
 mod membership;
 mod monitor;
@@ -14,19 +16,23 @@ mod network;
 mod proposals;
 mod read_barrier;
 mod replica;
+mod rollback;
 mod status;
 mod storage;
 #[cfg(test)]
 mod tests;
 mod types;
+mod watchdog;
 
 pub(crate) use blocking::blocking;
 pub(crate) use error::RequestError;
+pub(crate) use gossip::{Gossip, refuse_diverged};
 pub(crate) use latencies::Latencies;
 pub(crate) use membership::MemberError;
 pub(crate) use replica::Replica;
 pub(crate) use status::{Leader, Role, Status};
 pub(crate) use types::Disk;
+pub(crate) use watchdog::watch_progress;
 
 pub use membership::{Continued, LastNodeError, continue_alone};
 pub use replica::{Applied, ReplicaError};

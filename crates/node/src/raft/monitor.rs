@@ -5,7 +5,8 @@ use openraft::errors::Fatal;
 use tokio::sync::watch;
 
 use super::network::Peers;
-use super::status::{Leader, StopReason};
+use super::rollback::Rollbacks;
+use super::status::{Leader, StopReason, panicked};
 use super::storage::Raft;
 use super::types::{Disk, TypeConfig};
 
@@ -16,6 +17,7 @@ pub(crate) async fn monitor(
     peers: Peers,
     leader: watch::Sender<Option<Leader>>,
     stop_reason: StopReason,
+    rollbacks: Rollbacks,
 ) {
     let failed = stop_reason.clone();
     disk.on_failure(Box::new(move |failure| {
@@ -26,6 +28,7 @@ pub(crate) async fn monitor(
     loop {
         {
             let metrics = metrics.borrow_and_update();
+            rollbacks.observe(&metrics);
             let current = Leader::known(&metrics);
             leader.send_if_modified(|known| {
                 let changed = *known != current;
@@ -50,16 +53,16 @@ pub(crate) async fn monitor(
             }
         }
         if metrics.changed().await.is_err() {
-            return;
+            // Every other end of openraft leaves its reason in the metrics.
+            leader.send_replace(None);
+            return stop_reason.set(panicked("raft"));
         }
     }
 }
 
 fn describe(fatal: &Fatal<TypeConfig>) -> String {
     match fatal {
-        Fatal::Panicked => "raft has panicked, which is a bug: start the node again, and report the log lines before \
-                            this one"
-            .into(),
+        Fatal::Panicked => panicked("raft"),
         fatal => format!(
             "raft has stopped: {fatal}; fix the cause and start the node again, or remove it from the cluster and \
              add it again under a new node id"

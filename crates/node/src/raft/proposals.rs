@@ -16,6 +16,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::cluster_clock::ClusterClock;
 use super::error::RequestError;
 use super::latencies::Timer;
+use super::status::StopReason;
 use super::storage::{AppliedState, Raft};
 use super::types::{EncodedBatch, LeaderId, Outcomes, TypeConfig};
 
@@ -64,6 +65,7 @@ impl Proposer {
         group: usize,
         queue: usize,
         latency: Histogram,
+        stop_reason: &StopReason,
     ) -> (Self, ProposerTask) {
         let (sender, receiver) = mpsc::channel(queue.max(1));
         let (stop, stopped) = oneshot::channel();
@@ -80,7 +82,7 @@ impl Proposer {
             max_in_flight: in_flight,
             free: Arc::new(Semaphore::new(in_flight)),
         };
-        let task = tokio::spawn(grouping.run(receiver, stopped));
+        let task = tokio::spawn(stop_reason.vital("the proposer", grouping.run(receiver, stopped)));
         let queue = sender;
         (Self { queue, latency }, ProposerTask { stop, task })
     }

@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::error::RequestError;
+use super::status::StopReason;
 use super::storage::Raft;
 
 /// Most reads that wait at a time.
@@ -24,9 +25,9 @@ pub(crate) struct ReadBarrier {
 
 impl ReadBarrier {
     /// Starts the task that checks whether this node still leads.
-    pub fn start(raft: Raft, tasks: &mut JoinSet<()>) -> Self {
+    pub fn start(raft: Raft, tasks: &mut JoinSet<()>, stop_reason: &StopReason) -> Self {
         let (readers, mut queue) = mpsc::channel::<Reader>(MAX_READERS);
-        tasks.spawn(async move {
+        tasks.spawn(stop_reason.vital("the read barrier", async move {
             let mut waiting = Vec::new();
             while queue.recv_many(&mut waiting, MAX_READERS).await > 0 {
                 let passed = check(&raft).await;
@@ -34,7 +35,7 @@ impl ReadBarrier {
                     let _ = reader.send(passed.clone());
                 }
             }
-        });
+        }));
         Self { readers }
     }
 

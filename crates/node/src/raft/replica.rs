@@ -1,6 +1,7 @@
 //! This node's replica of the budget: proposes commands, reads the state, and tells how the cluster is doing.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::connect::Connector;
@@ -20,6 +21,7 @@ use super::monitor::monitor;
 use super::network::{PeerCalls, Peers};
 use super::proposals::{Proposer, ProposerTask};
 use super::read_barrier::ReadBarrier;
+use super::rollback::Rollbacks;
 use super::status::{Leader, Status, StopReason};
 use super::storage::{AppliedState, LogStorage, Raft, StateMachine, take_snapshots};
 use super::types::{Disk, TypeConfig};
@@ -65,15 +67,19 @@ pub(crate) struct Replica {
 pub(super) struct Inner {
     pub raft: Raft,
     pub disk: Disk,
-    applied: AppliedState,
+    pub log: LogStorage,
+    pub peers: Peers,
+    pub rollbacks: Rollbacks,
+    pub is_stalled: AtomicBool,
+    pub applied: AppliedState,
     forecasts: Forecasts,
     proposer: Proposer,
     read_barrier: ReadBarrier,
     members: Members,
-    peer_calls: PeerCalls,
+    pub peer_calls: PeerCalls,
     latencies: Latencies,
     leader: watch::Sender<Option<Leader>>,
-    stop_reason: StopReason,
+    pub stop_reason: StopReason,
     /// `None` once the replica is shut down.
     tasks: Mutex<Option<Tasks>>,
 }
@@ -120,13 +126,19 @@ impl Replica {
         let state_machine = StateMachine::new(disk.clone(), latencies.apply.clone());
         let applied = state_machine.applied();
         let stop_reason = StopReason::new();
-        let peers = Peers::new(disk.clone(), connector, stop_reason.clone());
+        let rollbacks = Rollbacks::new(disk.clone());
+        let peers = Peers::new(
+            disk.clone(),
+            connector,
+            stop_reason.clone(),
+            rollbacks.clone(),
+        );
         let log = LogStorage::new(disk.clone(), latencies.disk_sync.clone());
         let raft = Raft::new(
             config.node_id,
             raft_config,
             peers.clone(),
-            log,
+            log.clone(),
             state_machine,
         );
         let raft = raft.await.map_err(|fatal| {
@@ -143,30 +155,39 @@ impl Replica {
             size(config.limits.group_commands),
             size(config.limits.requests),
             latencies.proposal.clone(),
+            &stop_reason,
         );
         let mut tasks = JoinSet::new();
-        let read_barrier = ReadBarrier::start(raft.clone(), &mut tasks);
-        tasks.spawn(take_snapshots(raft.clone(), config.raft.clone()));
-        tasks.spawn(monitor(
+        let read_barrier = ReadBarrier::start(raft.clone(), &mut tasks, &stop_reason);
+        let snapshots = take_snapshots(raft.clone(), config.raft.clone());
+        tasks.spawn(stop_reason.vital("the task for snapshots", snapshots));
+        let monitor = monitor(
             raft.clone(),
             disk.clone(),
             peers.clone(),
             leader.clone(),
             stop_reason.clone(),
-        ));
+            rollbacks.clone(),
+        );
+        tasks.spawn(stop_reason.vital("the monitor", monitor));
         Ok(Self {
             inner: Arc::new(Inner {
                 applied,
                 forecasts: Forecasts::default(),
                 proposer,
                 read_barrier,
-                members: Members::new(raft.clone(), disk.clone(), peers),
+                members: Members::new(raft.clone(), disk.clone(), peers.clone()),
                 peer_calls: PeerCalls::new(
                     raft.clone(),
                     disk.clone(),
                     config.new_cluster.as_ref().map(ToString::to_string),
                     stop_reason.clone(),
+                    rollbacks.clone(),
                 ),
+                log,
+                peers,
+                rollbacks,
+                is_stalled: AtomicBool::new(false),
                 latencies,
                 leader,
                 stop_reason,
@@ -226,6 +247,11 @@ impl Replica {
     /// Returns the cluster time of now, to the precision with which this node follows the log.
     pub fn time_ms(&self, state: &State) -> u64 {
         self.inner.applied.time_ms(state)
+    }
+
+    /// Returns the time since this node last applied a batch.
+    pub fn last_batch_age(&self) -> Option<Duration> {
+        self.inner.applied.batch_age()
     }
 
     /// Returns the index of the last entry applied, 0 for none.
@@ -291,6 +317,26 @@ impl Replica {
         message.ok().flatten().map(|at| at.elapsed())
     }
 
+    /// Whether this node has committed entries, and has applied none for seconds.
+    pub fn is_stalled(&self) -> bool {
+        self.inner.is_stalled.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many committed entries this node's disk had lost when it started.
+    pub fn lost_entries(&self) -> u64 {
+        self.inner.rollbacks.lost_entries()
+    }
+
+    /// Returns how long writes to the log take now.
+    pub fn sync_time(&self) -> Duration {
+        self.inner.log.sync_time()
+    }
+
+    /// Stops the node from other tasks.
+    pub fn stop_reason(&self) -> &StopReason {
+        &self.inner.stop_reason
+    }
+
     /// Watches why this node has stopped by itself, and what the operator should do.
     pub fn watch_stop_reason(&self) -> watch::Receiver<Option<String>> {
         self.inner.stop_reason.watch()
@@ -307,6 +353,7 @@ impl Replica {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         drop(tasks.others);
+        inner.log.votes.remove_ceiling();
         let disk = inner.disk.clone();
         let closed = blocking(move || {
             disk.close();

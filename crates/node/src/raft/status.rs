@@ -1,5 +1,8 @@
 //! Who leads, and how this node and the other members are doing.
 
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{Instant as _, ServerState};
 use tokio::sync::watch;
@@ -146,6 +149,14 @@ pub(crate) async fn wait_until(raft: &Raft, condition: impl Fn(&Metrics) -> bool
     }
 }
 
+/// Returns the reason for a stop after a panic.
+pub(crate) fn panicked(part: &str) -> String {
+    format!(
+        "{part} has panicked, which is a bug: start the node again, and report the log lines \
+         before this one"
+    )
+}
+
 /// Why this node has stopped by itself. Keeps only the first reason. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct StopReason(watch::Sender<Option<String>>);
@@ -161,6 +172,19 @@ impl StopReason {
             reason.get_or_insert_with(|| why.into());
             first
         });
+    }
+
+    /// Runs a task without which the node must not go on.
+    pub fn vital<F>(&self, name: &'static str, task: F) -> impl Future<Output = ()> + use<F>
+    where
+        F: Future<Output = ()>,
+    {
+        let this = self.clone();
+        AssertUnwindSafe(task).catch_unwind().map(move |ended| {
+            if ended.is_err() {
+                this.set(panicked(name));
+            }
+        })
     }
 
     pub fn watch(&self) -> watch::Receiver<Option<String>> {

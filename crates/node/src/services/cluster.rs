@@ -6,7 +6,7 @@ use api::status::{self, Reason};
 use api::v1;
 use api::v1::cluster_service_client::ClusterServiceClient as Client;
 use api::v1::cluster_service_server::ClusterService;
-use quota::MemberChange;
+use quota::{MemberChange, State};
 use tonic::{Request, Response, Status};
 
 use super::context::{Context, refuse};
@@ -74,8 +74,13 @@ impl ClusterService for Cluster {
                     if !is_given {
                         return Err(refuse("member", "nothing", "a node's id and address"));
                     }
+                    let release = context.gossip.check_release(node_id, &address);
+                    let record = async {
+                        release.await?;
+                        record.await
+                    };
                     let members = context.replica.members();
-                    let added = members.add_learner(node_id, address, record).await;
+                    let added = members.add_learner(node_id, address.clone(), record).await;
                     added.map_err(|e| context.member_failed(in_field("member", e)))?;
                     Ok(v1::AddMemberResponse {})
                 },
@@ -177,6 +182,7 @@ impl Context {
             voter: member.voter,
             matched_index: member.matched_index,
             last_seen_ms: member.last_seen_ms,
+            state_differs: self.gossip.differs(member.node_id),
         });
         v1::StatusResponse {
             node_id: status.node_id,
@@ -196,6 +202,17 @@ impl Context {
             refused_calls: self.permissions.refused(),
             certificate_expires_unix_s: self.certificate_expires_s(),
             unix_ms: unix_time_ms(),
+            cluster_version: self.replica.with_state(State::version).into(),
+            allowed_cluster_version: self.gossip.allowed_version().into(),
+            moved_to: self.gossip.moved_to().unwrap_or_default().into(),
+            stalled: self.replica.is_stalled(),
+            lost_entries: self.replica.lost_entries(),
+            disk_sync_ms: self
+                .replica
+                .sync_time()
+                .as_millis()
+                .try_into()
+                .unwrap_or(u64::MAX),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }
     }
@@ -206,7 +223,7 @@ impl Context {
         i64::try_from(since.as_secs()).ok()
     }
 
-    fn member_failed(&self, error: MemberError) -> Status {
+    pub(super) fn member_failed(&self, error: MemberError) -> Status {
         match error {
             MemberError::Request(error) => self.request_failed(error),
             MemberError::Invalid(error) => refuse(&error.field, error.value, error.expected),

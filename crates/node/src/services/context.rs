@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::connect::{Connection, Connector};
 use api::status::{self, Reason};
 use api::v1;
-use quota::{Command, Refusal, Reply, State};
+use quota::{Command, NEWEST_VERSION, Refusal, Reply, State};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -18,7 +18,7 @@ use crate::access::{Caller, RequestLimiter};
 use crate::config::Config;
 use crate::forecasts::Forecasts;
 use crate::history::History;
-use crate::raft::{Leader, Replica, RequestError, Role};
+use crate::raft::{Gossip, Leader, Replica, RequestError, Role};
 
 /// Most bytes of an answer that this node forwards from the leader: enough for a pool with all its regions.
 pub(super) const ANSWER_BYTES: usize = 64 << 20;
@@ -29,6 +29,7 @@ pub(crate) struct Context(Arc<Shared>);
 
 pub(crate) struct Shared {
     pub replica: Replica,
+    pub gossip: Gossip,
     pub limiter: RequestLimiter,
     pub permissions: Permissions,
     pub calls: CallCounts,
@@ -51,12 +52,14 @@ impl std::ops::Deref for Context {
 impl Context {
     pub fn new(
         replica: Replica,
+        gossip: Gossip,
         connector: Connector,
         config: &Config,
         history: Option<Arc<History>>,
     ) -> Self {
         Self(Arc::new(Shared {
             replica,
+            gossip,
             limiter: RequestLimiter::new(&config.limits),
             permissions: Permissions::new(config.first_admin.clone()),
             calls: CallCounts::default(),
@@ -133,10 +136,30 @@ impl Context {
             .check()
             .map_err(|refusal| status::refused(&refusal))?;
         let call = self.authorize(caller, command).await?;
+        if !matches!(
+            call.command,
+            Command::Take(_) | Command::Renew(_) | Command::Return(_)
+        ) {
+            Box::pin(self.check_version(&call.command)).await?;
+        }
         match self.replica.propose(call).await {
             Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
             Err(error) => Err(self.request_failed(error)),
         }
+    }
+
+    /// Refuses a command that some member could not read. A new cluster may be about to raise its
+    /// version, and a backup may need that too.
+    async fn check_version(&self, command: &Command) -> Result<(), Status> {
+        let needed = match command {
+            Command::Restore(restore) if restore.is_last => NEWEST_VERSION,
+            command => command.version(),
+        };
+        if self.replica.with_state(State::version) < needed {
+            self.gossip.exchange_with_all().await;
+        }
+        let known = self.replica.with_state(|state| state.knows(command));
+        known.map_err(|refusal| status::refused(&refusal))
     }
 
     /// Waits until this node has applied every command that was acknowledged before the call.
@@ -221,6 +244,12 @@ pub(super) fn regions(state: &State, forecasts: &Forecasts, pool: &str) -> Vec<v
     let queues = queues.chain(std::iter::repeat(None));
     let regions = state.regions(pool).into_iter().zip(queues);
     regions
-        .map(|(region, queue)| api::region(region, queue, &rules))
+        .map(|(region, queue)| {
+            let options = state.options(pool, &region.name).iter();
+            v1::RegionStatus {
+                options: options.map(|&option| option.into()).collect(),
+                ..api::region(region, queue, &rules)
+            }
+        })
         .collect()
 }

@@ -8,6 +8,7 @@ mod forward;
 mod history;
 mod lease;
 mod lists;
+mod maintenance;
 mod paging;
 mod permissions;
 
@@ -16,3 +17,4 @@ pub(crate) use call_counts::{CallCounts, CountedCall};
 pub(crate) use cluster::Cluster;
 pub(crate) use context::Context;
 pub(crate) use lease::Leases;
+pub(crate) use maintenance::Maintenance;

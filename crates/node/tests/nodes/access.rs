@@ -11,7 +11,9 @@ use api::v1::audit_record::Event;
 use api::v1::budget_service_client::BudgetServiceClient as Budget;
 use api::v1::change::Change;
 use api::v1::cluster_service_client::ClusterServiceClient as Cluster;
+use api::v1::gossip_service_client::GossipServiceClient as Gossip;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
+use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
 use api::v1::peer_service_client::PeerServiceClient as Peers;
 use futures_util::stream;
 use prost::Message as _;
@@ -90,6 +92,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
     let remove = v1::RemoveHolderRequest { holder: "gone".into(), request_id: "r".into(), ..Default::default() };
+    let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
         row!(Leases.lease(holder("normandie")), "LeaseService/Lease", "--x----"),
@@ -116,6 +119,9 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Cluster.promote_member(v1::PromoteMemberRequest { node_id: 99, replaces: 0 }), "ClusterService/PromoteMember", "-----x-"),
         row!(Cluster.remove_member(v1::RemoveMemberRequest { node_id: 99 }), "ClusterService/RemoveMember", "-----x-"),
         row!(Cluster.transfer_leader(v1::TransferLeaderRequest { node_id: 99 }), "ClusterService/TransferLeader", "-----x-"),
+        row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),
+        row!(Repair.move_members(no_move), "MaintenanceService/MoveMembers", "-----x-"),
+        row!(Gossip.exchange(v1::ExchangeRequest::default()), "GossipService/Exchange", "------x"),
         row!(Peers.append(stream::iter(Vec::<v1::AppendRequest>::new())), "PeerService/Append", "------x"),
         row!(Peers.vote(no_vote), "PeerService/Vote", "------x"),
         row!(Peers.pre_vote(v1::PreVoteRequest::default()), "PeerService/PreVote", "------x"),

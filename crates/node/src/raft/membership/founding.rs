@@ -57,16 +57,18 @@ impl Members {
         blocking(move || Ok(disk.set_cluster_id(&own)?))
             .await
             .map_err(MemberError::stopped)?;
-        for (&id, node) in others() {
+        let cluster = &cluster;
+        let founders = others().map(|(&id, node)| async move {
             let client = self.peers.client(id, &node.addr);
-            client.add_founder(&cluster).await.map_err(|status| {
+            client.add_founder(cluster).await.map_err(|status| {
                 MemberError::Unreachable(format!(
                     "node {id} at {}: {}; correct that, then run the same command again",
                     node.addr,
                     status.message()
                 ))
-            })?;
-        }
+            })
+        });
+        try_join_all(founders).await?;
         match self.raft.initialize(nodes).await {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotAllowed(error))) => {

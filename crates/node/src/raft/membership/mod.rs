@@ -4,6 +4,7 @@ mod forming;
 mod founding;
 mod last_node;
 mod leadership;
+mod moving;
 
 pub use last_node::{Continued, LastNodeError, continue_alone};
 
@@ -135,8 +136,8 @@ impl Members {
             Some(node) if node.addr == address => return Ok(()),
             Some(node) => {
                 return Err(MemberError::Refused(format!(
-                    "node {node_id} is a member already, at {}; remove it first, or give the new node an id that was \
-                     never used",
+                    "node {node_id} is a member already, at {}; if it has moved, run `preau \
+                     member move`. A new node needs an id that was never used",
                     node.addr
                 )));
             }

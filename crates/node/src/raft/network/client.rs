@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::connect::Connection;
 use api::v1;
+use api::v1::gossip_service_client::GossipServiceClient;
 use api::v1::peer_service_client::PeerServiceClient;
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::base::{BoxFuture, BoxStream};
@@ -16,7 +17,8 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkV2};
-use tonic::Status;
+use quota::FIRST_VERSION;
+use tonic::{Code, Status};
 
 use super::metadata::{self, CLUSTER, Caller, MAX_MESSAGE, NEW_CLUSTER, NODE, PeerRole};
 use super::snapshot_transfer;
@@ -29,6 +31,8 @@ use crate::raft::types::{TypeConfig, Vote};
 
 /// How long a node may take to answer a request, or to open a stream.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long a node may take to save the id of its new cluster, on a slow disk.
+const JOINED_WITHIN: Duration = Duration::from_secs(4);
 /// How long it may take to send a snapshot.
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(600);
 
@@ -40,12 +44,15 @@ pub(super) struct Connections {
     pub snapshot: Connection,
 }
 
+/// Returns the connections for the next call, because a member's address can change. The error says
+/// why the address is not valid.
+pub(super) type Route = Box<dyn Fn() -> Result<Connections, String> + Send + Sync>;
+
 /// A client for one other node.
 pub(crate) struct PeerClient {
     caller: Arc<Caller>,
     target: u64,
-    /// The error says why the address is not valid.
-    connections: Result<Connections, String>,
+    route: Route,
     /// Whether its appends are heartbeats.
     heartbeats: bool,
 }
@@ -82,15 +89,11 @@ async fn within<T>(
 }
 
 impl PeerClient {
-    pub(super) fn new(
-        caller: Arc<Caller>,
-        target: u64,
-        connections: Result<Connections, String>,
-    ) -> Self {
+    pub(super) fn new(caller: Arc<Caller>, target: u64, route: Route) -> Self {
         Self {
             caller,
             target,
-            connections,
+            route,
             heartbeats: false,
         }
     }
@@ -106,11 +109,32 @@ impl PeerClient {
         &self,
         connection: fn(&Connections) -> &Connection,
     ) -> Result<PeerServiceClient<Connection>, Status> {
-        match &self.connections {
-            Ok(connections) => Ok(PeerServiceClient::new(connection(connections).clone())
-                .max_decoding_message_size(MAX_MESSAGE)
-                .max_encoding_message_size(MAX_MESSAGE)),
-            Err(why) => Err(Status::unavailable(why.clone())),
+        let connections = (self.route)().map_err(Status::unavailable)?;
+        Ok(PeerServiceClient::new(connection(&connections).clone())
+            .max_decoding_message_size(MAX_MESSAGE)
+            .max_encoding_message_size(MAX_MESSAGE))
+    }
+
+    /// Exchanges news with a member. Without own news, asks a node that need not be one.
+    pub async fn exchange(&self, news: Option<v1::News>) -> Result<v1::News, Status> {
+        let request = match news {
+            Some(_) => self
+                .caller
+                .request(self.target, v1::ExchangeRequest { news }),
+            None => metadata::request(self.target, PeerRole::Stranger, "", Default::default()),
+        };
+        let connections = (self.route)().map_err(Status::unavailable)?;
+        let mut service = GossipServiceClient::new(connections.control);
+        match within(ANSWER_WITHIN, service.exchange(request)).await {
+            Ok(answer) => Ok(answer.into_inner().news.unwrap_or_default()),
+            // Release 0.1.0 has no such call.
+            Err(status) if status.code() == Code::Unimplemented => Ok(v1::News {
+                node_id: self.target,
+                newest_version: FIRST_VERSION.into(),
+                allowed_version: FIRST_VERSION.into(),
+                ..v1::News::default()
+            }),
+            Err(status) => Err(status),
         }
     }
 
@@ -130,7 +154,11 @@ impl PeerClient {
         let mut service = self.service(|c| &c.control)?;
         let question = v1::PreVoteRequest::default();
         let request = metadata::request(self.target, role, cluster_id, question);
-        let answer = within(ANSWER_WITHIN, service.pre_vote(request)).await?;
+        let limit = match role {
+            PeerRole::Founder => JOINED_WITHIN,
+            _ => ANSWER_WITHIN,
+        };
+        let answer = within(limit, service.pre_vote(request)).await?;
         let value = |key| {
             let value = answer.metadata().get(key)?;
             value.to_str().ok().map(str::to_owned)

@@ -7,6 +7,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Status};
 
 use crate::raft::cluster_id;
+use crate::raft::rollback::Rollbacks;
 use crate::raft::status::StopReason;
 use crate::raft::types::{Disk, MetricsWatch};
 
@@ -22,12 +23,14 @@ pub(super) const ROLE: &str = "preau-role";
 pub(super) const SUCCESSOR: &str = "preau-successor";
 /// Metadata key of the cluster that a node's settings have it form.
 pub(super) const NEW_CLUSTER: &str = "preau-new-cluster";
+/// Metadata key of a committed entry that the called node has had on its disk.
+pub(super) const ACKNOWLEDGED: &str = "preau-acknowledged";
 /// Most bytes of a message between nodes: enough for an entry with the largest batch.
 pub(super) const MAX_MESSAGE: usize = 4 << 20;
 
 /// The called node's role, as the caller knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PeerRole {
+pub(crate) enum PeerRole {
     /// A member with a vote.
     Voter,
     /// A member without a vote, or a node that is about to become one.
@@ -61,14 +64,16 @@ pub(super) struct Caller {
     /// Tells which members have a vote. Set once openraft runs.
     metrics: OnceLock<MetricsWatch>,
     stop_reason: StopReason,
+    rollbacks: Rollbacks,
 }
 
 impl Caller {
-    pub fn new(disk: Disk, stop_reason: StopReason) -> Self {
+    pub fn new(disk: Disk, stop_reason: StopReason, rollbacks: Rollbacks) -> Self {
         Self {
             disk,
             metrics: OnceLock::new(),
             stop_reason,
+            rollbacks,
         }
     }
 
@@ -92,6 +97,12 @@ impl Caller {
         let _ = self.metrics.set(metrics);
     }
 
+    /// Returns the address that the cluster has for a member.
+    pub fn address_of(&self, member: u64) -> Option<String> {
+        let metrics = self.metrics.get()?.borrow_watched();
+        Some(metrics.membership_config.get_node(&member)?.addr.clone())
+    }
+
     /// Returns a request to the member `target`.
     pub fn request<T>(&self, target: u64, message: T) -> Request<T> {
         let voter = self.metrics.get().is_none_or(|metrics| {
@@ -103,7 +114,11 @@ impl Caller {
             false => PeerRole::Learner,
         };
         let cluster = self.disk.cluster_id().unwrap_or_default();
-        request(target, role, &cluster, message)
+        let mut request = request(target, role, &cluster, message);
+        if let Some(index) = self.rollbacks.acknowledged_by(target).filter(|_| voter) {
+            request.metadata_mut().insert(ACKNOWLEDGED, index.into());
+        }
+        request
     }
 }
 

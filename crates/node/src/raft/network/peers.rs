@@ -1,6 +1,6 @@
 //! Connections to the other nodes.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use openraft::{BasicNode, RaftNetworkFactory};
 use super::client::{Connections, PeerClient};
 use super::metadata::Caller;
 use crate::access;
+use crate::raft::rollback::Rollbacks;
 use crate::raft::status::StopReason;
 use crate::raft::types::{Disk, MetricsWatch, TypeConfig};
 
@@ -29,15 +30,23 @@ struct Shared {
     connector: Connector,
     /// By address.
     connections: Mutex<HashMap<String, Connections>>,
+    /// Old and new address of members whose move the cluster has yet to store.
+    moves: Mutex<BTreeMap<u64, [String; 2]>>,
 }
 
 impl Peers {
-    pub fn new(disk: Disk, connector: Connector, stop_reason: StopReason) -> Self {
+    pub fn new(
+        disk: Disk,
+        connector: Connector,
+        stop_reason: StopReason,
+        rollbacks: Rollbacks,
+    ) -> Self {
         Self {
             shared: Arc::new(Shared {
-                caller: Arc::new(Caller::new(disk, stop_reason)),
+                caller: Arc::new(Caller::new(disk, stop_reason, rollbacks)),
                 connector,
                 connections: Mutex::default(),
+                moves: Mutex::default(),
             }),
         }
     }
@@ -49,18 +58,52 @@ impl Peers {
 
     /// Returns a client for the node at `address`. It connects when it is first used.
     pub fn client(&self, target: u64, address: &str) -> PeerClient {
+        let connections = self.connections(address);
+        let route = Box::new(move || connections.clone());
+        PeerClient::new(Arc::clone(&self.shared.caller), target, route)
+    }
+
+    /// Returns a client that follows a member to new addresses. openraft keeps its clients.
+    pub fn member(&self, target: u64, address: &str) -> PeerClient {
+        let (peers, first) = (self.clone(), address.to_owned());
+        let route = Box::new(move || {
+            let stored = peers.shared.caller.address_of(target);
+            peers.connections(&peers.moved(target, stored.as_ref().unwrap_or(&first)))
+        });
+        PeerClient::new(Arc::clone(&self.shared.caller), target, route)
+    }
+
+    /// Calls a member at another address, so that a leader can be elected to store it.
+    pub fn add_move(&self, member: u64, from: String, to: String) {
+        let moves = self.shared.moves.lock();
+        let mut moves = moves.unwrap_or_else(PoisonError::into_inner);
+        moves.insert(member, [from, to]);
+    }
+
+    fn moved(&self, member: u64, stored: &str) -> String {
+        let moves = self.shared.moves.lock();
+        let mut moves = moves.unwrap_or_else(PoisonError::into_inner);
+        match moves.get(&member) {
+            Some([from, to]) if from == stored => to.clone(),
+            _ => {
+                moves.remove(&member);
+                stored.to_owned()
+            }
+        }
+    }
+
+    fn connections(&self, address: &str) -> Result<Connections, String> {
         let mut known = self
             .shared
             .connections
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let connections = match known.get(address) {
+        match known.get(address) {
             Some(connections) => Ok(connections.clone()),
             None => self.connect(address).inspect(|connections| {
                 known.insert(address.into(), connections.clone());
             }),
-        };
-        PeerClient::new(Arc::clone(&self.shared.caller), target, connections)
+        }
     }
 
     /// Drops the connections to all addresses but those for which `keep` is true.
@@ -90,10 +133,10 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> PeerClient {
-        self.client(target, &node.addr)
+        self.member(target, &node.addr)
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &BasicNode) -> PeerClient {
-        self.client(target, &node.addr).for_heartbeats()
+        self.member(target, &node.addr).for_heartbeats()
     }
 }

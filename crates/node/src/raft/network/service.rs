@@ -15,7 +15,7 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::metadata::{
-    ANY_NODE, CLUSTER, MAX_MESSAGE, NEW_CLUSTER, NODE, PeerRole, ROLE, SUCCESSOR,
+    ACKNOWLEDGED, ANY_NODE, CLUSTER, MAX_MESSAGE, NEW_CLUSTER, NODE, PeerRole, ROLE, SUCCESSOR,
 };
 use super::snapshot_transfer;
 use crate::raft::blocking::blocking;
@@ -24,6 +24,7 @@ use crate::raft::encoding::{
     append_request_from_proto, append_result_to_proto, log_id_from_proto, log_id_to_proto,
     vote_from_proto, vote_to_proto,
 };
+use crate::raft::rollback::Rollbacks;
 use crate::raft::status::{StopReason, wait_until};
 use crate::raft::storage::{Raft, Snapshot, SnapshotData};
 use crate::raft::types::{Disk, Vote};
@@ -43,6 +44,7 @@ pub(crate) struct PeerCalls {
     /// The cluster that this node's settings have it form.
     new_cluster: Option<String>,
     stop_reason: StopReason,
+    rollbacks: Rollbacks,
 }
 
 impl PeerCalls {
@@ -51,6 +53,7 @@ impl PeerCalls {
         disk: Disk,
         new_cluster: Option<String>,
         stop_reason: StopReason,
+        rollbacks: Rollbacks,
     ) -> Self {
         Self {
             raft,
@@ -58,6 +61,7 @@ impl PeerCalls {
             appending: Arc::default(),
             new_cluster,
             stop_reason,
+            rollbacks,
         }
     }
 
@@ -69,7 +73,7 @@ impl PeerCalls {
 
     /// Checks that the caller means this node and its cluster. A node without a cluster joins the one that calls it
     /// founder or learner.
-    async fn check_caller(&self, metadata: &MetadataMap) -> Result<PeerRole, Status> {
+    pub async fn check_caller(&self, metadata: &MetadataMap) -> Result<PeerRole, Status> {
         let value = |key| {
             let value = metadata.get(key).and_then(|value| value.to_str().ok());
             value.ok_or_else(|| Status::invalid_argument(format!("metadata {key}: missing")))
@@ -94,7 +98,15 @@ impl PeerCalls {
         }
         match own {
             _ if role == PeerRole::Stranger => {}
-            Some(own) if own == cluster => {}
+            Some(own) if own == cluster => {
+                if let Some(index) = value(ACKNOWLEDGED).ok().and_then(|text| text.parse().ok()) {
+                    self.rollbacks.check(index);
+                }
+                if self.rollbacks.is_behind() {
+                    // The watchdog allows them again.
+                    self.raft.runtime_config().elect(false);
+                }
+            }
             Some(own) => {
                 return Err(Status::failed_precondition(format!(
                     "node {id} belongs to cluster {own}, not to cluster {cluster:?}; to move it, stop it and empty \
@@ -115,6 +127,16 @@ impl PeerCalls {
             }
         }
         Ok(role)
+    }
+
+    /// Refuses to take part in an election while this node lacks entries that it had.
+    fn check_may_vote(&self) -> Result<(), Status> {
+        match self.rollbacks.is_behind() {
+            true => Err(Status::unavailable(
+                "this node's data has gone back in time",
+            )),
+            false => Ok(()),
+        }
     }
 
     /// Tells a node of a lost cluster which one has taken over from it, so that it stops for good. Says so only while this
@@ -247,6 +269,7 @@ impl PeerService for PeerCalls {
         request: Request<v1::VoteRequest>,
     ) -> Result<Response<v1::VoteResponse>, Status> {
         self.check_caller(request.metadata()).await?;
+        self.check_may_vote()?;
         let request = request.into_inner();
         let vote = vote_from_proto(request.ballot).map_err(malformed)?;
         let mut rpc = VoteRequest::new(vote, request.last.map(log_id_from_proto));
@@ -268,6 +291,7 @@ impl PeerService for PeerCalls {
         let vote = match role {
             PeerRole::Stranger | PeerRole::Founder => Vote::new(0, self.disk.node_id()),
             PeerRole::Voter | PeerRole::Learner => {
+                self.check_may_vote()?;
                 vote_from_proto(request.ballot).map_err(malformed)?
             }
         };

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
@@ -12,12 +13,11 @@ use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use prometheus_client::metrics::histogram::Histogram;
 use prost::Message as _;
-use store::Done;
-use tokio::sync::oneshot;
 
+use super::durable::durable;
+use super::vote::VoteStorage;
 use crate::raft::encoding::{
-    decode, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto, vote_from_proto,
-    vote_to_proto,
+    decode, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
 };
 use crate::raft::types::{Disk, Entry, LogId, TypeConfig, Vote};
 
@@ -31,11 +31,25 @@ pub(crate) struct LogStorage {
     disk: Disk,
     /// How long appends take.
     latency: Histogram,
+    /// The same for the last three.
+    recent: Arc<Mutex<[Duration; 3]>>,
+    pub votes: VoteStorage,
 }
 
 impl LogStorage {
     pub fn new(disk: Disk, latency: Histogram) -> Self {
-        Self { disk, latency }
+        Self {
+            votes: VoteStorage::new(disk.clone()),
+            disk,
+            latency,
+            recent: Arc::default(),
+        }
+    }
+
+    /// Returns how long appends take now. A single slow one doesn't count.
+    pub fn sync_time(&self) -> Duration {
+        let recent = *self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.into_iter().min().unwrap_or_default()
     }
 
     fn read(&self, range: Range<u64>) -> Result<Vec<Entry>, io::Error> {
@@ -65,18 +79,6 @@ impl LogStorage {
             Bound::Unbounded => u64::MAX,
         };
         from.max(first)..to.min(end).max(from.max(first))
-    }
-}
-
-/// Waits until a write is durable.
-pub(crate) async fn durable(write: impl FnOnce(Done)) -> Result<(), io::Error> {
-    let (sender, result) = oneshot::channel();
-    write(Box::new(move |done| {
-        let _ = sender.send(done);
-    }));
-    match result.await {
-        Ok(done) => Ok(done?),
-        Err(_) => Err(io::Error::other("the store is closed")),
     }
 }
 
@@ -139,10 +141,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        let Some(vote) = self.disk.vote() else {
-            return Ok(None);
-        };
-        Ok(Some(vote_from_proto(Some(decode("vote", vote)?))?))
+        self.votes.read()
     }
 }
 
@@ -171,8 +170,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         if mutation::on("forget-vote") {
             return Ok(());
         }
-        let vote = vote_to_proto(vote).encode_to_vec();
-        durable(|done| self.disk.save_vote(vote.into(), done)).await
+        self.votes.save(*vote).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -207,8 +205,13 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             return Ok(());
         }
         let (began, latency) = (Instant::now(), self.latency.clone());
+        let recent = Arc::clone(&self.recent);
         let done = move |done: Result<(), store::Failure>| {
-            latency.observe(began.elapsed().as_secs_f64());
+            let took = began.elapsed();
+            latency.observe(took.as_secs_f64());
+            let mut recent = recent.lock().unwrap_or_else(PoisonError::into_inner);
+            *recent = [took, recent[0], recent[1]];
+            drop(recent);
             callback.io_completed(done.map_err(io::Error::from));
         };
         self.disk.append(first, records, Box::new(done));

@@ -1,8 +1,11 @@
 //! openraft's state machine: applies batches to the budget in memory, and keeps snapshots of it on disk.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
 
+use api::v1::StateChecksum;
 use futures_util::{Stream, TryStreamExt as _};
 use openraft::alias::SnapshotOf;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -14,6 +17,7 @@ use store::SnapshotWriter;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::checksums::Checksums;
 use crate::raft::blocking::blocking;
 use crate::raft::encoding::{decode, snapshot_meta_from_proto, snapshot_meta_to_proto};
 use crate::raft::types::{
@@ -35,6 +39,7 @@ struct Shared {
     /// Has a lock of its own: a reader of the last log id doesn't wait while a batch is applied.
     last: RwLock<Last>,
     index: watch::Sender<u64>,
+    checksums: RwLock<Checksums>,
     /// How long it takes to apply an entry.
     latency: Histogram,
 }
@@ -62,6 +67,7 @@ impl AppliedState {
                 state: RwLock::default(),
                 last: RwLock::default(),
                 index: watch::channel(0).0,
+                checksums: RwLock::default(),
                 latency,
             }),
         }
@@ -79,9 +85,19 @@ impl AppliedState {
 
     /// Returns the cluster time of now: that of the last batch, and what has passed since.
     pub fn time_ms(&self, state: &State) -> u64 {
-        let since = read(&self.shared.last).batch_at.map(|at| at.elapsed());
+        let since = self.batch_age();
         let since_ms = u64::try_from(since.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
         state.now_ms().saturating_add(since_ms)
+    }
+
+    /// Returns the time since the last batch was applied.
+    pub fn batch_age(&self) -> Option<Duration> {
+        read(&self.shared.last).batch_at.map(|at| at.elapsed())
+    }
+
+    /// Returns the checksums of the state after recent entries.
+    pub fn checksums(&self) -> Vec<StateChecksum> {
+        read(&self.shared.checksums).kept.iter().copied().collect()
     }
 
     /// Watches the index of the last entry applied.
@@ -93,8 +109,9 @@ impl AppliedState {
     fn apply(&self, log_id: LogId, batch: &Batch) -> Vec<Outcome> {
         let began = Instant::now();
         let mut state = write(&self.shared.state);
-        let known = state.last_audit_number();
+        let (known, from_ms) = (state.last_audit_number(), state.now_ms());
         let outcomes = state.apply(batch);
+        let to_ms = state.now_ms();
         // Most batches have renewals alone, which add nothing.
         let has_records = state.last_audit_number() != known;
         drop(state);
@@ -102,6 +119,10 @@ impl AppliedState {
         let latency = now.duration_since(began).as_secs_f64();
         self.shared.latency.observe(latency);
         write(&self.shared.last).batch_at = Some(now);
+        if read(&self.shared.checksums).is_due(from_ms, to_ms) {
+            let snapshot = self.read(State::snapshot);
+            write(&self.shared.checksums).add(log_id.index, &snapshot);
+        }
         if has_records {
             self.read(|state| {
                 let records = state.audit_after(known);
@@ -195,7 +216,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     let batch = Batch::decode(&bytes).map_err(|error| {
                         damaged(format!("can't apply log entry {}: {error}", entry.log_id))
                     })?;
-                    outcomes.0 = self.applied.apply(entry.log_id, &batch);
+                    // openraft would go on without its worker, and this node would keep leading.
+                    let apply = AssertUnwindSafe(|| self.applied.apply(entry.log_id, &batch));
+                    outcomes.0 = catch_unwind(apply).map_err(|_| {
+                        io::Error::other(format!("log entry {} caused a panic", entry.log_id))
+                    })?;
                 }
                 EntryPayload::Membership(members) => {
                     membership = Some(StoredMembership::new(Some(entry.log_id), members));

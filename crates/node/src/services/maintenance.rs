@@ -1,0 +1,141 @@
+//! `MaintenanceService`: checks and repairs, for operators.
+
+use std::cmp::Reverse;
+
+use api::v1;
+use api::v1::maintenance_service_client::MaintenanceServiceClient as Client;
+use api::v1::maintenance_service_server::MaintenanceService;
+use quota::{Command, LeaseId, MemberChange, RegionHealth, Return};
+use tonic::{Request, Response, Status};
+
+use super::context::{Context, refuse};
+use crate::config::MAX_MEMBERS;
+use crate::raft::MemberError;
+
+/// An entry that is younger than this proves that the cluster commits, in milliseconds. It also
+/// limits how fast viewers can make the log grow.
+const FRESH_MS: u64 = 1_000;
+/// Longest list in an answer.
+const MAX_LISTED: usize = 2_000;
+
+/// The service.
+pub(crate) struct Maintenance(pub Context);
+
+#[tonic::async_trait]
+impl MaintenanceService for Maintenance {
+    async fn probe(
+        &self,
+        request: Request<v1::ProbeRequest>,
+    ) -> Result<Response<v1::ProbeResponse>, Status> {
+        let here = |context: Context, caller, _| async move {
+            context.barrier().await?;
+            context.read(&caller, |_| Ok(()))?;
+            commit(&context).await?;
+            Ok(answer(
+                context
+                    .replica
+                    .with_state(|state| state.health(state.now_ms())),
+            ))
+        };
+        let there = |channel, request| async { Client::new(channel).probe(request).await };
+        self.0.at_leader(request, here, there).await
+    }
+
+    async fn move_members(
+        &self,
+        request: Request<v1::MoveMembersRequest>,
+    ) -> Result<Response<v1::MoveMembersResponse>, Status> {
+        let context = &self.0;
+        let call = context.limiter.start(request.metadata())?;
+        let caller = context.caller(&request)?;
+        context.check_admin(&caller, "change the cluster's members")?;
+        let members = request.into_inner().members.into_iter();
+        let moves: Vec<_> = members.map(|one| (one.node_id, one.address)).collect();
+        if !(1..=MAX_MEMBERS).contains(&moves.len()) {
+            return Err(refuse(
+                "members",
+                moves.len(),
+                format!("1 to {MAX_MEMBERS}"),
+            ));
+        }
+        let relocate = async {
+            // Only the leader gets here, and only it can authorize a command.
+            let record = async {
+                for (node_id, address) in moves.iter().cloned() {
+                    let change = MemberChange::Add { node_id, address };
+                    let record = context.authorize_members(&caller, change).await;
+                    record
+                        .map_err(|why| MemberError::Refused(why.message().into()))?
+                        .await?;
+                }
+                Ok(())
+            };
+            let stored = context.replica.members().relocate(&moves, record).await;
+            stored.map_err(|error| context.member_failed(error))
+        };
+        let stored = call.run(relocate).await?;
+        Ok(Response::new(v1::MoveMembersResponse { stored }))
+    }
+}
+
+/// Sends a command through the log, unless one has just gone that way.
+async fn commit(context: &Context) -> Result<(), Status> {
+    let replica = &context.replica;
+    if replica
+        .last_batch_age()
+        .is_some_and(|age| age.as_millis() < FRESH_MS.into())
+    {
+        return Ok(());
+    }
+    // No lease has this id, so the command changes nothing, in any cluster version.
+    let (lease, seq) = (LeaseId(0), 1);
+    let outcome = replica
+        .propose(Command::Return(Return { lease, seq }))
+        .await;
+    outcome
+        .map(drop)
+        .map_err(|error| context.request_failed(error))
+}
+
+fn answer(regions: Vec<RegionHealth>) -> v1::ProbeResponse {
+    let mut all = v1::ProbeResponse::default();
+    for health in regions {
+        let (pool, region) = (&health.pool, &health.region);
+        let reporting = health.gates.iter().filter(|gate| !gate.is_silent).count();
+        let reporting = u32::try_from(reporting).unwrap_or(u32::MAX);
+        if reporting < health.expected_gates {
+            all.missing.push(v1::MissingGates {
+                pool: pool.clone(),
+                region: region.clone(),
+                reporting,
+                expected: health.expected_gates,
+            });
+        }
+        all.gates
+            .extend(health.gates.into_iter().map(|gate| v1::GateStatus {
+                pool: pool.clone(),
+                region: region.clone(),
+                holder: gate.holder,
+                reported_ago_ms: gate.reported_ago_ms,
+                silent: gate.is_silent,
+                slots: gate.slots,
+                in_use: gate.in_use,
+                waiting: gate.waiting,
+            }));
+        all.stuck
+            .extend(health.stuck.into_iter().map(|lease| v1::StuckLease {
+                pool: pool.clone(),
+                region: region.clone(),
+                holder: lease.holder,
+                slots: lease.slots,
+                free_in_ms: lease.free_in_ms,
+                restarted: lease.has_restarted,
+            }));
+    }
+    all.gates.sort_by_key(|gate| !gate.silent);
+    all.stuck.sort_by_key(|lease| Reverse(lease.slots));
+    all.gates.truncate(MAX_LISTED);
+    all.missing.truncate(MAX_LISTED);
+    all.stuck.truncate(MAX_LISTED);
+    all
+}
