@@ -10,6 +10,9 @@ use super::{EndReason, Event, Queue, Session};
 /// No answer of the same cluster makes its time advance by this much at once.
 const JUMP: Duration = Duration::from_secs(10);
 
+/// Least time before an idle end at which users are warned, in seconds.
+const IDLE_WARNING_S: u32 = 60;
+
 impl Queue {
     /// Seats a user who has a slot. If the session began at another front-end, it continues.
     pub(super) fn start_session(&mut self, at: u32, now_s: u32) {
@@ -237,10 +240,8 @@ impl Queue {
     /// Returns the seconds until a session ends if its user stays idle, and whether to warn them.
     pub(crate) fn idle_left(&self, now: Duration, id: u64) -> Option<(u32, bool)> {
         let at = self.find(id).filter(|_| self.is_seated(id))?;
-        let warning_s = self
-            .session_rules
-            .warning_s
-            .min(self.session_rules.idle_s? / 2);
+        let warning_s = self.session_rules.warning_s.max(IDLE_WARNING_S);
+        let warning_s = warning_s.min(self.session_rules.idle_s? / 2);
         let left_s = self.idle_end(at).saturating_sub(self.clock.second(now)?);
         Some((left_s, left_s <= warning_s))
     }
