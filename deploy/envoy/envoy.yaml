@@ -14,8 +14,10 @@ static_resources:
               typed_config:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: portal
-                # Envoy appends the client's real address to X-Forwarded-For.
+                # The gate gets the client's address from the connection, and the portal from the
+                # route below. Appended to X-Forwarded-For, loopback would become this machine.
                 use_remote_address: true
+                skip_xff_append: true
                 # The portal gets the path as the client sent it.
                 path_with_escaped_slashes_action: KEEP_UNCHANGED
                 http_protocol_options: { accept_http_10: true }
