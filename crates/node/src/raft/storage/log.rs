@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prost::Message as _;
 
 use super::durable::durable;
+use super::sync_times::SyncTimes;
 use super::vote::VoteStorage;
 use crate::raft::encoding::{
     decode, decode_entry, encode_entry, log_id_from_proto, log_id_to_proto,
@@ -31,8 +31,7 @@ pub(crate) struct LogStorage {
     disk: Disk,
     /// How long appends take.
     latency: Histogram,
-    /// The same for the last three.
-    recent: Arc<Mutex<[Duration; 3]>>,
+    recent: SyncTimes,
     pub votes: VoteStorage,
 }
 
@@ -42,14 +41,13 @@ impl LogStorage {
             votes: VoteStorage::new(disk.clone()),
             disk,
             latency,
-            recent: Arc::default(),
+            recent: SyncTimes::default(),
         }
     }
 
-    /// Returns how long appends take now. A single slow one doesn't count.
+    /// Returns how long appends take now.
     pub fn sync_time(&self) -> Duration {
-        let recent = *self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        recent.into_iter().min().unwrap_or_default()
+        self.recent.current(Instant::now())
     }
 
     fn read(&self, range: Range<u64>) -> Result<Vec<Entry>, io::Error> {
@@ -204,14 +202,10 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             self.disk.append(first, records, Box::new(|_| {}));
             return Ok(());
         }
-        let (began, latency) = (Instant::now(), self.latency.clone());
-        let recent = Arc::clone(&self.recent);
+        let (recent, latency) = (self.recent.clone(), self.latency.clone());
+        recent.begin(Instant::now());
         let done = move |done: Result<(), store::Failure>| {
-            let took = began.elapsed();
-            latency.observe(took.as_secs_f64());
-            let mut recent = recent.lock().unwrap_or_else(PoisonError::into_inner);
-            *recent = [took, recent[0], recent[1]];
-            drop(recent);
+            latency.observe(recent.end(Instant::now()).as_secs_f64());
             callback.io_completed(done.map_err(io::Error::from));
         };
         self.disk.append(first, records, Box::new(done));

@@ -5,6 +5,7 @@ mod durable;
 mod log;
 mod snapshots;
 mod state_machine;
+mod sync_times;
 #[cfg(test)]
 mod tests;
 mod vote;
