@@ -9,6 +9,7 @@ use crate::commands::{
     pool, region, restore, status, ticket, watch,
 };
 use crate::failure::Failure;
+use crate::migrate;
 use crate::output::Output;
 use crate::serve::{config_check, recover};
 use crate::{bench, completion, console, dev, gate, plan, replay, report, serve};
@@ -66,6 +67,7 @@ enum Command {
     Backup(backup::Args),
     Restore(restore::Args),
     Recover(recover::Args),
+    Migrate(migrate::Args),
     Pool(pool::Args),
     Region(region::Args),
     Plan(plan::Args),
@@ -103,6 +105,7 @@ impl Cli {
             Command::Backup(args) => block_on(backup::run(args, output)),
             Command::Restore(args) => block_on(restore::run(args, output)),
             Command::Recover(args) => block_on(recover::run(args, output)),
+            Command::Migrate(args) => block_on(migrate::run(args, output)),
             Command::Pool(args) => block_on(pool::run(args, output)),
             Command::Region(args) => block_on(region::run(args, output)),
             Command::Plan(args) => plan::run(args, output),
@@ -123,9 +126,12 @@ impl Cli {
 }
 
 fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    tokio::runtime::Builder::new_multi_thread()
+    let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(|e| Failure::operation(format!("can't start the async runtime: {e}")))?
-        .block_on(command)
+        .map_err(|e| Failure::operation(format!("can't start the async runtime: {e}")))?;
+    let result = runtime.block_on(command);
+    // A server that stops because a thread hangs would otherwise wait for that thread.
+    runtime.shutdown_timeout(std::time::Duration::from_secs(5));
+    result
 }

@@ -84,8 +84,12 @@ impl Failure {
 
     /// Prints the error to stderr and returns its exit code.
     pub fn report(&self) -> ExitCode {
+        self.report_with(|text| eprint!("{text}"))
+    }
+
+    pub(crate) fn report_with(&self, print: impl FnOnce(&str)) -> ExitCode {
         if self.kind != Kind::OutputClosed {
-            eprintln!("error: {self}");
+            print(&format!("error: {self}\n"));
         }
         ExitCode::from(self.kind as u8)
     }

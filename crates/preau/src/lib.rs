@@ -2,12 +2,12 @@
 //!
 //! `cli.rs` lists the commands. The code of each is here:
 //!
-//! - `serve`, `gate`, `console`, `dev`, `bench` and `replay` have a folder of that name; `config check` is in `serve/`.
+//! - `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of that name; `config check` is in `serve/`.
 //! - `plan` and `completion` have a file of that name.
 //! - Every other command is in `commands/`.
 //!
 //! The commands share `cluster/` (calls to a cluster), `budget_file/` (files of pools and regions), `output/` (tables
-//! and JSON) and `local/` (clusters on this machine).
+//! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a cluster.
 
 mod bench;
 mod budget_file;
@@ -17,31 +17,44 @@ mod commands;
 mod completion;
 mod console;
 mod dev;
+mod diagnosis;
 mod failure;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
 mod local;
 mod log;
+mod migrate;
 mod open_files;
 mod output;
 mod plan;
 mod replay;
 mod report;
 mod serve;
+mod server;
 mod signals;
 #[doc(hidden)]
 pub mod test_support;
 mod toml_file;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;
 
 use clap::Parser as _;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    match cli::Cli::parse().run() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(),
+    let cli = cli::Cli::parse();
+    // A panic must not take the end of the log with it.
+    match catch_unwind(AssertUnwindSafe(|| cli.run())) {
+        Ok(Ok(())) => {
+            log::finish("");
+            ExitCode::SUCCESS
+        }
+        Ok(Err(failure)) => failure.report_with(log::finish),
+        Err(panic) => {
+            log::finish("");
+            resume_unwind(panic)
+        }
     }
 }

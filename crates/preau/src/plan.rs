@@ -115,7 +115,7 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
         changes: budget.changes().into_iter().map(Into::into).collect(),
     };
     let configure = Configure::try_from(request).map_err(|refusal| refusal.to_string())?;
-    let mut state = State::default();
+    let mut state = State::newest();
     let apply = |state: &mut State, commands| {
         let outcomes = state.apply(&Batch::new(0, commands));
         let refused = outcomes.into_iter().find_map(Result::err);

@@ -156,7 +156,7 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
 }
 
 /// Parses days such as `mon-fri` into one bit each, from Monday.
-fn parse_days(text: &str) -> Option<u32> {
+pub fn parse_days(text: &str) -> Option<u32> {
     let day = |name: &str| DAYS.iter().position(|known| *known == name);
     let mut days = 0;
     for part in text.split(',').map(str::trim) {
@@ -174,7 +174,7 @@ fn parse_days(text: &str) -> Option<u32> {
 }
 
 /// Parses a time such as `08:45` into a minute of the day.
-fn parse_minute(text: &str) -> Option<u32> {
+pub fn parse_minute(text: &str) -> Option<u32> {
     let (hour, minute) = text.split_once(':')?;
     let number = |text: &str, most: u32| {
         let digits = text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
@@ -184,7 +184,7 @@ fn parse_minute(text: &str) -> Option<u32> {
 }
 
 /// Parses a date and time of a zone into Unix time. A text with its own offset ignores the zone.
-fn unix_time(text: &str, zone_name: &str) -> Option<i64> {
+pub fn unix_time(text: &str, zone_name: &str) -> Option<i64> {
     if let Ok(absolute) = text.parse::<Timestamp>() {
         return Some(absolute.as_second());
     }

@@ -5,7 +5,7 @@
 
 pub mod access;
 mod budget;
-mod calendar;
+pub mod calendar;
 pub mod diff;
 mod pool;
 pub mod portal;
@@ -18,4 +18,4 @@ mod tests;
 
 pub use budget::Budget;
 pub use pool::Pool;
-pub use region::{Region, Terms};
+pub use region::{Region, Terms, option_values};

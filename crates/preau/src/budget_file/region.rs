@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use api::v1;
 use api::v1::change::Change;
-use quota::PortalSettings;
-use quota::limits::{MAX_RESERVES, MAX_SLOTS, MAX_WEIGHT};
+use quota::limits::{MAX_MIN_GATES, MAX_RESERVES, MAX_SLOTS, MAX_WEIGHT};
+use quota::{PortalSettings, RegionOption};
 
 use super::portal;
 use super::values::{Value, Values, number};
@@ -23,6 +23,8 @@ pub struct Region {
     pub zone: String,
     /// How its portal is judged.
     pub portal: PortalSettings,
+    /// Gates that must report.
+    pub min_gates: u32,
     /// Slots set aside for all front-ends of the region together.
     pub reserve: u64,
     /// Slots set aside for one front-end each, by its name.
@@ -66,7 +68,9 @@ impl Region {
     pub fn take(pool: &str, table: &mut TomlTable<'_>) -> Result<Self, String> {
         let name = table.required_name()?;
         table.set_name(format!("pool {pool:?}: region {name:?}"));
+        let min_gates = table.number("min_gates", 0..=MAX_MIN_GATES.into())?;
         let mut region = Self {
+            min_gates: min_gates.and_then(|n| n.try_into().ok()).unwrap_or(0),
             terms: Terms::take(table)?,
             zone: table
                 .parsed("zone", ZONE_EXPECTED, zone_name)?
@@ -98,6 +102,7 @@ impl Region {
             },
             zone: String::new(),
             portal: PortalSettings::default(),
+            min_gates: 0,
             reserve: 0,
             holders: BTreeMap::new(),
         }
@@ -138,6 +143,13 @@ impl Region {
                 portal: Some(self.portal.into()),
             }));
         }
+        if from.min_gates != self.min_gates {
+            changes.push(Change::SetOption(v1::SetOption {
+                pool: pool.into(),
+                region: self.name.clone(),
+                option: Some(RegionOption::MinGates(self.min_gates).into()),
+            }));
+        }
         let set_reserve = |holder: &str, slots: u64| {
             Change::SetReserve(v1::SetReserve {
                 pool: pool.into(),
@@ -171,6 +183,7 @@ impl Region {
             number("weight", u64::from(self.terms.weight)),
             ("zone".into(), zone.map(Value::Text)),
             number("reserve", Some(self.reserve).filter(|&slots| slots > 0)),
+            number("min_gates", Some(self.min_gates.into()).filter(|&n| n > 0)),
         ];
         values.extend(portal::values(&self.portal));
         for (holder, &slots) in &self.holders {
@@ -197,10 +210,19 @@ impl From<&v1::RegionStatus> for Region {
             },
             zone: status.zone.clone(),
             portal: portal.settings.unwrap_or_default().into(),
+            min_gates: status.min_gates(),
             // The shared reserve names no holder.
             reserve: holders.remove("").unwrap_or(0),
             holders,
         }
+    }
+}
+
+/// Returns the field of a region that an option sets.
+pub fn option_values(option: Option<v1::RegionOption>) -> Values {
+    match option.and_then(v1::RegionOption::known) {
+        Some(RegionOption::MinGates(count)) => vec![number("min_gates", u64::from(count))],
+        _ => Vec::new(),
     }
 }
 

@@ -12,4 +12,4 @@ pub use connection::{Cluster, host_port};
 pub use flags::Args;
 #[cfg(test)]
 pub use flags::DEFAULT_NODES;
-pub use services::{budget, cluster, lease, request_id};
+pub use services::{budget, cluster, lease, maintenance, request_id};

@@ -6,6 +6,7 @@ use api::connect::Connection;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::cluster_service_client::ClusterServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
+use api::v1::maintenance_service_client::MaintenanceServiceClient;
 
 /// A page of pools can be far larger than gRPC's default limit of 4 MiB.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
@@ -18,6 +19,11 @@ pub fn budget(channel: Connection) -> BudgetServiceClient<Connection> {
 /// Returns a client of the service for the cluster's own members.
 pub fn cluster(channel: Connection) -> ClusterServiceClient<Connection> {
     ClusterServiceClient::new(channel)
+}
+
+/// Returns a client of the service for checks and repairs.
+pub fn maintenance(channel: Connection) -> MaintenanceServiceClient<Connection> {
+    MaintenanceServiceClient::new(channel)
 }
 
 /// Returns a client of the service for front-ends.

@@ -3,7 +3,7 @@
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
-use quota::limits::{MAX_SLOTS, MAX_WEIGHT, SLOW_MS};
+use quota::limits::{MAX_MIN_GATES, MAX_SLOTS, MAX_WEIGHT, SLOW_MS};
 
 use super::pool::read_pool;
 use crate::budget_file;
@@ -109,6 +109,10 @@ struct Set {
     /// An answer of the portal that takes longer is slow, in milliseconds, 10 to 60,000 [new region: 2,000].
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(i64::from(*SLOW_MS.start())..=i64::from(*SLOW_MS.end())))]
     portal_slow_ms: Option<u32>,
+    /// Gates that must report. With fewer, `preau doctor` and an alert say so [new region: 0].
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_MIN_GATES)))]
+    min_gates: Option<u32>,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -176,6 +180,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         terms.weight = args.weight.unwrap_or(terms.weight);
         region.zone = args.zone.clone().unwrap_or(region.zone);
         region.reserve = args.reserve.unwrap_or(region.reserve);
+        region.min_gates = args.min_gates.unwrap_or(region.min_gates);
         let portal = &mut region.portal;
         portal.slow_ms = args.portal_slow_ms.unwrap_or(portal.slow_ms);
         if let Some(FixedSlots(slots)) = args.portal_slots {

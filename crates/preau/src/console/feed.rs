@@ -10,10 +10,9 @@ use tokio::sync::Mutex;
 
 use super::demo::Demo;
 use super::marks::{Mark, marks};
-use super::problems::{Problem, problems};
 use super::timeline::{Lines, Timeline};
 use crate::cluster::Cluster;
-use crate::commands::status::{Status, Survey};
+use crate::diagnosis::{Problem, Status, Survey, diagnose};
 use crate::failure::Failure;
 use crate::output::json;
 
@@ -31,12 +30,27 @@ struct Picture<'a> {
     /// When `budget` was last read from the leader. 0 for never.
     fresh_unix_ms: i64,
     /// The most urgent first.
-    problems: &'a [Problem],
+    problems: Vec<Mendable<'a>>,
     #[serde(flatten)]
     status: &'a Status,
     /// Events of the last hours, oldest first.
     marks: &'a [Mark],
     demo: Option<&'a Demo>,
+}
+
+/// A problem with the command that mends it.
+#[derive(Serialize)]
+struct Mendable<'a> {
+    #[serde(flatten)]
+    problem: &'a Problem,
+    command: Option<String>,
+}
+
+impl<'a> From<&'a Problem> for Mendable<'a> {
+    fn from(problem: &'a Problem) -> Self {
+        let command = problem.command();
+        Self { problem, command }
+    }
 }
 
 /// The state of a cluster for all open tabs.
@@ -87,7 +101,7 @@ impl Feed {
             let picture = json(&Picture {
                 unix_ms: Timestamp::now().as_millisecond(),
                 fresh_unix_ms: polled.fresh_unix_ms,
-                problems: &problems,
+                problems: problems.iter().map(Mendable::from).collect(),
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 demo: self.demo.as_ref(),
@@ -136,6 +150,7 @@ impl Polled {
             Ok(status) => status,
             Err(failure) => {
                 self.status.stale = true;
+                self.status.gates.clear();
                 for node in &mut self.status.nodes {
                     node.reachable = false;
                 }
@@ -149,7 +164,7 @@ impl Polled {
         }
         self.status = status;
         if self.status.stale {
-            return problems(&self.status);
+            return diagnose(&self.status);
         }
         let now = Timestamp::now().as_millisecond();
         self.fresh_unix_ms = now;
@@ -170,6 +185,6 @@ impl Polled {
                 self.audited = audited;
             }
         }
-        problems(&self.status)
+        diagnose(&self.status)
     }
 }

@@ -10,7 +10,6 @@ mod change;
 mod demo;
 mod feed;
 mod marks;
-mod problems;
 mod routes;
 mod timeline;
 

@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use crate::log::{Log, LogFormat, parse_filter};
 use crate::open_files;
 use crate::output::print_line;
+use crate::server::{self, Hangups};
 use crate::signals::{Signals, notify_ready};
 use crate::toml_file;
 
@@ -19,7 +20,7 @@ use crate::toml_file;
 /// is the proxy itself.
 ///
 /// A gate that restarts with the same --name, --keys and --lease-file keeps every session and every place in the queue.
-/// SIGTERM or Ctrl-C stops it. The log goes to stderr.
+/// SIGTERM or Ctrl-C stops it, and SIGHUP reloads certificates and keys. The log goes to stderr.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Configuration file (pool, region and nodes are required):
@@ -114,8 +115,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         filter: args.log_filter.clone(),
         format: args.log_format,
     };
-    log.start();
-    serve(config).await
+    serve(config, server::prepare(log)?).await
 }
 
 impl Args {
@@ -144,7 +144,7 @@ impl Args {
     }
 }
 
-async fn serve(config: Config) -> Result<(), Failure> {
+async fn serve(config: Config, mut hangups: Hangups) -> Result<(), Failure> {
     let mut signals = Signals::new()?;
     // While connections close, up to an eighth more are open.
     let connections = config.limits.connections as u64;
@@ -156,7 +156,13 @@ async fn serve(config: Config) -> Result<(), Failure> {
     let (listen, admin) = (gate.listen(), gate.admin());
     tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
     notify_ready();
-    let signal = signals.next().await;
+    let signal = tokio::select! {
+        why = gate.stopped() => {
+            return Err(Failure::operation(format!("the gate has stopped: {why}")));
+        }
+        never = hangups.reload(|| gate.reload()) => never,
+        signal = signals.next() => signal,
+    };
     tracing::info!(signal, "gate is stopping");
     tokio::select! {
         () = gate.shutdown() => {

@@ -107,6 +107,10 @@ fn change(change: &Change, pool: &str, language: Language) -> Option<String> {
             let what = t("réserve modifiée", "reserve changed");
             (&set.pool, format!("{} : {what}", set.region))
         }
+        Change::SetOption(set) => {
+            let what = t("option modifiée", "option changed");
+            (&set.pool, format!("{} : {what}", set.region))
+        }
         Change::SetPortal(set) => {
             let what = t(
                 "réglage du portail modifié",

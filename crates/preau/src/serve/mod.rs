@@ -13,6 +13,7 @@ use node::{Node, StartError};
 
 use crate::failure::Failure;
 use crate::open_files;
+use crate::server;
 use crate::signals::{Signals, notify_ready};
 use config::ConfigArgs;
 
@@ -22,7 +23,7 @@ use config::ConfigArgs;
 /// the node to a running one.
 ///
 /// SIGTERM or Ctrl-C stops the node: it hands leadership to another node, finishes the requests in progress and exits.
-/// A second signal stops it at once. The log goes to stderr.
+/// A second signal stops it at once. SIGHUP reloads the certificates. The log goes to stderr.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Configuration file:
@@ -44,7 +45,7 @@ pub struct Args {
 
 pub async fn run(args: &Args) -> Result<(), Failure> {
     let mut settings = args.config.read()?;
-    settings.log.start();
+    let mut hangups = server::prepare(settings.log)?;
     let connections = &mut settings.node.limits.connections;
     *connections = open_files::make_room(*connections).max(16);
     let mut signals = Signals::new()?;
@@ -62,6 +63,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         why = node.stopped() => {
             return Err(Failure::operation(format!("node {node_id} has stopped: {why}")));
         }
+        never = hangups.reload(|| ()) => return never,
         signal = signals.next() => tracing::info!(node_id, signal, "node is stopping"),
     }
     tokio::select! {

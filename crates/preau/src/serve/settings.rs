@@ -64,6 +64,9 @@ settings! {
          without data. A node that is not in the list, or finds a cluster, waits for `preau member add`";
     "new_cluster.name", Text("NAME"),
         "Name of that cluster";
+    "max_cluster_version", Number(|c| &mut c.max_cluster_version),
+        "Highest cluster version that this node agrees to. Set it to the current one before an \
+         upgrade, to keep the way back open";
     "tls.ca", Text("FILE"),
         "Authorities that sign the certificates of nodes, front-ends and operators (PEM). With it, every connection uses TLS";
     "tls.cert", Text("FILE"),

@@ -56,6 +56,7 @@ pub fn table_of_limits() -> String {
         "Passes of a pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;
+        "`min_gates` of a region" MAX_MIN_GATES;
         "Changes in one request of an operator" MAX_CHANGES;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;
         "Leases of all pools, including ended ones that the cluster remembers" MAX_LEASES;

@@ -40,7 +40,7 @@ impl Coordinator {
     /// Returns a coordinator with the scenario's pool, regions and rules.
     pub fn new(scenario: &Scenario, seed: u64) -> Self {
         let mut coordinator = Self {
-            state: State::default(),
+            state: State::newest(),
             random: rng(seed, Draw::Network, 0),
             configured: 0,
             planned: planned_capacities(scenario),

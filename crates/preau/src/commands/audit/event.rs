@@ -123,6 +123,7 @@ impl Event {
             }
             Change::SetMode(set) => Self::about_class(&set.pool, &set.region, &set.class, &what),
             Change::SetZone(v1::SetZone { pool, region, .. })
+            | Change::SetOption(v1::SetOption { pool, region, .. })
             | Change::SetPortal(v1::SetPortal { pool, region, .. })
             | Change::SetReserve(v1::SetReserve { pool, region, .. }) => {
                 Self::about(pool, region, &what)
@@ -208,6 +209,7 @@ fn values(change: &Change) -> Values {
             given("reason", &set.reason),
         ],
         Change::SetZone(set) => vec![given("zone", &set.zone)],
+        Change::SetOption(set) => crate::budget_file::option_values(set.option),
         Change::SetPortal(set) => portal::values(&set.portal.unwrap_or_default().into()),
         Change::SetReserve(set) => {
             let field = match set.holder.as_str() {

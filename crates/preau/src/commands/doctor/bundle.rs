@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::Report;
 use crate::cluster::Cluster;
 use crate::commands::audit::Event;
-use crate::commands::status::Status;
+use crate::diagnosis::Status;
 use crate::failure::Failure;
 use crate::output::time::utc_text;
 use crate::serve::config;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 use node::Config;
 
 use super::Report;
-use crate::commands::status::SOON_DAYS;
+use crate::diagnosis::SOON_DAYS;
 use crate::failure::Failure;
 use crate::open_files;
 use crate::output::{bytes, thousands};

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use crate::cluster;
+use crate::diagnosis::{Finding, Severity};
 use crate::failure::Failure;
 use crate::output::Output;
 use crate::serve::config;
@@ -20,8 +21,11 @@ use crate::toml_file;
 
 /// Check this machine and the cluster, and say what to repair first.
 ///
-/// It asks every node for its status, and compares their clocks and versions. With --config, it also checks the node on this
-/// machine: its settings and certificates, its limit of open files, and how long its disk takes to sync. It changes nothing.
+/// It checks that the cluster commits, that each node keeps up, that each gate reports, that no slots
+/// are stuck in dead leases, and whether a pause is in force.
+///
+/// With --config, it also checks the node on this
+/// machine: its settings and certificates, its limit of open files, and how long its disk takes to sync. It changes no setting.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 The exit code is 0 if all is well, and 1 if something is wrong.
@@ -42,23 +46,6 @@ pub struct Args {
     cluster: cluster::Args,
 }
 
-/// How much a problem matters. The worst comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Severity {
-    /// Something does not work.
-    Error,
-    /// Something may fail later.
-    Warning,
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Finding {
-    severity: Severity,
-    problem: String,
-    action: String,
-}
-
 #[derive(Debug, Default, Serialize)]
 struct Report {
     /// Worst first.
@@ -67,6 +54,9 @@ struct Report {
     checked: Vec<String>,
     /// Checks that were not possible, and why.
     not_checked: Vec<String>,
+    /// Whether the report lacks proof that the cluster commits and that gates report.
+    #[serde(skip)]
+    is_incomplete: bool,
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -93,7 +83,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(cluster) => nodes::check(cluster, &mut report).await,
         None => None,
     };
-    report.findings.sort();
+    report.findings.sort_by_key(|finding| finding.severity);
     if let Some(path) = &args.bundle {
         let changes = match &cluster {
             Some(cluster) if status.is_some() => bundle::recent_changes(cluster).await,
@@ -125,6 +115,12 @@ impl Report {
         self.error(problem, hint.unwrap_or(action));
     }
 
+    /// Notes a missing check without which no one can say that all is well.
+    fn skipped(&mut self, what: &str) {
+        self.not_checked.push(what.into());
+        self.is_incomplete = true;
+    }
+
     fn add(&mut self, severity: Severity, problem: String, action: String) {
         self.findings.push(Finding {
             severity,
@@ -135,22 +131,17 @@ impl Report {
 
     fn text(&self) -> String {
         if self.findings.is_empty() {
-            let mut line = format!("All is well. Checked: {}.", self.checked.join(", "));
+            let verdict = match self.is_incomplete {
+                true => "No problem found",
+                false => "All is well",
+            };
+            let mut line = format!("{verdict}. Checked: {}.", self.checked.join(", "));
             if !self.not_checked.is_empty() {
                 line += &format!(" Not checked: {}.", self.not_checked.join(", "));
             }
             return line;
         }
-        let findings = self.findings.iter().map(|finding| {
-            let severity = match finding.severity {
-                Severity::Error => "ERROR",
-                Severity::Warning => "WARNING",
-            };
-            let Finding {
-                problem, action, ..
-            } = finding;
-            format!("{severity}: {problem}\n  {action}\n")
-        });
+        let findings = self.findings.iter().map(|finding| finding.text() + "\n");
         let mut text: String = findings.collect::<Vec<_>>().join("\n");
         for what in &self.not_checked {
             text += &format!("\nNot checked: {what}");

@@ -7,11 +7,17 @@ import { t } from './texts/index.js';
 const LEVELS = {
   unreachable: 'bad', no_cluster: 'bad', no_majority: 'bad', no_leader: 'bad', lost: 'bad', noSecret: 'bad',
   slow_portals: 'busy', full: 'busy', node_down: 'busy', node_behind: 'busy', certificate_expires: 'busy',
+  no_commit: 'bad', gate_silent: 'bad', gates_missing: 'bad', state_differs: 'bad',
+  slots_stuck: 'busy', node_moved: 'busy', node_cut_off: 'busy', node_stalled: 'busy',
+  data_rolled_back: 'busy', disk_slow: 'busy', clock_wrong: 'busy',
+  mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
 const SIGNS = { bad: '✕', busy: '!', note: 'i', fine: '✓' };
 // A node that lacks this many entries or fewer is up to date: they are on their way.
 const FEW_ENTRIES = 1_000;
+// The server lists silent gates first.
+const SHOWN_GATES = 100;
 const ANNOUNCE_MS = 60_000;
 
 let announced = { text: '', kinds: '', at: 0 };
@@ -21,7 +27,8 @@ export function showProblems(problems, extra = '', shown = '') {
   const all = problems.length ? problems : [{ kind: 'fine' }];
   const worded = all.map((problem) => {
     const words = t[problem.kind];
-    const [title, advice] = typeof words === 'function' ? words(problem, named) : words;
+    const [title, said] = typeof words === 'function' ? words(problem, named) : words;
+    const advice = [said, problem.command && t.command(problem.command)].filter(Boolean).join(' ');
     const isElsewhere = problem.regions?.length && problem.pool !== shown;
     return { title: isElsewhere ? t.inPool(problem.pool, title) : title, advice, level: LEVELS[problem.kind] };
   });
@@ -47,6 +54,25 @@ function announce(text, kinds) {
   if (text === announced.text || (kinds === announced.kinds && now - announced.at < ANNOUNCE_MS)) return;
   announced = { text, kinds, at: now };
   say(get('news'), text);
+}
+
+export function showGates(gates) {
+  const table = get('gates');
+  if (!table.tHead) table.append(create('thead', {}, create('tr')), create('tbody'));
+  get('gateways').hidden = !gates.length;
+  say(get('gates-title'), t.gates(gates.length, Math.min(gates.length, SHOWN_GATES)));
+  const head = () => create('th', { scope: 'col' });
+  each(table.tHead.rows[0], t.gateColumns, (text) => text, head, say);
+  const cells = () => t.gateColumns.slice(1).map(() => create('td'));
+  const make = () => create('tr', {}, create('th', { scope: 'row' }), ...cells());
+  each(table.tBodies[0], gates.slice(0, SHOWN_GATES), (_, at) => at, make, (row, gate) => {
+    const state = gate.silent ? t.silent(Math.round(gate.reported_ago_ms / 1000)) : t.reports;
+    const figures = [gate.in_use, gate.waiting].map((count) => t.f.number(count));
+    set(row, 'class', gate.silent ? 'bad' : null);
+    set(row, 'title', gate.pool);
+    [gate.holder, named(gate.region), state, ...figures]
+      .forEach((value, at) => say(row.cells[at], value));
+  });
 }
 
 export function showNodes(nodes) {

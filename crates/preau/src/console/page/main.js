@@ -1,7 +1,7 @@
 // Polls the server and shows what it says.
 import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
-import { showNodes, showProblems } from './headline.js';
+import { showGates, showNodes, showProblems } from './headline.js';
 import { showLines } from './lines.js';
 import { named, ofClass, openQueues, showMap, wholeName } from './map.js';
 import { call, hasSecret } from './server.js';
@@ -49,10 +49,14 @@ function show() {
   say(get('demo'), demo ? t.demo(demo.speed, demo.scale) : '');
   const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
+  // Without a front-end, nothing shows that users can get in.
+  const isUnused = !picture.problems.length && pools().every(({ leases }) => !leases);
+  const problems = isUnused ? [{ kind: 'no_gates' }] : picture.problems;
   if (isLost) showProblems([{ kind: 'lost' }], stale);
-  else showProblems(picture.problems, picture.stale ? stale : '', pool?.name);
+  else showProblems(problems, picture.stale ? stale : '', pool?.name);
   set(document.body, 'class', isLost || picture.stale ? 'stale' : null);
   showNodes(picture.nodes);
+  showGates(picture.gates);
   get('servers').hidden = !picture.nodes.length;
   for (const part of ['country', 'place']) get(part).hidden = !pool;
   if (!pool) return;

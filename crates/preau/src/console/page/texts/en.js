@@ -27,7 +27,7 @@ export const texts = (f) => {
     // Problems: [in one sentence, what to do or know].
     fine: ['All is well: nobody has to wait', ''],
     unreachable: ({ error }) => ['NO NODE ANSWERS', `Check your network and the flag --nodes. ${error}`],
-    no_cluster: () => ['The nodes belong to no cluster yet', 'Create one with the command preau init.'],
+    no_cluster: () => ['The nodes belong to no cluster yet', ''],
     no_majority: ({ answering, voters, needed, lease_s }) => [
       `NO MAJORITY: ${answering} of ${voters} nodes ${answering === 1 ? 'answers' : 'answer'}, ${needed} are needed`,
       `Start the others, or mend their network. Until then, portals go on with their slots, for ${f.real(lease_s)}.`,
@@ -61,6 +61,51 @@ export const texts = (f) => {
       days < 0 ? `The certificate of node ${node} has expired` : `The certificate of node ${node} expires in ${f.count(days, 'day', 'days')}`,
       'Replace its files. No restart is needed.',
     ],
+    no_gates: ['The nodes work, but no gate holds a lease', 'Start a gate before each portal.'],
+    not_checked: ['The leader’s release can’t check the gates', 'Upgrade the nodes.'],
+    no_commit: ({ leader }) => [
+      `NO CHANGE IS POSSIBLE: node ${leader} leads, but commits nothing`,
+      'Check the disks and the network. If that node hangs, restart it.',
+    ],
+    gate_silent: ({ gate, region, silent_s }, named) => [
+      `${named(region)}: gate ${gate} has been silent for ${f.real(silent_s)}`,
+      'Start it, or mend its network. Only if it has stopped for good, free its slots.',
+    ],
+    gates_missing: ({ region, reporting, expected }, named) => [
+      `${named(region)}: ${reporting} of ${f.count(expected, 'gate', 'gates')} reporting`,
+      'Start the others.',
+    ],
+    slots_stuck: ({ holder, slots: stuck, free_in_s, restarted }) => [
+      `Dead leases of ${holder} hold ${slots(stuck)}`,
+      `They are free in ${f.real(free_in_s)}.${
+        restarted ? '' : ' Free them sooner only if no front-end uses them.'}`,
+    ],
+    node_moved: ({ node, from, to }) => [`Node ${node} has moved from ${from} to ${to}`, ''],
+    node_cut_off: ({ node }) => [`Node ${node} doesn’t answer the leader`, 'Check its network.'],
+    node_stalled: ({ node }) => [`Node ${node} applies no entries`, 'Check its disk.'],
+    state_differs: ({ node }) => [
+      `The state of node ${node} differs from the leader’s`,
+      'The node that is wrong stops by itself. Start it with a new id and no data.',
+    ],
+    data_rolled_back: ({ node }) => [
+      `Node ${node} has started with older data than it had`,
+      'It catches up by itself. If no one restored a copy, distrust its disk.',
+    ],
+    disk_slow: ({ node, sync_ms }) => [`The disk of node ${node} takes ${sync_ms} ms`, ''],
+    clock_wrong: ({ node, ahead_ms }) => [
+      `The clock of ${node ? `node ${node}` : 'this machine'} is ${
+        f.real(Math.abs(ahead_ms) / 1000)} off`,
+      'The calendar needs the right time.',
+    ],
+    mixed_releases: ['The nodes run different versions', 'Finish the upgrade.'],
+    class_paused: ({ pool, region, class: name }, named) => [
+      `${region ? named(region) : pool}: class ${name} is paused`, '',
+    ],
+    command: (command) => `Command: ${command}`,
+    gates: (all, shown) => (shown < all ? `Gates (${shown} of ${f.number(all)})` : 'Gates'),
+    gateColumns: ['Gate', 'Region', 'State', 'In', 'Waiting'],
+    reports: 'reports',
+    silent: (seconds) => `silent for ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool}: ${title}`,
 
     // A region on the map.

@@ -28,7 +28,7 @@ export const texts = (f) => {
     // Ce qui ne va pas : [en une phrase, quoi faire ou savoir].
     fine: ['Tout va bien : personne n’attend', ''],
     unreachable: ({ error }) => ['AUCUN SERVEUR NE RÉPOND', `Vérifiez votre réseau et l’option --nodes. ${error}`],
-    no_cluster: () => ['Les serveurs ne forment pas encore de cluster', 'Créez-le avec la commande preau init.'],
+    no_cluster: () => ['Les serveurs ne forment pas encore de cluster', ''],
     no_majority: ({ answering, voters, needed, lease_s }) => [
       `PAS DE MAJORITÉ : ${answering} ${answering > 1 ? 'serveurs répondent' : 'serveur répond'} sur ${voters}, il en faut ${needed}`,
       `Démarrez les autres, ou réparez leur réseau. D’ici là, les portails continuent avec leurs places, pendant ${f.real(lease_s)}.`,
@@ -62,6 +62,59 @@ export const texts = (f) => {
       days < 0 ? `Le certificat du serveur ${node} a expiré` : `Le certificat du serveur ${node} expire dans ${f.count(days, 'jour', 'jours')}`,
       'Remplacez ses fichiers. Il n’y a rien à redémarrer.',
     ],
+    no_gates: [
+      'Les serveurs fonctionnent, mais aucune salle d’attente n’a de bail',
+      'Démarrez-en une devant chaque portail.',
+    ],
+    not_checked: [
+      'Cette version des serveurs ne peut pas vérifier les salles d’attente', 'Mettez-les à jour.',
+    ],
+    no_commit: ({ leader }) => [
+      `AUCUN CHANGEMENT POSSIBLE : le serveur ${leader} dirige, mais n’enregistre rien`,
+      'Vérifiez les disques et le réseau. Si ce serveur est bloqué, redémarrez-le.',
+    ],
+    gate_silent: ({ gate, region, silent_s }, named) => [
+      `${named(region)} : la salle d’attente ${gate} est muette depuis ${f.real(silent_s)}`,
+      'Démarrez-la, ou réparez son réseau. Ne libérez ses places que si elle est bien arrêtée.',
+    ],
+    gates_missing: ({ region, reporting, expected }, named) => [
+      `${named(region)} : ${
+        f.count(reporting, 'salle d’attente répond', 'salles d’attente répondent')} sur ${expected}`,
+      'Démarrez les autres.',
+    ],
+    slots_stuck: ({ holder, slots: stuck, free_in_s, restarted }) => [
+      `Des baux abandonnés de ${holder} retiennent ${slots(stuck)}`,
+      `Ils expirent dans ${f.real(free_in_s)}.${
+        restarted ? '' : ' Ne les libérez plus tôt que si aucun frontal ne s’en sert.'}`,
+    ],
+    node_moved: ({ node, from, to }) => [`Le serveur ${node} est passé de ${from} à ${to}`, ''],
+    node_cut_off: ({ node }) => [
+      `Le serveur ${node} ne répond pas au serveur principal`, 'Vérifiez son réseau.',
+    ],
+    node_stalled: ({ node }) => [`Le serveur ${node} n’avance plus`, 'Vérifiez son disque.'],
+    state_differs: ({ node }) => [
+      `L’état du serveur ${node} diffère de celui du serveur principal`,
+      'Le serveur fautif s’arrête tout seul. Relancez-le avec un nouveau numéro, sans données.',
+    ],
+    data_rolled_back: ({ node }) => [
+      `Le serveur ${node} a démarré avec des données plus anciennes que les siennes`,
+      'Il se remet à jour tout seul. Si personne n’a restauré de copie, méfiez-vous du disque.',
+    ],
+    disk_slow: ({ node, sync_ms }) => [`Le disque du serveur ${node} met ${sync_ms} ms`, ''],
+    clock_wrong: ({ node, ahead_ms }) => [
+      `L’horloge ${node ? `du serveur ${node}` : 'de cette machine'} est décalée de ${
+        f.real(Math.abs(ahead_ms) / 1000)}`,
+      'Le calendrier a besoin de l’heure juste.',
+    ],
+    mixed_releases: ['Les serveurs ont des versions différentes', 'Terminez la mise à jour.'],
+    class_paused: ({ pool, region, class: name }, named) => [
+      `${region ? named(region) : pool} : la classe ${name} est en pause`, '',
+    ],
+    command: (command) => `Commande : ${command}`,
+    gates: (all, shown) => `Salles d’attente${shown < all ? ` (${shown} sur ${f.number(all)})` : ''}`,
+    gateColumns: ['Nom', 'Région', 'État', 'Entrés', 'En attente'],
+    reports: 'répond',
+    silent: (seconds) => `muette depuis ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool} : ${title}`,
 
     // Une région sur la carte.

@@ -1,10 +1,18 @@
 //! The log of `preau serve` and `preau gate`, which goes to stderr.
 
-use std::io::IsTerminal as _;
+mod stderr;
+
+use std::backtrace::Backtrace;
+use std::io::{IsTerminal as _, Write as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing_subscriber::EnvFilter;
 
 use crate::output::colours_allowed;
+use stderr::QueuedStderr;
+
+/// Whether a thread writes the queue.
+static IS_QUEUED: AtomicBool = AtomicBool::new(false);
 
 /// Settings of the log.
 #[derive(Debug)]
@@ -25,16 +33,36 @@ pub enum LogFormat {
 
 impl Log {
     /// Sends everything that this process logs from now on to stderr.
-    pub fn start(self) {
+    pub fn start(self) -> std::io::Result<()> {
+        let thread = std::thread::Builder::new().name("log".into());
+        thread.spawn(stderr::write_queue)?;
+        IS_QUEUED.store(true, Ordering::Relaxed);
+        // The default hook would wait for stderr, and keep a task that has panicked from ending.
+        std::panic::set_hook(Box::new(|panic| {
+            let text = format!("{panic}\n{}\n", Backtrace::capture());
+            let _ = QueuedStderr.write_all(text.as_bytes());
+        }));
         let builder = tracing_subscriber::fmt()
             .with_env_filter(EnvFilter::new(self.filter))
             .with_ansi(colours_allowed() && std::io::stderr().is_terminal())
-            .with_writer(std::io::stderr);
+            .with_writer(|| QueuedStderr);
         match self.format {
             LogFormat::Text => builder.init(),
             LogFormat::Json => builder.json().init(),
         }
+        Ok(())
     }
+}
+
+/// Writes the last words of the process, which may be none, after the rest of its log.
+pub fn finish(words: &str) {
+    // No one is left to tell if stderr is closed.
+    let _ = match IS_QUEUED.load(Ordering::Relaxed) {
+        true => QueuedStderr
+            .write_all(words.as_bytes())
+            .and(QueuedStderr.flush()),
+        false => std::io::stderr().write_all(words.as_bytes()),
+    };
 }
 
 /// Checks a log filter.

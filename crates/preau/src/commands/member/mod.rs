@@ -1,6 +1,8 @@
 //! `preau member`: the nodes of a cluster.
 
-use std::str::FromStr;
+mod address;
+mod relocate;
+
 use std::time::Duration;
 
 use api::status::Reason;
@@ -10,14 +12,16 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use crate::cluster::{self, Cluster, cluster as service};
-use crate::commands::status::NO_CLUSTER;
+use crate::diagnosis::NO_CLUSTER;
 use crate::failure::Failure;
 use crate::output::{Output, table, thousands};
+
+pub use address::Member;
 
 /// Pause before asking again whether a new node has caught up.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// List, add, promote, replace and remove the nodes of a cluster.
+/// List, add, promote, replace, move and remove the nodes of a cluster.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -30,6 +34,7 @@ enum Command {
     Add(Add),
     Promote(Promote),
     Replace(Replace),
+    Move(relocate::Args),
     Remove(Remove),
 }
 
@@ -110,41 +115,6 @@ struct Remove {
     cluster: cluster::Args,
 }
 
-/// A node's id and address, written as `ID=HOST:PORT`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Member {
-    pub node_id: u64,
-    pub address: String,
-}
-
-impl FromStr for Member {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const EXPECTED: &str = "expected ID=HOST:PORT, such as 1=10.0.0.1:4501";
-        let (id, address) = text.split_once('=').ok_or(EXPECTED)?;
-        let node_id = id.parse().ok().filter(|&id| id >= 1).ok_or(EXPECTED)?;
-        let (host, port) = address.rsplit_once(':').ok_or(EXPECTED)?;
-        let port: u16 = port.parse().map_err(|_| EXPECTED)?;
-        if host.is_empty() || host.contains('/') || port == 0 {
-            return Err(EXPECTED);
-        }
-        Ok(Self {
-            node_id,
-            address: address.to_owned(),
-        })
-    }
-}
-
-impl From<&Member> for v1::MemberAddress {
-    fn from(member: &Member) -> Self {
-        Self {
-            node_id: member.node_id,
-            address: member.address.clone(),
-        }
-    }
-}
-
 #[derive(Debug, Serialize)]
 struct Done {
     node_id: u64,
@@ -192,6 +162,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             done(args.node_id, "promoted to a voter", output)
         }
         Command::Replace(args) => replace(args, output).await,
+        Command::Move(args) => relocate::run(args, output).await,
         Command::Remove(args) => {
             let request = v1::RemoveMemberRequest {
                 node_id: args.node_id,

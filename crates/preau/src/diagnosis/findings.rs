@@ -1,0 +1,316 @@
+//! Problems in words, each with the command that mends it.
+
+use serde::Serialize;
+
+use super::problem::Problem;
+use crate::output::thousands;
+
+/// How much a problem matters. The worst comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Something does not work.
+    Error,
+    /// Something may fail later.
+    Warning,
+}
+
+/// A problem, and what to do about it.
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    pub severity: Severity,
+    pub problem: String,
+    pub action: String,
+}
+
+impl Finding {
+    /// Returns the problem on one line, and the action on the next.
+    pub fn text(&self) -> String {
+        let severity = match self.severity {
+            Severity::Error => "ERROR",
+            Severity::Warning => "WARNING",
+        };
+        format!("{severity}: {}\n  {}", self.problem, self.action)
+    }
+}
+
+impl Problem {
+    /// Returns the problem in words. A full region and a closed one work as they should, and have
+    /// none.
+    pub fn finding(&self) -> Option<Finding> {
+        let (problem, advice) = self.words()?;
+        let action = match self.command() {
+            Some(command) => format!("{advice}: {command}"),
+            None => format!("{advice}."),
+        };
+        Some(Finding {
+            severity: self.severity(),
+            problem,
+            action,
+        })
+    }
+
+    fn severity(&self) -> Severity {
+        match self {
+            Self::Unreachable { .. }
+            | Self::NoCluster
+            | Self::NoMajority { .. }
+            | Self::NoLeader
+            | Self::NoCommit { .. }
+            | Self::GateSilent { .. }
+            | Self::GatesMissing { .. }
+            | Self::NodeDown { .. }
+            | Self::NodeMoved { .. }
+            | Self::NodeCutOff { .. }
+            | Self::NodeStalled { .. }
+            | Self::StateDiffers { .. } => Severity::Error,
+            _ => Severity::Warning,
+        }
+    }
+
+    /// Returns the command that mends the problem, or that shows more of it.
+    pub fn command(&self) -> Option<String> {
+        Some(match self {
+            Self::NoCluster => "preau init".into(),
+            Self::NoMajority { .. } | Self::NodeDown { .. } => "systemctl start preau-node".into(),
+            Self::NoCommit { .. } | Self::NodeStalled { .. } => {
+                "systemctl restart preau-node".into()
+            }
+            Self::NoLeader | Self::NodeCutOff { .. } => "journalctl -u preau-node".into(),
+            Self::NodeBehind { .. } | Self::DiskSlow { .. } | Self::DataRolledBack { .. } => {
+                "preau doctor --config /etc/preau/node.toml".into()
+            }
+            Self::GatesMissing { .. } => "systemctl start preau-gate".into(),
+            Self::SlotsStuck {
+                holder,
+                restarted: true,
+                ..
+            } => {
+                format!("preau lease list --holder {}", word(holder))
+            }
+            Self::GateSilent {
+                pool, gate: holder, ..
+            }
+            | Self::SlotsStuck { pool, holder, .. } => {
+                let (holder, pool) = (word(holder), word(pool));
+                format!("preau holder remove {holder} --pool {pool} --stopped")
+            }
+            Self::NodeMoved { node, to, .. } => format!("preau member move {node}={}", word(to)),
+            Self::StateDiffers { node } => format!("preau member replace {node} NEW=HOST:PORT"),
+            Self::ClockWrong { .. } => "timedatectl set-ntp true".into(),
+            Self::CertificateExpires { .. } => "preau cert new --help".into(),
+            Self::Stopped { mode: "closed", .. } => return None,
+            Self::Stopped { pool, regions, .. } => resume(pool, regions.first(), None),
+            Self::ClassPaused {
+                pool,
+                region,
+                class,
+            } => resume(pool, region.as_ref(), Some(class)),
+            Self::SlowPortals { pool, .. } | Self::OverCapacity { pool, .. } => {
+                format!("preau pool show {}", word(pool))
+            }
+            Self::Unreachable { .. }
+            | Self::NotChecked
+            | Self::MixedReleases { .. }
+            | Self::Full { .. } => return None,
+        })
+    }
+
+    /// Returns the problem as a sentence, and the advice that leads to its command.
+    fn words(&self) -> Option<(String, &'static str)> {
+        Some(match self {
+            Self::Unreachable { error } => (error.clone(), "Start the nodes"),
+            Self::NoCluster => (
+                "The nodes belong to no cluster yet.".into(),
+                "Create one with",
+            ),
+            Self::NoMajority {
+                answering,
+                voters,
+                needed,
+                ..
+            } => (
+                format!(
+                    "Only {answering} of {voters} voters answer, and {needed} are needed. No \
+                     front-end gets more slots."
+                ),
+                "Repair the others' network, or start them on their machines",
+            ),
+            Self::NoLeader => (
+                "No node leads.".into(),
+                "An election takes about two seconds. If this lasts, check the network between the \
+                 nodes, and read their logs",
+            ),
+            Self::NoCommit { leader } => (
+                format!("Node {leader} leads, but the cluster commits nothing."),
+                "Check the disks and the network. If the leader hangs, restart it on its machine",
+            ),
+            Self::NotChecked => (
+                "The leader's release can't show that it commits and that gates report.".into(),
+                "Upgrade the nodes",
+            ),
+            Self::GateSilent {
+                pool,
+                region,
+                gate,
+                silent_s,
+                slots,
+            } => (
+                format!(
+                    "Gate {gate:?} of {region} ({pool}) has not reported for {} s, and holds {} \
+                     slots.",
+                    thousands(*silent_s),
+                    thousands(*slots)
+                ),
+                "Start it, or repair its network. Only if it has stopped for good, free its slots",
+            ),
+            Self::GatesMissing {
+                pool,
+                region,
+                reporting,
+                expected,
+            } => (
+                format!("In {region} ({pool}), {reporting} of {expected} gates report."),
+                "Start the others on their machines",
+            ),
+            Self::SlotsStuck {
+                pool,
+                holder,
+                slots,
+                free_in_s,
+                restarted,
+            } => (
+                format!(
+                    "Dead leases of {holder:?} hold {} slots of {pool} for another {} s.",
+                    thousands(*slots),
+                    thousands(*free_in_s)
+                ),
+                match (restarted, holder == quota::LOST_CLUSTER) {
+                    (true, _) => "It runs again, so wait. A lease file avoids this. See its leases",
+                    (_, true) => "Once every front-end is back or has stopped, free the slots",
+                    _ => "Only if it has stopped, free the slots",
+                },
+            ),
+            Self::NodeDown {
+                node,
+                address,
+                error,
+                ..
+            } => (
+                match node == address {
+                    true => format!("{address} can't be reached from here: {error}"),
+                    false => format!("node {node} ({address}) can't be reached from here: {error}"),
+                },
+                "If it runs, check the firewall and its certificate. If not, start it there",
+            ),
+            Self::NodeMoved { node, from, to } => (
+                format!("The cluster knows node {node} at {from}, but it is at {to} now."),
+                "Name all nodes that have moved in one command",
+            ),
+            Self::NodeCutOff { node } => (
+                format!("Node {node} runs, but doesn't answer the leader."),
+                "Check its network and its disk, and read its log",
+            ),
+            Self::NodeStalled { node } => (
+                format!("Node {node} applies no entries."),
+                "Check its disk, and restart it on its machine",
+            ),
+            Self::StateDiffers { node } => (
+                format!("The state of node {node} differs from the leader's."),
+                "The node that is wrong stops by itself. Start it with a new id and no data, then",
+            ),
+            Self::NodeBehind { node, lag } => (
+                format!("Node {node} lacks {} entries.", thousands(*lag)),
+                "If it doesn't catch up, check its machine",
+            ),
+            Self::DataRolledBack { node, entries } => (
+                format!("Node {node} started without {entries} entries that it had stored."),
+                "It votes once it has caught up. If no one restored a copy, distrust its disk",
+            ),
+            Self::DiskSlow { node, sync_ms } => (
+                format!("The disk of node {node} takes {sync_ms} ms to store a change."),
+                "Find what shares the disk, and measure it on that machine",
+            ),
+            Self::ClockWrong { node, ahead_ms } => (
+                format!(
+                    "The clock of {} is {:.1} s {} the others.",
+                    node.map_or("this machine".into(), |node| format!("node {node}")),
+                    ahead_ms.unsigned_abs() as f64 / 1_000.0,
+                    if *ahead_ms > 0 { "ahead of" } else { "behind" }
+                ),
+                "The calendar and a recovery of all data need the right time. Synchronise it",
+            ),
+            Self::CertificateExpires { node, days } => (
+                format!("The certificate of node {node}, or an authority, expires in {days} days."),
+                "Replace its files. The node reads them again by itself. See",
+            ),
+            Self::MixedReleases { nodes } => {
+                let each = nodes
+                    .iter()
+                    .map(|(id, release)| format!("node {id} has {release}"));
+                let each = each.collect::<Vec<_>>().join(", ");
+                let problem = format!("The nodes run different versions: {each}.");
+                (problem, "Finish the upgrade, one node after the other")
+            }
+            Self::Full { .. } | Self::Stopped { mode: "closed", .. } => return None,
+            Self::Stopped {
+                pool,
+                mode,
+                regions,
+                waiting,
+                ..
+            } => (
+                match regions.join(", ") {
+                    all if all.is_empty() => {
+                        format!("Pool {pool} is {mode}; {waiting} users wait.")
+                    }
+                    some => format!("In {pool}, these are {mode}: {some}; {waiting} users wait."),
+                },
+                "When the reason has passed",
+            ),
+            Self::ClassPaused {
+                pool,
+                region,
+                class,
+            } => (
+                format!(
+                    "Class {class} is paused in {}.",
+                    region.as_ref().unwrap_or(pool)
+                ),
+                "When the reason has passed",
+            ),
+            Self::SlowPortals { pool, regions } => {
+                let names: Vec<&str> = regions.iter().map(|slow| slow.region.as_str()).collect();
+                let problem = format!("In {pool}, portals are slow: {}.", names.join(", "));
+                (
+                    problem,
+                    "Fewer users enter until they recover. Tell their operators, and watch",
+                )
+            }
+            Self::OverCapacity { pool, over_by } => (
+                format!(
+                    "Pool {pool} is {} slots over its capacity.",
+                    thousands(*over_by)
+                ),
+                "They become free as sessions end. Watch",
+            ),
+        })
+    }
+}
+
+fn resume(pool: &str, region: Option<&String>, class: Option<&String>) -> String {
+    let flag = |name, value: Option<&String>| {
+        value.map_or_else(String::new, |value| format!(" --{name} {}", word(value)))
+    };
+    let (region, class) = (flag("region", region), flag("class", class));
+    format!("preau pool open {}{region}{class}", word(pool))
+}
+
+/// Quotes a name for a shell. Front-ends choose their own names, and operators paste the command.
+fn word(name: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
+    match name.chars().all(is_plain) {
+        true => name.to_owned(),
+        false => format!("'{}'", name.replace('\'', r"'\''")),
+    }
+}

@@ -1,0 +1,265 @@
+//! Asks all nodes of a cluster how they are doing, and the leader whether the cluster commits.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use api::v1;
+use jiff::Timestamp;
+use tokio::task::JoinSet;
+use tonic::{Code, Response};
+
+use super::status::{Node, Status};
+use crate::cluster::{Cluster, host_port, maintenance};
+use crate::failure::Failure;
+use crate::output::pools::Pools;
+
+/// A member is cut off if the leader has no answer of it for this time, in milliseconds.
+const CUT_OFF_MS: u64 = 5_000;
+/// A cluster that takes longer to commit an entry counts as stuck.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A node that takes longer to answer counts as unreachable.
+const NODE_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// Asks all nodes of a cluster for their status, over connections that it keeps.
+pub struct Survey {
+    cluster: Cluster,
+    /// By address.
+    nodes: HashMap<String, Cluster>,
+}
+
+impl Survey {
+    pub fn new(cluster: Cluster) -> Self {
+        Self {
+            cluster,
+            nodes: HashMap::new(),
+        }
+    }
+
+    /// Returns the state of the cluster as it is now.
+    pub async fn take(&mut self) -> Result<Status, Failure> {
+        let mut answers = Answers::default();
+        self.ask(&mut answers, self.cluster.addresses()).await?;
+        let addresses: BTreeMap<u64, String> = answers
+            .nodes
+            .values()
+            .flat_map(|answer| &answer.status.members)
+            .map(|m| (m.node_id, m.address.clone()))
+            .collect();
+        let not_asked = addresses.iter().filter(|(id, address)| {
+            let silent = answers.silent.iter().any(|(s, _)| host_port(s) == *address);
+            !answers.nodes.contains_key(id) && !silent
+        });
+        let not_asked = not_asked.map(|(_, address)| address.clone()).collect();
+        self.ask(&mut answers, not_asked).await?;
+        if answers.nodes.is_empty()
+            && let Some((_, why)) = answers.silent.pop()
+        {
+            return Err(why);
+        }
+
+        let newest = answers
+            .nodes
+            .values()
+            .map(|answer| &answer.status)
+            .max_by_key(|s| (s.term, s.committed_index));
+        let leader_id = newest.map_or(0, |status| status.leader_id);
+        let cluster_id = newest.map_or(String::new(), |status| status.cluster_id.clone());
+        let members = newest.map_or(&[][..], |status| &status.members);
+        let voters: Vec<_> = members.iter().filter(|member| member.voter).collect();
+        let answered = |member: &&&v1::Member| answers.nodes.contains_key(&member.node_id);
+        let (voters, reachable_voters) = (voters.len(), voters.iter().filter(answered).count());
+        let committed = answers.nodes.values().map(|a| a.status.committed_index);
+        let committed = committed.max().unwrap_or(0);
+        let versions = answers.nodes.values().map(|a| a.status.cluster_version);
+        let cluster_version = versions.max().filter(|&version| version > 0);
+        let leader = answers.nodes.get(&leader_id);
+        let by_leader = leader
+            .map(|answer| answer.status.members.clone())
+            .unwrap_or_default();
+        let mut nodes: Vec<Node> = answers
+            .nodes
+            .into_values()
+            .map(|answer| Node::reachable(answer, committed))
+            .collect();
+        nodes.extend(answers.silent.into_iter().map(|(address, why)| {
+            let address = host_port(&address).to_owned();
+            let member = addresses.iter().find(|(_, known)| **known == address);
+            Node::unreachable(member.map(|(id, _)| *id), address, &why)
+        }));
+        let has_answered: Vec<_> = nodes
+            .iter()
+            .filter(|n| n.reachable)
+            .map(|n| n.node_id)
+            .collect();
+        // A node that has moved is silent at its old address.
+        nodes.retain(|node| node.reachable || !has_answered.contains(&node.node_id));
+        for member in by_leader {
+            if let Some(node) = nodes.iter_mut().find(|n| n.node_id == Some(member.node_id)) {
+                node.state_differs = member.state_differs;
+                let silent_ms = member.last_seen_ms.unwrap_or(node.uptime_ms);
+                // A new leader has no answers yet, but the node already follows it.
+                let follows = node.leader_id == leader_id && member.last_seen_ms.is_none();
+                node.cut_off = silent_ms > CUT_OFF_MS && !follows;
+            }
+        }
+        nodes.sort_by_key(|node| (node.node_id.is_none(), node.node_id));
+
+        let has_leader = leader_id != 0;
+        let probe = async {
+            match has_leader {
+                true => self.probe().await,
+                false => (Some(false), v1::ProbeResponse::default()),
+            }
+        };
+        let budget = async {
+            match cluster_id.is_empty() {
+                true => (None, false),
+                false => match self.cluster.pools("", false).await {
+                    Ok(budget) => (Some(budget.into()), false),
+                    Err(_) => (
+                        self.cluster.pools("", true).await.ok().map(Pools::from),
+                        true,
+                    ),
+                },
+            }
+        };
+        let ((commits, probed), (budget, stale)) = tokio::join!(probe, budget);
+        Ok(Status {
+            cluster_id,
+            leader_id: (leader_id != 0).then_some(leader_id),
+            voters,
+            reachable_voters,
+            nodes,
+            budget,
+            stale,
+            cluster_version,
+            commits,
+            gates: probed.gates.into_iter().map(Into::into).collect(),
+            missing_gates: probed.missing,
+            stuck_leases: probed.stuck,
+        })
+    }
+
+    /// Returns whether the cluster commits, and what the leader knows of the gates.
+    async fn probe(&self) -> (Option<bool>, v1::ProbeResponse) {
+        let probe = |channel| async {
+            match maintenance(channel).probe(v1::ProbeRequest {}).await {
+                // The leader runs release 0.1.0.
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answer => Ok(answer?.map(Some)),
+            }
+        };
+        let cluster = self.cluster.clone().with_timeout(COMMIT_TIMEOUT);
+        match cluster.call(probe).await {
+            Ok(answer) => (answer.is_some().then_some(true), answer.unwrap_or_default()),
+            Err(_) => (Some(false), v1::ProbeResponse::default()),
+        }
+    }
+
+    /// Asks the nodes at these addresses, all at the same time.
+    async fn ask(&mut self, answers: &mut Answers, addresses: Vec<String>) -> Result<(), Failure> {
+        let mut calls = JoinSet::new();
+        for address in addresses {
+            let node = match self.nodes.get(&address) {
+                Some(node) => node.clone(),
+                None => {
+                    let node = self.cluster.with_nodes([&address])?;
+                    let node = node.with_timeout(NODE_TIMEOUT);
+                    self.nodes.insert(address.clone(), node.clone());
+                    node
+                }
+            };
+            calls.spawn(async move {
+                let sent = Timestamp::now().as_millisecond();
+                let answer = node.status().await;
+                (address, answer, sent..=Timestamp::now().as_millisecond())
+            });
+        }
+        for (address, answer, call) in calls.join_all().await {
+            match answer {
+                Ok(status) => {
+                    // The node has read its clock at some moment of the call.
+                    let its_time = i64::try_from(status.unix_ms).unwrap_or(i64::MAX);
+                    let answer = Answer {
+                        clock_ahead_ms: its_time - its_time.clamp(*call.start(), *call.end()),
+                        address,
+                        status,
+                    };
+                    answers.nodes.insert(answer.status.node_id, answer);
+                }
+                Err(why) => answers.silent.push((address, why)),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Nodes that answered, and nodes that did not.
+#[derive(Default)]
+struct Answers {
+    /// By node id.
+    nodes: BTreeMap<u64, Answer>,
+    /// Addresses that did not answer, and why.
+    silent: Vec<(String, Failure)>,
+}
+
+struct Answer {
+    address: String,
+    status: v1::StatusResponse,
+    clock_ahead_ms: i64,
+}
+
+impl Node {
+    fn reachable(answer: Answer, committed: u64) -> Self {
+        let status = answer.status;
+        let own = status.members.iter().find(|m| m.node_id == status.node_id);
+        let moved = own.filter(|_| !status.moved_to.is_empty());
+        let moved = moved.map(|own| [own.address.clone(), status.moved_to.clone()]);
+        Self {
+            node_id: Some(status.node_id),
+            address: host_port(&answer.address).to_owned(),
+            reachable: true,
+            error: None,
+            role: match status.role() {
+                v1::NodeRole::Leader => "leader",
+                v1::NodeRole::Follower => "follower",
+                v1::NodeRole::Candidate => "candidate",
+                v1::NodeRole::Learner => "learner",
+                v1::NodeRole::Uninitialized => "uninitialized",
+                v1::NodeRole::Unspecified => "unknown",
+            },
+            term: status.term,
+            version: status.version,
+            last_log_index: status.last_log_index,
+            committed_index: status.committed_index,
+            applied_index: status.applied_index,
+            snapshot_index: status.snapshot_index,
+            purged_index: status.purged_index,
+            lag: committed.saturating_sub(status.applied_index),
+            disk_bytes: status.disk_bytes,
+            uptime_ms: status.uptime_ms,
+            refused_calls: status.refused_calls,
+            certificate_expires_unix_s: status.certificate_expires_unix_s,
+            clock_ahead_ms: answer.clock_ahead_ms,
+            leader_id: status.leader_id,
+            allowed_cluster_version: status.allowed_cluster_version.max(1),
+            moved,
+            stalled: status.stalled,
+            cut_off: false,
+            state_differs: false,
+            lost_entries: status.lost_entries,
+            disk_sync_ms: status.disk_sync_ms,
+        }
+    }
+
+    fn unreachable(node_id: Option<u64>, address: String, why: &Failure) -> Self {
+        Self {
+            node_id,
+            address,
+            error: Some(why.problem_and_hint().0.to_owned()),
+            role: "unreachable",
+            ..Self::default()
+        }
+    }
+}

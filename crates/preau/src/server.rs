@@ -1,0 +1,38 @@
+//! What `preau serve` and `preau gate` have in common as processes.
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::failure::Failure;
+use crate::log::Log;
+
+/// Starts the log, and returns what receives SIGHUP.
+///
+/// # Errors
+/// If this build has planted bugs, and no test has chosen one.
+pub fn prepare(log: Log) -> Result<Hangups, Failure> {
+    if mutation::planted() && std::env::var_os("PREAU_MUTATION").is_none() {
+        let why = "this build contains deliberate bugs for tests, and must not serve";
+        return Err(Failure::usage(why).hint("Build it again without PREAU_MUTATIONS."));
+    }
+    let cannot = |what, error| Failure::operation(format!("can't {what}: {error}"));
+    log.start()
+        .map_err(|error| cannot("start the log", error))?;
+    let hangups = signal(SignalKind::hangup()).map(Hangups);
+    hangups.map_err(|error| cannot("listen for signals", error))
+}
+
+/// Receives SIGHUP, which no longer ends the process.
+#[derive(Debug)]
+pub struct Hangups(Signal);
+
+impl Hangups {
+    /// Reloads the certificates at each signal, and calls `reload`. It never returns.
+    pub async fn reload<T>(&mut self, reload: impl Fn()) -> T {
+        while self.0.recv().await.is_some() {
+            tracing::info!("SIGHUP: reloading certificates and keys; settings need a restart");
+            tls::reload();
+            reload();
+        }
+        std::future::pending().await
+    }
+}
