@@ -115,3 +115,52 @@ groups:
         annotations:
           summary: The clock of node {{ $labels.instance }} is {{ $value | humanizeDuration }} off. The calendar opens at the wrong time.
           runbook: docs/src/how-to/alerts.md#preauclockwrong
+
+      - alert: PreauGateMissing
+        expr: |
+          min by (pool, region) (preau_region_silent_gates) > 0
+            or max by (pool, region) (preau_region_reporting_gates)
+              < max by (pool, region) (preau_region_expected_gates)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A gate of {{ $labels.region }} ({{ $labels.pool }}) does not report.
+          runbook: docs/src/how-to/alerts.md#preaugatemissing
+
+      - alert: PreauStateDiffers
+        expr: max by (member) (preau_raft_member_state_differs) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The state of node {{ $labels.member }} differs from that of another node.
+          runbook: docs/src/how-to/alerts.md#preaustatediffers
+
+      - alert: PreauSlotsStuck
+        expr: min by (pool, region) (preau_region_stuck_slots) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Dead leases hold {{ $value }} slots of {{ $labels.region }} ({{ $labels.pool }}).
+          runbook: docs/src/how-to/alerts.md#preauslotsstuck
+
+      - alert: PreauPaused
+        expr: min by (pool, region) (preau_region_paused) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: In {{ $labels.region }} ({{ $labels.pool }}), a pause is in force.
+          runbook: docs/src/how-to/alerts.md#preaupaused
+
+      - alert: PreauNodeNotReady
+        expr: preau_node_ready == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} runs, but can't serve.
+          runbook: docs/src/how-to/alerts.md#preaunodenotready
+
+      - alert: PreauDataRolledBack
+        expr: preau_raft_lost_entries > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} started without {{ $value }} entries that it had.
+          runbook: docs/src/how-to/alerts.md#preaudatarolledback

@@ -53,6 +53,22 @@ tests:
         values: 2592000x60
       - series: 'preau_time_seconds{instance="node-1.example:9181", job="preau-nodes"}'
         values: 0+15x60
+      - series: 'preau_region_silent_gates{pool="ent", region="normandie"}'
+        values: 0x60
+      - series: 'preau_region_reporting_gates{pool="ent", region="normandie"}'
+        values: 2x60
+      - series: 'preau_region_expected_gates{pool="ent", region="normandie"}'
+        values: 2x60
+      - series: 'preau_raft_member_state_differs{member="2"}'
+        values: 0x60
+      - series: 'preau_region_stuck_slots{pool="ent", region="normandie"}'
+        values: 0x60
+      - series: 'preau_region_paused{pool="ent", region="normandie"}'
+        values: 0x60
+      - series: 'preau_node_ready{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 1x60
+      - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 0x60
     alert_rule_test:
       - alertname: PreauNoLeader
         eval_time: 10m
@@ -79,6 +95,18 @@ tests:
       - alertname: PreauCertificateExpires
         eval_time: 10m
       - alertname: PreauClockWrong
+        eval_time: 10m
+      - alertname: PreauGateMissing
+        eval_time: 10m
+      - alertname: PreauStateDiffers
+        eval_time: 10m
+      - alertname: PreauSlotsStuck
+        eval_time: 10m
+      - alertname: PreauPaused
+        eval_time: 10m
+      - alertname: PreauNodeNotReady
+        eval_time: 10m
+      - alertname: PreauDataRolledBack
         eval_time: 10m
 
   - name: every alert fires when its cause lasts
@@ -130,6 +158,22 @@ tests:
         values: 2592000x60
       - series: 'preau_time_seconds{instance="node-1.example:9181", job="preau-nodes"}'
         values: 60+15x60
+      - series: 'preau_region_silent_gates{pool="ent", region="normandie"}'
+        values: 0x60
+      - series: 'preau_region_reporting_gates{pool="ent", region="normandie"}'
+        values: 1x60
+      - series: 'preau_region_expected_gates{pool="ent", region="normandie"}'
+        values: 2x60
+      - series: 'preau_raft_member_state_differs{member="2"}'
+        values: 1x60
+      - series: 'preau_region_stuck_slots{pool="ent", region="normandie"}'
+        values: 990x60
+      - series: 'preau_region_paused{pool="ent", region="normandie"}'
+        values: 1x60
+      - series: 'preau_node_ready{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 0x60
+      - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 7x60
     alert_rule_test:
       - alertname: PreauNoLeader
         eval_time: 10m
@@ -222,3 +266,45 @@ tests:
             exp_annotations:
               summary: The clock of node node-1.example:9181 is 1m 0s off. The calendar opens at the wrong time.
               runbook: docs/src/how-to/alerts.md#preauclockwrong
+      - alertname: PreauGateMissing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {pool: ent, region: normandie, severity: critical}
+            exp_annotations:
+              summary: A gate of normandie (ent) does not report.
+              runbook: docs/src/how-to/alerts.md#preaugatemissing
+      - alertname: PreauStateDiffers
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {member: "2", severity: critical}
+            exp_annotations:
+              summary: The state of node 2 differs from that of another node.
+              runbook: docs/src/how-to/alerts.md#preaustatediffers
+      - alertname: PreauSlotsStuck
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {pool: ent, region: normandie, severity: warning}
+            exp_annotations:
+              summary: Dead leases hold 990 slots of normandie (ent).
+              runbook: docs/src/how-to/alerts.md#preauslotsstuck
+      - alertname: PreauPaused
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {pool: ent, region: normandie, severity: warning}
+            exp_annotations:
+              summary: In normandie (ent), a pause is in force.
+              runbook: docs/src/how-to/alerts.md#preaupaused
+      - alertname: PreauNodeNotReady
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: "node-1.example:9181", job: preau-nodes, severity: warning}
+            exp_annotations:
+              summary: Node node-1.example:9181 runs, but can't serve.
+              runbook: docs/src/how-to/alerts.md#preaunodenotready
+      - alertname: PreauDataRolledBack
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: "node-1.example:9181", job: preau-nodes, severity: warning}
+            exp_annotations:
+              summary: Node node-1.example:9181 started without 7 entries that it had.
+              runbook: docs/src/how-to/alerts.md#preaudatarolledback
