@@ -15,7 +15,7 @@ const CALLS: usize = 200;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_that_time_out_during_a_freeze_do_not_break_the_others() {
-    let mut cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(&[]).await;
     let endpoint = Endpoint::from_shared(format!("http://{}", cluster.address(1))).unwrap();
     let channel = endpoint.connect().await.unwrap();
     let mut client = HealthClient::new(channel.clone());

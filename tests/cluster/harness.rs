@@ -15,6 +15,7 @@ use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::cluster_service_client::ClusterServiceClient;
 use client::{Nodes, Options};
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -180,6 +181,17 @@ impl Cluster {
 
     /// Starts a node's process.
     pub fn spawn(&mut self, id: u64) {
+        self.spawn_with(id, |_| {});
+    }
+
+    /// Starts a node that isn't running on another port.
+    pub fn spawn_elsewhere(&mut self, id: u64) {
+        self.nodes.get_mut(&id).unwrap().address = format!("127.0.0.1:{}", free_port());
+        self.spawn(id);
+    }
+
+    /// Starts a node's process, after a change to its command.
+    pub fn spawn_with(&mut self, id: u64, change: impl FnOnce(&mut Command)) {
         let name = format!("node-{id}");
         if self.is_secure && !self.file("certs").join(format!("{name}.pem")).exists() {
             self.new_cert(&[&name, "--node", "--host", "127.0.0.1"]);
@@ -207,6 +219,7 @@ impl Cluster {
                     .open(self.log_file(id))
                     .unwrap(),
             );
+        change(&mut command);
         let process = command.spawn().expect("preau serve");
         let node = self.nodes.get_mut(&id).unwrap();
         assert!(
@@ -222,20 +235,41 @@ impl Cluster {
         process.wait().unwrap();
     }
 
+    pub fn signal(&self, id: u64, signal: Signal) {
+        let process = self.nodes[&id].process.as_ref().unwrap();
+        kill_process(Pid::from_child(process), signal).unwrap();
+    }
+
     /// Freezes a node with SIGSTOP for some time.
-    pub async fn freeze(&mut self, id: u64, time: Duration) {
-        let process = self.nodes.get_mut(&id).unwrap().process.as_mut().unwrap();
-        let pid = Pid::from_raw(process.id().try_into().unwrap()).unwrap();
-        kill_process(pid, Signal::STOP).unwrap();
+    pub async fn freeze(&self, id: u64, time: Duration) {
+        self.signal(id, Signal::STOP);
         tokio::time::sleep(time).await;
-        kill_process(pid, Signal::CONT).unwrap();
+        self.signal(id, Signal::CONT);
+    }
+
+    /// Restarts a node with another `preau` binary, and waits until it has all entries.
+    pub async fn upgrade(&mut self, id: u64, program: &Path, flags: &[&str]) {
+        let status = self.terminate(id).await;
+        assert!(status.success(), "{status}: {}", self.log(id));
+        self.program = program.to_owned();
+        let leader = self.status(self.leader().await).await;
+        let applied = leader.map(|status| status.applied_index);
+        self.spawn_with(id, |node| {
+            node.args(flags);
+        });
+        eventually("the node catches up", || async {
+            let status = self.status(id).await.ok_or("no answer")?;
+            match Some(status.applied_index) >= applied {
+                true => Ok(()),
+                false => Err(format!("{} applied of {applied:?}", status.applied_index)),
+            }
+        })
+        .await;
     }
 
     /// Stops a node with SIGTERM, and returns its exit status.
     pub async fn terminate(&mut self, id: u64) -> ExitStatus {
-        let process = self.nodes.get_mut(&id).unwrap().process.as_mut().unwrap();
-        let pid = Pid::from_raw(process.id().try_into().unwrap()).unwrap();
-        kill_process(pid, Signal::TERM).unwrap();
+        self.signal(id, Signal::TERM);
         self.wait_for_exit(id).await
     }
 
@@ -334,6 +368,48 @@ impl Cluster {
             async move { ran.status.success().then_some(()).ok_or(said(&ran)) }
         })
         .await;
+    }
+
+    /// Returns what a command prints as JSON, even if it fails.
+    pub fn json(&self, args: &[&str]) -> Result<Value, String> {
+        let ran = self.preau(&[args, &["--output", "json"]].concat());
+        serde_json::from_slice(&ran.stdout).map_err(|_| said(&ran))
+    }
+
+    /// Waits until `preau doctor` names a problem with these words, and returns its advice.
+    pub async fn wait_for_finding(&self, words: &str) -> String {
+        eventually(words, || async {
+            let findings = self.findings()?;
+            let is_it = |one: &&Value| one["problem"].as_str().unwrap().contains(words);
+            let found = findings.iter().find(is_it).ok_or(format!("{findings:?}"))?;
+            Ok(found["action"].as_str().unwrap().to_owned())
+        })
+        .await
+    }
+
+    /// Waits until `preau doctor` finds nothing wrong with the cluster.
+    pub async fn wait_for_health(&self) {
+        eventually("a clean diagnosis", || async {
+            let findings = self.findings()?;
+            findings
+                .is_empty()
+                .then_some(())
+                .ok_or(format!("{findings:?}"))
+        })
+        .await;
+    }
+
+    /// Leaves out the clock and the disk of the test's machine, unless a test has slowed it.
+    fn findings(&self) -> Result<Vec<Value>, String> {
+        let report = self.json(&["doctor"])?;
+        let is_of_machine = |problem: &str| {
+            let is_slowed = ["SLOW_DISK", "HUNG_DISK"].map(|fault| self.file(fault).exists());
+            let is_of_disk = problem.starts_with("The disk") && is_slowed == [false; 2];
+            is_of_disk || problem.starts_with("This machine")
+        };
+        let mut findings = report["findings"].as_array().unwrap().clone();
+        findings.retain(|one| !is_of_machine(one["problem"].as_str().unwrap()));
+        Ok(findings)
     }
 
     /// Client for the whole cluster.
@@ -458,7 +534,7 @@ pub fn preau() -> Command {
 }
 
 /// Removes the `PREAU_*` variables of this environment.
-fn without_settings(mut command: Command) -> Command {
+pub fn without_settings(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("PREAU_") {
             command.env_remove(name);

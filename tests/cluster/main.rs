@@ -10,6 +10,7 @@
     reason = "tests"
 )]
 
+mod accidents;
 mod attacks;
 mod certificates;
 mod console;
@@ -25,5 +26,6 @@ mod membership;
 mod outage;
 mod pause_and_calendar;
 mod python_client;
+mod releases;
 mod simulator_agreement;
 mod upgrade;

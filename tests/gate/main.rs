@@ -13,7 +13,10 @@
 #[path = "../cluster/harness.rs"]
 #[allow(dead_code, reason = "the tests of the cluster use more of it")]
 mod harness;
+#[path = "../cluster/releases.rs"]
+mod releases;
 
+mod accidents;
 mod api;
 mod browser;
 mod crashes;
@@ -31,5 +34,6 @@ mod room;
 mod site;
 mod slow_portal;
 mod transparency;
+mod upgrade;
 mod user;
 mod wiki;

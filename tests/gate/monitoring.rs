@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::harness::{eventually, free_port};
 use crate::proxy_process::{deploy, on_path};
-use crate::site::{Site, crowd, kill, run};
+use crate::site::{IDENTITY_HEADER, Site, crowd, kill, run};
 use crate::user::User;
 
 const CAPACITY: usize = 5;
@@ -43,7 +43,10 @@ impl Prometheus {
         let changes = [
             ("_interval: 15s", "_interval: 1s".into()),
             (nodes, targets(&site.cluster.admin_ports())),
-            ("gate-1.example:9180", targets(&[site.gate(0).admin_port])),
+            (
+                "gate-1.example:9180",
+                targets(&[0, 1].map(|nth| site.gate(nth).admin_port)),
+            ),
         ];
         let config = changes.iter().fold(config, |config, (from, to)| {
             assert!(config.contains(from), "{from}");
@@ -142,7 +145,15 @@ async fn prometheus_has_data_for_every_metric_alert_and_dashboard() {
         assert!(std::env::var_os("CI").is_none(), "{why}");
         return eprintln!("SKIPPED: no test with Prometheus: {why}");
     }
-    let site = Site::start_secure(CAPACITY, 1).await;
+    let mut site = Site::start_secure(CAPACITY, 2).await;
+    site.restart_with(1, |config| format!("observe = true\n{config}"))
+        .await;
+    for nth in [0, 1] {
+        let mut user = User::new(site.gate(nth).port);
+        user.get("/", &[(IDENTITY_HEADER, "not.a.token")])
+            .await
+            .unwrap();
+    }
     let prometheus = Prometheus::start(&site);
     let crowd = Crowd {
         stay: Duration::from_secs(1)..=Duration::from_secs(2),

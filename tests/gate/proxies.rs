@@ -20,6 +20,8 @@ use crate::user::{APP, Answer, BROWSER, IMAGE, User};
 /// poll.
 const OVERTAKING_S: u32 = 6;
 
+const PAUSE: &[&str] = &["pool", "pause", POOL, "--reason", "Test."];
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: hundreds of users"]
 async fn nginx_lets_only_admitted_users_through() {
@@ -67,8 +69,7 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     let running = proxy.start(&binary, &site).await;
     let port = running.port;
 
-    site.cluster
-        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    site.cluster.run(PAUSE);
     site.wait_for_metric("slots", 0).await;
     check_answers_without_seat(port).await;
     assert_eq!(
@@ -76,7 +77,7 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
         0,
         "a user without a seat got through"
     );
-    site.cluster.run(&["pool", "resume", POOL]);
+    site.cluster.run(&["pool", "open", POOL]);
     let mut seated = User::new(port);
     seated.get_in().await;
     check_portal_is_unchanged(&mut seated).await;
@@ -89,6 +90,8 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     let mut download = seated.clone();
     let download = tokio::spawn(async move { download.get("/download", BROWSER).await });
 
+    // Otherwise the queue would move so fast that many users are in before they see it.
+    site.cluster.run(PAUSE);
     let crowd = Crowd {
         reloaders: 20,
         ..crowd(port, users)
@@ -101,7 +104,7 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
             .ok_or(format!("{waiting} wait"))
     })
     .await;
-    let page = wait_in_queue(port).await;
+    let page = wait_in_queue(&site, port).await;
     if proxy == Proxy::Apache {
         // Behind Apache, the gate is the portal's proxy. Shared caches must not store an answer with a seat.
         assert_eq!(page.header("cache-control"), "max-age=60, private");
@@ -235,8 +238,8 @@ async fn check_no_forged_headers(user: &mut User, path: &str) {
     }
 }
 
-/// A user arrives while others wait, and reloads the page until they are in. Returns the portal's first answer.
-async fn wait_in_queue(port: u16) -> Answer {
+/// A user arrives during a pause while others wait, and reloads the page until they are in. Returns the portal's first answer.
+async fn wait_in_queue(site: &Site, port: u16) -> Answer {
     let mut user = User::new(port);
     let first = user.get("/news", BROWSER).await.unwrap();
     assert_eq!(
@@ -249,6 +252,7 @@ async fn wait_in_queue(port: u16) -> Answer {
     );
     let mut page = user.get(first.header("location"), BROWSER).await.unwrap();
     assert_eq!(user.token.as_deref().and_then(Kind::of), Some(Kind::Ticket));
+    site.cluster.run(&["pool", "open", POOL]);
     loop {
         assert_eq!(page.status, 503);
         assert_eq!(page.header("cache-control"), "no-store");

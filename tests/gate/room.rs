@@ -120,9 +120,10 @@ async fn observer_blocks_nothing_and_counts_without_a_cluster() {
     let mut site = Site::with_defaults(1, "", "").await;
     let (port, admin) = (site.gate(0).port, site.gate(0).admin_port);
     let portal = site.portal.port;
-    site.restart_with(|_| {
+    site.restart_with(0, |_| {
         format!(
-            "observe = true\ntrial.capacity = 2\nupstream = 'http://127.0.0.1:{portal}'\n\
+            "observe = true\npool = '{POOL}'\ntrial.capacity = 2\n\
+             upstream = 'http://127.0.0.1:{portal}'\n\
              listen = '127.0.0.1:{port}'\nadmin = '127.0.0.1:{admin}'"
         )
     })

@@ -6,8 +6,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crowd::{Crowd, Tally};
+use rustix::process::{Pid, Signal, kill_process};
 
-use crate::harness::{Cluster, eventually, free_port, preau, said};
+use crate::harness::{Cluster, eventually, free_port, preau, said, without_settings};
 use crate::portal::{Portal, UNGATED};
 use crate::user::User;
 
@@ -71,7 +72,8 @@ impl Site {
         Self::start_with(cluster, pool, &settings, capacity, gates).await
     }
 
-    async fn start_with(
+    /// Starts gates that run the program of the cluster. `pool` has further lines for the budget.
+    pub async fn start_with(
         cluster: Cluster,
         pool: &str,
         settings: &str,
@@ -145,13 +147,13 @@ impl Site {
         std::fs::write(path, config + tables).unwrap();
     }
 
-    /// Restarts the first gate with a changed configuration.
-    pub async fn restart_with(&mut self, change: impl FnOnce(String) -> String) {
-        self.kill_gate(0);
-        let path = self.gate_file(0, "toml");
+    /// Restarts a gate with a changed configuration.
+    pub async fn restart_with(&mut self, nth: usize, change: impl FnOnce(String) -> String) {
+        self.kill_gate(nth);
+        let path = self.gate_file(nth, "toml");
         std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
-        self.spawn_gate(0);
-        self.wait_until_ready(0).await;
+        self.spawn_gate(nth);
+        self.wait_until_ready(nth).await;
     }
 
     /// Returns a metric of the first gate, by its name without the prefix.
@@ -176,19 +178,30 @@ impl Site {
     }
 
     pub fn spawn_gate(&mut self, nth: usize) {
+        self.spawn_gate_with(nth, |_| {});
+    }
+
+    pub fn signal_gate(&self, nth: usize, signal: Signal) {
+        let process = self.gates[nth].process.as_ref().unwrap();
+        kill_process(Pid::from_child(process), signal).unwrap();
+    }
+
+    /// Starts a gate's process, after a change to its command.
+    pub fn spawn_gate_with(&mut self, nth: usize, change: impl FnOnce(&mut Command)) {
         let log = File::options()
             .create(true)
             .append(true)
             .open(self.gate_file(nth, "log"))
             .unwrap();
-        let process = preau()
+        let mut command = without_settings(Command::new(&self.cluster.program));
+        command
             .args(["gate", "--config"])
             .arg(self.gate_file(nth, "toml"))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .expect("preau gate");
+            .stderr(log);
+        change(&mut command);
+        let process = command.spawn().expect("preau gate");
         let before = self.gates[nth].process.replace(process);
         assert!(before.is_none(), "gate {nth} is running already");
     }

@@ -109,7 +109,7 @@ async fn log_out(user: &User) {
             .status,
         200
     );
-    assert_eq!(user.clone().state().await, "over");
+    assert_eq!(user.clone().state().await, "over", "{user:?}");
 }
 
 async fn when_full(port: u16, seated: &User, waiting: &User) -> Vec<String> {

@@ -64,7 +64,7 @@ async fn start_wiki(dir: &Path, port: u16) -> Server {
         ("start.php", "<?php define('DOKU_CONF', __DIR__ . '/');"),
         (
             "local.php",
-            "<?php $conf['savedir'] = __DIR__; $conf['useacl'] = 1;",
+            "<?php $conf['savedir'] = __DIR__; $conf['useacl'] = 1; $conf['lang'] = 'fr';",
         ),
         // The wiki must not call other hosts.
         (

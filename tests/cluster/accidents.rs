@@ -1,0 +1,233 @@
+//! Ordinary accidents of disks, clocks, addresses and data directories.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use store::Snapshots;
+
+use crate::harness::{Cluster, eventually, said};
+
+/// Restarts nodes with a fault of `faults.c`, which lasts while the file of its name exists.
+fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
+    let library = cluster.file("faults.so");
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/cluster/faults.c");
+    let built = Command::new("cc")
+        .args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-o"])
+        .args([&library, &source])
+        .output()
+        .unwrap();
+    assert!(built.status.success(), "{}", said(&built));
+    ids.iter().for_each(|&id| cluster.kill(id));
+    for &id in ids {
+        let switch = cluster.file(fault);
+        cluster.spawn_with(id, |node| {
+            node.env("LD_PRELOAD", &library).env(fault, switch);
+        });
+    }
+}
+
+fn switch(cluster: &Cluster, fault: &str, is_on: bool) {
+    match is_on {
+        true => std::fs::write(cluster.file(fault), "").unwrap(),
+        false => std::fs::remove_file(cluster.file(fault)).unwrap(),
+    }
+}
+
+async fn follower(cluster: &Cluster) -> u64 {
+    cluster.leader().await % 3 + 1
+}
+
+async fn change(cluster: &Cluster, capacity: u64) {
+    let capacity = capacity.to_string();
+    let set = ["pool", "set", "ent", "--capacity", &capacity];
+    cluster.run_eventually(&set).await;
+}
+
+/// Changes the capacity, and waits until every node has applied that.
+async fn change_everywhere(cluster: &Cluster, capacity: u64) {
+    change(cluster, capacity).await;
+    for id in cluster.running() {
+        eventually("the change on each node", || async {
+            let status = cluster.pool_at(id, "ent").await?.status.unwrap();
+            (status.capacity == capacity)
+                .then_some(())
+                .ok_or(format!("node {id}: {status:?}"))
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: every sync takes half a second"]
+async fn nodes_on_slow_disks_elect_a_leader_and_commit() {
+    let mut cluster = Cluster::start(&[]).await;
+    switch(&cluster, "SLOW_DISK", true);
+    restart_with_fault(&mut cluster, &[1, 2, 3], "SLOW_DISK");
+    change(&cluster, 1).await;
+    let (leader, started) = (cluster.leader().await, std::time::Instant::now());
+    cluster.kill(leader);
+    cluster.leader().await;
+    println!("a new leader after {:?}", started.elapsed());
+    change(&cluster, 2).await;
+    cluster.wait_for_finding("ms to store a change").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the watchdog"]
+async fn cluster_goes_on_while_the_leaders_disk_hangs() {
+    let mut cluster = Cluster::start(&[]).await;
+    restart_with_fault(&mut cluster, &[1], "HUNG_DISK");
+    change_everywhere(&cluster, 1).await;
+    eventually("node 1 leads", || async {
+        let asked = said(&cluster.preau(&["leader", "transfer", "--to", "1"]));
+        (cluster.leader().await == 1).then_some(()).ok_or(asked)
+    })
+    .await;
+    switch(&cluster, "HUNG_DISK", true);
+    change(&cluster, 2).await;
+    cluster.wait_for_finding("The disk of node 1 ").await;
+    switch(&cluster, "HUNG_DISK", false);
+    change_everywhere(&cluster, 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for a calendar entry"]
+async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
+    let mut cluster = Cluster::start(&[]).await;
+    restart_with_fault(&mut cluster, &[1, 2, 3], "MONTH_AHEAD");
+    change(&cluster, 1).await;
+    let opens_s = Timestamp::now().as_second() + 15;
+    let [morning, night] = [0, -600].map(|s| Timestamp::from_second(opens_s + s).unwrap());
+    let budget = format!(
+        "[[pool]]\nname = 'ent'\ncapacity = 1\n\
+         [[pool.calendar]]\nname = 'morning'\nat = '{morning}'\naction = 'open'\n\
+         [[pool.calendar]]\nname = 'night'\ndays = 'mon-sun'\ntime = '{}'\nzone = 'UTC'\n\
+         action = 'close'\nreason = 'Night.'\n",
+        night.strftime("%H:%M")
+    );
+    let file = cluster.file("budget.toml");
+    std::fs::write(&file, budget).unwrap();
+    cluster.run(&["apply", "-f", file.to_str().unwrap()]);
+    for (is_ahead, mode) in [(true, "closed"), (false, "open")] {
+        switch(&cluster, "MONTH_AHEAD", is_ahead);
+        eventually(mode, || async {
+            let pool = cluster.json(&["pool", "show", "ent"])?;
+            (pool["mode"] == mode).then_some(()).ok_or(pool.to_string())
+        })
+        .await;
+    }
+    cluster.run(&["pool", "close", "ent", "--reason", "Early."]);
+    eventually("the opening", || async {
+        let pool = cluster.json(&["pool", "show", "ent"])?;
+        (pool["mode"] == "open")
+            .then_some(())
+            .ok_or(pool.to_string())
+    })
+    .await;
+    assert!(Timestamp::now().as_second() >= opens_s, "opened too early");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_command_mends_the_addresses_of_one_node_or_of_all() {
+    let mut cluster = Cluster::start(&[]).await;
+    let one = follower(&cluster).await;
+    for (capacity, ids) in [(1, vec![one]), (2, vec![1, 2, 3])] {
+        let from = cluster.address(one).to_owned();
+        ids.iter().for_each(|&id| cluster.kill(id));
+        ids.iter().for_each(|&id| cluster.spawn_elsewhere(id));
+        let both = format!("at {from}, but it is at {} now", cluster.address(one));
+        cluster.wait_for_finding(&both).await;
+        assert!(cluster.log(one).contains(&both), "{}", cluster.log(one));
+
+        let moved = Vec::from_iter(
+            ids.iter()
+                .map(|&id| format!("{id}={}", cluster.address(id))),
+        );
+        let moved = moved.iter().map(String::as_str);
+        cluster.run(&Vec::from_iter(["member", "move"].into_iter().chain(moved)));
+        change_everywhere(&cluster, capacity).await;
+        cluster.wait_for_health().await;
+    }
+    // The addresses are in the log, and not only in memory.
+    (1..=3).for_each(|id| cluster.kill(id));
+    (1..=3).for_each(|id| cluster.spawn(id));
+    change_everywhere(&cluster, 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_starts_from_an_older_copy_is_reported_and_catches_up() {
+    let mut cluster = Cluster::start(&[]).await;
+    let id = follower(&cluster).await;
+    let (data, copy) = (cluster.data(id), cluster.file("copy"));
+    cluster.terminate(id).await;
+    let copied = Command::new("cp").arg("-a").args([&data, &copy]).status();
+    assert!(copied.unwrap().success());
+    cluster.spawn(id);
+    for capacity in 1..=5 {
+        change_everywhere(&cluster, capacity).await;
+    }
+    cluster.terminate(id).await;
+    cluster.delete_data(id);
+    std::fs::rename(copy, data).unwrap();
+    cluster.spawn(id);
+    let finding = format!("Node {id} started without");
+    cluster.wait_for_finding(&finding).await;
+    change_everywhere(&cluster, 6).await;
+    assert!(cluster.log(id).contains("has gone back in time"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for a checksum"]
+async fn node_whose_state_differs_stops_for_good() {
+    let mut cluster = Cluster::start(&["--raft-snapshot-every", "100"]).await;
+    let id = follower(&cluster).await;
+    // Valid in itself, like the state that a bug in a rule would leave.
+    let mut bodies = Vec::new();
+    for capacities in [1..=120, 121..=240] {
+        for capacity in capacities {
+            change(&cluster, capacity).await;
+        }
+        change_everywhere(&cluster, 0).await;
+        cluster.terminate(id).await;
+        let snapshots = Snapshots::open(&cluster.data(id).join("snapshots")).unwrap();
+        let latest = snapshots.latest().unwrap();
+        bodies.push(latest.read_all().unwrap());
+        let mut writer = snapshots.begin(latest.meta).unwrap();
+        writer.write(&bodies[0]).unwrap();
+        writer.finish().unwrap();
+        cluster.spawn(id);
+    }
+    assert_ne!(bodies[0], bodies[1]);
+
+    let words = "differs from that of the majority";
+    for capacity in 100..300 {
+        if cluster.log(id).contains(words) {
+            break;
+        }
+        change(&cluster, capacity).await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    assert!(!cluster.wait_for_exit(id).await.success());
+    let finding = format!("The state of node {id} differs");
+    cluster.wait_for_finding(&finding).await;
+    cluster.spawn(id);
+    assert!(!cluster.wait_for_exit(id).await.success());
+    assert!(cluster.log(id).lines().last().unwrap().contains(words));
+    change_everywhere(&cluster, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
+    let mut cluster = Cluster::start(&[]).await;
+    let leader = cluster.leader().await;
+    cluster.signal(leader, rustix::process::Signal::STOP);
+    cluster.wait_for_finding(&format!("node {leader} (")).await;
+    let other = leader % 3 + 1;
+    cluster.kill(other);
+    cluster.wait_for_finding("Only 1 of 3 voters").await;
+    cluster.signal(leader, rustix::process::Signal::CONT);
+    cluster.spawn(other);
+    cluster.wait_for_health().await;
+}

@@ -1,0 +1,60 @@
+//! Builds the programs of earlier releases.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+
+use crate::harness::said;
+
+/// The releases that this version works with, by their commits: a clone may lack the tags.
+pub const RELEASES: [&str; 2] = [
+    "319b85351e00364708853478100c5bb596fe52db",
+    "e8aadfe4488082057ba57a16e7493250855a77ae",
+];
+
+/// Builds a release, unless it was built before. `None` if this source tree has no history.
+pub fn program(commit: &str) -> Option<PathBuf> {
+    static ONE_BUILD: Mutex<()> = Mutex::new(());
+    let _only_build = ONE_BUILD.lock().unwrap();
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases");
+    let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
+    if program.exists() {
+        return Some(program);
+    }
+    if source.exists() {
+        std::fs::remove_dir_all(&source).unwrap();
+    }
+    std::fs::create_dir_all(&source).unwrap();
+    let archive = dir.join("source.tar");
+    let run = |command: &mut Command| command.stdin(Stdio::null()).output().unwrap();
+    let archived = run(Command::new("git")
+        .args(["archive", commit, "--output"])
+        .arg(&archive)
+        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")));
+    if !archived.status.success() {
+        println!("SKIPPED: {commit} can't be built: {}", said(&archived));
+        return None;
+    }
+    // The releases share their dependencies. With fresh file times, cargo builds the rest again.
+    let unpacked = run(Command::new("tar")
+        .arg("-xmf")
+        .arg(&archive)
+        .current_dir(&source));
+    assert!(unpacked.status.success(), "tar: {}", said(&unpacked));
+    let unoptimized = ["quota", "client", "sim", "sled"]
+        .map(|name| format!("--config=profile.dev.package.{name}.opt-level=0"));
+    let built = run(Command::new(env!("CARGO"))
+        .args(["build", "--locked", "--bin", "preau"])
+        .args(unoptimized)
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .env("CARGO_PROFILE_DEV_LTO", "off")
+        .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8")
+        .env("CARGO_INCREMENTAL", "0")
+        .env("CARGO_TARGET_DIR", dir.join("target"))
+        // In the folder of this build, cargo would take the release's libraries for today's.
+        .env_remove("CARGO_BUILD_BUILD_DIR")
+        .current_dir(&source));
+    assert!(built.status.success(), "cargo build: {}", said(&built));
+    std::fs::rename(dir.join("target/debug/preau"), &program).unwrap();
+    Some(program)
+}

@@ -1,0 +1,119 @@
+//! Ordinary accidents of logs, signals and certificates, and what the diagnosis says of gates.
+
+use std::io::Write as _;
+use std::process::Command;
+
+use rustix::fs::{OFlags, fcntl_setfl};
+use rustix::process::Signal;
+
+use crate::harness::{eventually, preau};
+use crate::site::{POOL, Site, run};
+use crate::user::User;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_and_gates_go_on_while_their_logs_reader_hangs_or_is_gone() {
+    let mut site = Site::with_defaults(1, "", "").await;
+    let (reader, mut pipe) = std::io::pipe().unwrap();
+    fcntl_setfl(&pipe, OFlags::NONBLOCK).unwrap();
+    while pipe.write(b".").is_ok() {}
+    fcntl_setfl(&pipe, OFlags::empty()).unwrap();
+    let into_pipe = |command: &mut Command| {
+        command.stderr(pipe.try_clone().unwrap());
+    };
+    for id in 1..=3 {
+        site.cluster.kill(id);
+        site.cluster.spawn_with(id, into_pipe);
+    }
+    site.kill_gate(0);
+    site.spawn_gate_with(0, into_pipe);
+
+    let mut reader = Some(reader);
+    for capacity in ["2", "3"] {
+        let raise = ["pool", "capacity", POOL, capacity];
+        site.cluster.run_eventually(&raise).await;
+        User::new(site.gate(0).port).get_in().await;
+        reader.take();
+    }
+    let ports = site.cluster.admin_ports();
+    for port in ports.into_iter().chain([site.gate(0).admin_port]) {
+        eventually("a count of dropped lines", || async {
+            let metrics = User::new(port).get("/metrics", &[]).await?.body;
+            let metrics = String::from_utf8_lossy(&metrics);
+            let mut lines = metrics.lines().filter(|line| line.starts_with("preau_"));
+            let count = lines.find_map(|line| line.split_once("dropped_log_lines_total "));
+            let is_counted = count.is_some_and(|(_, count)| !count.starts_with('0'));
+            is_counted.then_some(()).ok_or(format!("{count:?}"))
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sighup_ends_no_process_and_a_renewed_certificate_is_served() {
+    let mut site = Site::with_defaults(1, "", "").await;
+    let dir = site.cluster.file("https").display().to_string();
+    let renew = || {
+        let _ = std::fs::remove_dir_all(&dir);
+        run(preau().args(["cert", "ca", "--out", &dir])).unwrap();
+        let new = ["cert", "new", "portal", "--node", "--host", "127.0.0.1"];
+        run(preau().args(new).args(["--ca", &dir, "--out", &dir])).unwrap();
+    };
+    renew();
+    let https = format!("[https]\ncert = '{dir}/portal.pem'\nkey = '{dir}/portal.key'\n");
+    site.restart_with(0, |config| config + &https).await;
+    let url = format!("https://127.0.0.1:{}/preau/turn", site.gate(0).port);
+    let visit = || async {
+        let authority = format!("{dir}/ca.pem");
+        run(Command::new("curl").args(["-sS", "--noproxy", "*", "--cacert", &authority, &url]))
+    };
+    visit().await.unwrap();
+    renew();
+    eventually("the new certificate", visit).await;
+
+    site.signal_gate(0, Signal::HUP);
+    for id in 1..=3 {
+        site.cluster.signal(id, Signal::HUP);
+        eventually("a reload", || async {
+            let log = site.cluster.log(id);
+            log.contains("SIGHUP: reloading").then_some(()).ok_or(log)
+        })
+        .await;
+    }
+    visit().await.unwrap();
+    site.cluster.wait_for_health().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate counts as silent"]
+async fn diagnosis_names_a_pause_a_dead_gate_and_stuck_slots_and_its_commands_mend_them() {
+    let mut site = Site::with_defaults(100, "", "").await;
+    User::new(site.gate(0).port).get_in().await;
+    let mend = async |site: &Site, words: &str| {
+        let action = site.cluster.wait_for_finding(words).await;
+        let (_, command) = action.split_once(": preau ").unwrap();
+        site.cluster.run(&Vec::from_iter(command.split(' ')));
+    };
+    site.cluster.wait_for_health().await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    mend(&site, "Pool ent is paused").await;
+    site.cluster.wait_for_health().await;
+
+    site.kill_gate(0);
+    mend(&site, "Gate \"gate-0\" of normandie (ent) has not reported").await;
+    site.cluster.wait_for_finding("0 of 1 gates report").await;
+    site.spawn_gate(0);
+    site.cluster.wait_for_health().await;
+
+    let backup = site.cluster.file("ent.backup").display().to_string();
+    site.cluster.run(&["backup", &backup]);
+    for id in 1..=3 {
+        site.cluster.kill(id);
+        site.cluster.delete_data(id);
+    }
+    (1..=3).for_each(|id| site.cluster.spawn(id));
+    site.cluster.found().await;
+    site.cluster.run(&["restore", &backup]);
+    mend(&site, "Dead leases of \"lost-cluster\"").await;
+    site.cluster.wait_for_health().await;
+}

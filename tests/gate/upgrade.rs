@@ -1,0 +1,117 @@
+//! A site is upgraded from each release, with users in and waiting, a pass and a calendar.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
+use serde_json::Value;
+
+use crate::harness::{Cluster, eventually, preau};
+use crate::releases::{self, RELEASES};
+use crate::site::{POOL, Site, run};
+use crate::user::{BROWSER, User};
+
+const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\naction = 'pause'\n\
+                     [[pool.class]]\nname = 'teachers'";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the releases"]
+async fn all_that_a_release_has_stored_works_after_an_upgrade() {
+    for old in RELEASES.into_iter().filter_map(releases::program) {
+        upgrade(&old).await;
+    }
+}
+
+async fn upgrade(old: &Path) {
+    let new = PathBuf::from(preau().get_program());
+    let cluster = Cluster::start_program(old).await;
+    let mut site = Site::start_with(cluster, RULES, "", 1, 1).await;
+    let by_old = |cluster: &Cluster, args: &[&str]| -> Value {
+        let nodes = cluster.addresses().join(",");
+        let mut command = Command::new(old);
+        command
+            .args(args)
+            .args(["--output=json", "--nodes", &nodes]);
+        run(&mut command).unwrap().parse().unwrap()
+    };
+    let add = "pass add exam --class teachers --until 1h --most 2";
+    by_old(&site.cluster, &Vec::from_iter(add.split(' ')));
+    let [mut seated, mut waiting] = [(); 2].map(|()| User::new(site.gate(0).port));
+    seated.get_in().await;
+    waiting.queue().await;
+    let backup = site.cluster.file("ent.backup").display().to_string();
+    by_old(&site.cluster, &["backup", &backup]);
+    let stored = |cluster: &Cluster| {
+        let calendar = by_old(cluster, &["pool", "show", POOL])["calendar"].take();
+        (
+            calendar,
+            by_old(cluster, &["pass", "list"])["passes"].take(),
+        )
+    };
+    let before = stored(&site.cluster);
+
+    // The history has whole minutes.
+    let up = TimestampRound::new().smallest(Unit::Minute);
+    let minute = Timestamp::now().round(up.mode(RoundMode::Ceil)).unwrap();
+    while Timestamp::now() < minute + SignedDuration::from_secs(3) {
+        assert_eq!(waiting.state().await, "waiting");
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    let (from, to) = (minute - SignedDuration::from_mins(5), minute);
+    let report = format!("report --from {from} --to {to}");
+    let report = Vec::from_iter(report.split(' '));
+    let history = by_old(&site.cluster, &report);
+    assert!(history.to_string().contains("normandie"), "{history}");
+
+    // One node holds the version back, so that the way back stays open.
+    let cluster = &mut site.cluster;
+    cluster.upgrade(1, &new, &["--max-cluster-version=1"]).await;
+    for (id, program) in [(2, &*new), (3, &new), (2, old), (2, &new)] {
+        cluster.upgrade(id, program, &[]).await;
+    }
+    wait_for_version(cluster, 1).await;
+    cluster.upgrade(1, &new, &[]).await;
+    wait_for_version(cluster, quota::NEWEST_VERSION).await;
+    assert_eq!(stored(cluster), before);
+    assert_eq!(by_old(cluster, &report)["regions"], history["regions"]);
+    let lease = cluster.leases(POOL).await[0].lease_id;
+
+    site.kill_gate(0);
+    eventually("equal replicas", || async {
+        let mut pools = Vec::new();
+        for id in 1..=3 {
+            pools.push(site.cluster.pool_at(id, POOL).await?);
+        }
+        let are_equal = pools.iter().all(|pool| *pool == pools[0]);
+        are_equal.then_some(()).ok_or(format!("{pools:#?}"))
+    })
+    .await;
+    site.spawn_gate(0);
+    site.wait_until_ready(0).await;
+    assert_eq!(site.cluster.leases(POOL).await[0].lease_id, lease);
+    assert_eq!(seated.get("/", BROWSER).await.unwrap().status, 200);
+    eventually("the ticket's place", || async {
+        let state = waiting.clone().state().await;
+        (state == "waiting").then_some(()).ok_or(state)
+    })
+    .await;
+    site.cluster.run(&["pool", "capacity", POOL, "2"]);
+    waiting.get_in().await;
+
+    for id in 1..=3 {
+        site.cluster.kill(id);
+        site.cluster.delete_data(id);
+    }
+    (1..=3).for_each(|id| site.cluster.spawn(id));
+    site.cluster.found().await;
+    site.cluster.run(&["restore", &backup]);
+    assert_eq!(stored(&site.cluster), before);
+}
+
+async fn wait_for_version(cluster: &Cluster, version: u8) {
+    eventually("the cluster version", || async {
+        let found = cluster.json(&["status"])?["cluster_version"].take();
+        (found == version).then_some(()).ok_or(found.to_string())
+    })
+    .await;
+}
