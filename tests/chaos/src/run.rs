@@ -13,7 +13,9 @@ use crate::cluster::{Certificates, Cluster, Connections, Monitor, convergence, m
 use crate::environment::Environment;
 use crate::environment::sandbox::Sandbox;
 use crate::load::{self, Load, Operator, POOLS, TTL_MS};
-use crate::nemesis::{ActiveFault, Capabilities, Fault, Findings, Nemesis, Schedule, select};
+use crate::nemesis::{
+    ActiveFault, Capabilities, Fault, Findings, NAMED_AFTER, Nemesis, Schedule, select,
+};
 use crate::options::{Options, Output};
 use crate::recorder::Recorder;
 use crate::report::{self, RunFacts, Summary, Verdict};
@@ -104,7 +106,7 @@ async fn break_and_check(options: &Options, sandbox: &Sandbox) -> Result<Summary
     let end = Instant::now() + Duration::from_secs_f64(options.minutes * 60.0);
     while Instant::now() < end {
         let faults = schedule.next_round(&mut nemesis.rng);
-        round(&mut nemesis, &faults).await?;
+        round(&mut nemesis, &faults, options.fault_seconds).await?;
     }
 
     let load_end_ns = recorder.now();
@@ -137,7 +139,11 @@ async fn break_and_check(options: &Options, sandbox: &Sandbox) -> Result<Summary
 }
 
 /// Injects faults, undoes them after some seconds, and waits until the cluster has recovered.
-async fn round(nemesis: &mut Nemesis, faults: &[Fault]) -> Result<(), String> {
+async fn round(
+    nemesis: &mut Nemesis,
+    faults: &[Fault],
+    seconds: Option<u64>,
+) -> Result<(), String> {
     let mut active: Vec<ActiveFault> = Vec::new();
     for fault in faults {
         match nemesis.inject(*fault).await {
@@ -152,8 +158,13 @@ async fn round(nemesis: &mut Nemesis, faults: &[Fault]) -> Result<(), String> {
             }
         }
     }
-    let duration = nemesis.rng.u64(FAULTS_MS);
-    sleep(Duration::from_millis(duration)).await;
+    let usual = Duration::from_millis(nemesis.rng.u64(FAULTS_MS));
+    let duration = seconds.map_or(usual, Duration::from_secs);
+    sleep(duration).await;
+    if duration >= NAMED_AFTER {
+        let named = nemesis.expect_diagnosis(&active).await;
+        nemesis.findings.violations.extend(named.err());
+    }
     nemesis.restart_crashed_nodes(&active)?;
     active.sort_by_key(ActiveFault::needs_working_cluster);
     for one in active {
@@ -172,6 +183,10 @@ async fn round(nemesis: &mut Nemesis, faults: &[Fault]) -> Result<(), String> {
     nemesis.restart_crashed_nodes(&[])?;
     let healthy = membership::wait_until_healthy(&nemesis.cluster).await;
     nemesis.findings.violations.extend(healthy.err());
+    if duration >= NAMED_AFTER {
+        let clean = nemesis.expect_clean_diagnosis().await;
+        nemesis.findings.violations.extend(clean.err());
+    }
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Two short runs of the program with a few faults each. Longer runs by hand cover all faults.
+//! Short runs of the program with a few faults each. Longer runs by hand cover all faults.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::path::Path;
@@ -72,6 +72,17 @@ fn isolated_leader_is_replaced_on_loopback() {
     }
     println!("isolated leaders and their successors: {replaced:?}");
     assert!(!replaced.is_empty(), "no isolated leader was replaced");
+}
+
+#[test]
+#[ignore = "long: faults of 15 s each"]
+fn diagnosis_names_faults_that_last_and_is_clean_after_the_repair() {
+    let _one = ONE_CLUSTER.lock();
+    let dir = tempfile::tempdir().unwrap();
+    let options = ["--minutes", "0.7", "--fault-seconds", "15"];
+    let (status, output) = run(&preau(), "pause,isolate-leader", &options, dir.path());
+    passed(status, &output, dir.path());
+    assert!(output.matches("doctor: [\"").count() >= 2, "{output}");
 }
 
 /// Checks that a run has passed, and returns its history. Prints the nodes' logs if it has not.

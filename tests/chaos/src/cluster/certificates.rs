@@ -48,10 +48,15 @@ impl Certificates {
         })
     }
 
+    /// Returns the files of a certificate.
+    pub fn files(&self, name: &str) -> Files {
+        Files::in_dir(&self.dir, name)
+    }
+
     fn issue(&self, name: &str, subject: &Subject) -> Result<Files, String> {
         let issued = self.authority.issue(subject);
         let issued = issued.map_err(|e| format!("certificate for {name}: {e}"))?;
-        let files = Files::in_dir(&self.dir, name);
+        let files = self.files(name);
         let written = issued.write(&files);
         written.map_err(|e| format!("certificate for {name}: {e}"))?;
         Ok(files)

@@ -312,6 +312,10 @@ impl Cluster {
         lines[lines.len().saturating_sub(count)..].join("\n")
     }
 
+    pub fn certificate_files(&self, name: &str) -> tls::Files {
+        self.certificates.files(name)
+    }
+
     /// The operator's client for the whole cluster.
     pub fn client(&self) -> Result<Nodes, String> {
         let options = Options {

@@ -2,6 +2,7 @@
 //! fault in a wrong way, such as by ending without advice for the operator.
 
 mod corruption;
+mod diagnosis;
 mod fault;
 mod network;
 mod repeated;
@@ -15,6 +16,7 @@ use check::history::{Record, Started};
 use tokio::time::sleep;
 
 use self::corruption::Reaction;
+pub use self::diagnosis::NAMED_AFTER;
 pub use self::fault::{Capabilities, Fault};
 use self::repeated::Repeated;
 pub use self::schedule::{Schedule, select};
