@@ -13,6 +13,7 @@ rules = [
     { action = "bypass", host = "cdn.example", networks = ["127.0.0.0/8"] },
     { action = "bypass", networks = ["192.0.2.0/24"] },
     { action = "logout", query = "do=logout" },
+    { action = "logout", path = "/logout.php" },
 ]"#;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,6 +165,8 @@ async fn by_rules(port: u16) -> Vec<String> {
         ("GET /public/..;/private | 0", false),
         ("GET /preau/../private | 0", false),
         ("GET /private?do=logout | 0", false),
+        ("GET /logout.php?key=1 | 0", true),
+        ("GET /logout.php/../private | 0", false),
     ] {
         let kind = Kind::parse(&format!("rule | program | {request}"));
         let (status, _) = kind.send(port, "stranger", None).await;

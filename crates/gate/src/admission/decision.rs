@@ -164,6 +164,10 @@ impl Admission {
         if answer.is_in() {
             return answer.into();
         }
+        // A pupil who can't log out leaves their account open on a shared computer.
+        if wanted.is_logout_page {
+            return Decision::pass(Basis::Bypass);
+        }
         if let Some(seat) = late_seat(user, wanted) {
             self.hints.take(Hint::Delivered { seat });
             if let Some(slot) = self.lender.lend_late(front_end, seat, deadline).await {

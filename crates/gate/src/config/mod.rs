@@ -215,7 +215,12 @@ impl Config {
             rule.validate()?;
         }
         check_range("rules", self.rules.len() as u64, 0..=MAX_RULES)?;
-        self.rules.iter().try_for_each(Rule::validate)?;
+        for (nth, rule) in (1..).zip(&self.rules) {
+            rule.validate().map_err(|error| ConfigError {
+                expected: format!("{} (in rule {nth})", error.expected),
+                ..error
+            })?;
+        }
         let (credentials, origins) = (&self.credentials, &self.frame_origins);
         check_range("credentials", credentials.len() as u64, 0..=MAX_CREDENTIALS)?;
         credentials.iter().try_for_each(Credential::validate)?;

@@ -2,11 +2,15 @@
 
 use std::net::IpAddr;
 
-use axum::http::{HeaderName, Method};
+use axum::http::HeaderName;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use super::error::{ConfigError, check_text};
+
+/// Methods of HTTP and WebDAV. Any other word in a rule is a slip of the hand.
+const METHODS: &str = "GET HEAD POST PUT PATCH DELETE OPTIONS TRACE CONNECT QUERY PROPFIND \
+    PROPPATCH MKCOL MKCALENDAR COPY MOVE LOCK UNLOCK REPORT SEARCH ACL";
 
 /// What a rule does with a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -57,6 +61,12 @@ impl TryFrom<String> for Network {
 }
 
 impl Rule {
+    /// A parameter can be added to any page, so only a path of its own shows that this is a logout.
+    pub(crate) fn is_logout_page(&self) -> bool {
+        let has_path = self.path.as_ref().is_some_and(|path| path != "/");
+        self.action == Action::Logout && has_path && self.query.is_none()
+    }
+
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
         if let Some(host) = &self.host {
             let expected = "a host name without scheme, port or *, such as cdn.ent.example";
@@ -68,8 +78,8 @@ impl Rule {
                 && !path.contains(['?', '*', '%', '#', '\\'])
                 && !path.contains("//")
                 && !path.split('/').any(|part| matches!(part, "." | ".."));
-            let expected = "a plain path such as /public/, without * or %. It includes the paths \
-                below it; a parameter goes into rules.query";
+            let expected = "a plain path such as /public/, without * and with a space for %20. It \
+                includes the paths below it; a parameter goes into rules.query";
             require("rules.path", path, is_plain, expected)?;
         }
         if let Some(query) = &self.query {
@@ -84,7 +94,9 @@ impl Rule {
             )?;
         }
         for method in self.methods.iter().flatten() {
-            let is_method = method != "*" && method.parse::<Method>().is_ok();
+            let is_method = METHODS
+                .split(' ')
+                .any(|own| own.eq_ignore_ascii_case(method));
             require("rules.methods", method, is_method, "a method, such as GET")?;
         }
         let lists = [
@@ -177,6 +189,7 @@ mod tests {
             ("path", json!("/doku.php?do=logout")),
             ("query", json!("a=1&b=2")),
             ("methods", json!(["GET, POST"])),
+            ("methods", json!(["GTE"])),
             ("methods", json!([])),
             ("networks", json!([])),
             ("networks", json!(["10.0.0.*"])),

@@ -135,7 +135,9 @@ impl RequestReader {
             return (user, PortalRequest::new(&Method::GET, b"/", headers));
         };
         let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
-        wanted.action = target.action(&self.rules, user.address);
+        let rule = target.rule(&self.rules, user.address);
+        wanted.action = rule.map(|rule| rule.action);
+        wanted.is_logout_page = rule.is_some_and(Rule::is_logout_page);
         user.class = self.class_at(target.host, &wanted.path);
         (user, wanted)
     }

@@ -20,6 +20,8 @@ pub struct PortalRequest {
     pub kind: RequestKind,
     /// Action of the operator's rule for the request.
     pub action: Option<Action>,
+    /// Whether the request is for a page that does nothing but log its user out.
+    pub is_logout_page: bool,
     /// Whether the method may change something, so that the request can contain a user's work.
     pub is_submission: bool,
     /// Whether one of the portal's own pages made the request.
@@ -58,6 +60,7 @@ impl PortalRequest {
             path: local_path(&path).unwrap_or("/").to_owned(),
             kind,
             action: None,
+            is_logout_page: false,
             is_submission: matches!(
                 *method,
                 Method::POST | Method::PUT | Method::PATCH | Method::DELETE

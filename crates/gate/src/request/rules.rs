@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use axum::http::Method;
 use percent_encoding::percent_decode;
 
-use crate::config::{Action, Rule};
+use crate::config::Rule;
 
 /// Method and URL of a request to the portal, as its client sent them.
 #[derive(Debug, Clone)]
@@ -34,8 +34,8 @@ impl Target<'_> {
         pairs.filter_map(move |(own, value)| (own == name).then_some(value))
     }
 
-    /// Returns the action of the first rule that applies to a request from this address.
-    pub fn action(&self, rules: &[Rule], address: Option<IpAddr>) -> Option<Action> {
+    /// Returns the first rule that applies to a request from this address.
+    pub fn rule<'r>(&self, rules: &'r [Rule], address: Option<IpAddr>) -> Option<&'r Rule> {
         if rules.is_empty() {
             return None;
         }
@@ -58,7 +58,7 @@ impl Target<'_> {
                     address.is_some_and(|address| all.iter().any(|net| net.0.contains(&address)))
                 })
         };
-        rules.iter().find(applies).map(|rule| rule.action)
+        rules.iter().find(applies)
     }
 
     /// Portals disagree on which value of a repeated parameter counts, so all must match.
@@ -98,6 +98,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::config::Action;
 
     fn action(method: Method, host: &str, uri: &str, from: &str) -> Option<Action> {
         let rules = json!([
@@ -109,7 +110,9 @@ mod tests {
         ]);
         let rules: Vec<Rule> = serde_json::from_value(rules).unwrap();
         let uri = uri.as_bytes();
-        Target { method, host, uri }.action(&rules, from.parse().ok())
+        Target { method, host, uri }
+            .rule(&rules, from.parse().ok())
+            .map(|rule| rule.action)
     }
 
     fn get(uri: &str) -> Option<Action> {

@@ -1,5 +1,7 @@
 //! `preau gate`: a waiting room in front of a portal.
 
+mod hints;
+
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -121,16 +123,16 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 impl Args {
     /// Reads the file, and applies the flags.
     fn config(&self) -> Result<Config, Failure> {
-        let mut config: Config = toml_file::load(self.config.as_deref(), |text| {
-            toml::from_str(text).map_err(|why| why.to_string().trim_end().to_owned())
-        })?;
+        let mut config = toml_file::load(self.config.as_deref(), hints::parse)?;
         if let Some(pool) = &self.pool {
             config.pool.clone_from(pool);
         }
         if let Some(region) = &self.region {
             config.region.clone_from(region);
         }
-        if !self.nodes.is_empty() {
+        // Operators have PREAU_NODES in their profile, and an observer without a pool needs none.
+        let is_alone = config.observe && config.pool.is_empty();
+        if !self.nodes.is_empty() && !is_alone {
             config.nodes.clone_from(&self.nodes);
         }
         config.name = self.name.clone().or(config.name);
