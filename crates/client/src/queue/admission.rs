@@ -90,22 +90,32 @@ impl Queue {
         }
     }
 
-    /// Gives slots to the users that the cluster admits. They are called now or at the time that the admission names.
-    pub(super) fn admit(&mut self, now: Duration, now_s: u32, admission: &Admission) {
+    /// Gives slots to the users of one of a grant's admissions. Each is called at the time of their
+    /// own arrival second, even if an older ticket has come since the report and taken their slot.
+    pub(super) fn admit(
+        &mut self,
+        now: Duration,
+        now_s: u32,
+        admission: &Admission,
+        all: &[Admission],
+    ) {
         let Some(time) = self.clock.time(now) else {
             return;
         };
         let class = usize::from(admission.class);
-        let call_at = Duration::from_millis(admission.step.at_ms);
         for _ in 0..admission.users {
             let head = self.waiting.get(class).and_then(BySecond::first);
-            let Some((_, at)) = head.filter(|&(second, _)| second < admission.step.before_s) else {
+            let Some((second, at)) = head.filter(|&(second, _)| second < admission.step.before_s)
+            else {
                 return;
             };
             if !self.seats.admit(|| now) {
                 return;
             }
             self.dequeue(at);
+            let covers = |it: &&Admission| it.class == admission.class && second < it.step.before_s;
+            let own = all.iter().find(covers).unwrap_or(admission);
+            let call_at = Duration::from_millis(own.step.at_ms);
             if call_at <= time {
                 self.call(at, now_s);
             } else {

@@ -124,7 +124,7 @@ impl Queue {
             self.seat_returned(now, now_s, returned);
         }
         for admission in &grant.admissions {
-            self.admit(now, now_s, admission);
+            self.admit(now, now_s, admission, &grant.admissions);
         }
         self.seats.cap(self.slots - self.resumed.awaited());
         // The cluster has reclaimed slots. Their sessions end with the previous grant at the latest.

@@ -55,6 +55,33 @@ fn admitted_users_are_called_at_the_scheduled_time() {
 }
 
 #[test]
+fn an_older_ticket_takes_a_slot_but_delays_no_other_user() {
+    let mut queue = queue(quiet(), &grant(3, 0, &[]));
+    let first = expect_waiting(queue.arrive(at(3), 0));
+    expect_waiting(queue.arrive(at(5), 0));
+    let older = ForeignToken {
+        id: 1,
+        issuer: 9,
+        class: 0,
+        second: 2,
+        start_s: None,
+    };
+    queue.claim(at(9), older);
+    queue.report(at(9));
+    // A user of second 4 enters at another front-end between these two times.
+    let answer = QueueGrant {
+        admissions: vec![admission(1, 3, 10_700), admission(1, 5, 11_500)],
+        claims: vec![(older.id, quota::ClaimState::Granted)],
+        ..grant(10, 2, &[])
+    };
+    queue.granted(at(10), LATE, &answer);
+    queue.tick(ms(10_700));
+    assert_eq!(called(&mut queue), [older.id, first.id]);
+    assert_eq!(queue.waiting(), 1);
+    queue.check();
+}
+
+#[test]
 fn an_admitted_user_who_leaves_frees_the_slot() {
     let (mut queue, [first, second, _]) = three();
     assert!(queue.leave(at(11), second.id));
