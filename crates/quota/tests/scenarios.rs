@@ -315,7 +315,10 @@ fn change(mut line: Line<'_>, under: Vec<Line<'_>>) -> Change {
 
 /// Runs a story, and returns the text that it should have.
 fn expected(text: &str) -> String {
-    let mut story = Story::default();
+    let mut story = Story {
+        state: State::newest(),
+        ..Story::default()
+    };
     let paragraphs = text.trim_end().split("\n\n").map(|paragraph| {
         if paragraph.starts_with('#') {
             return paragraph.to_owned();

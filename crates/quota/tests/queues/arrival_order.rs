@@ -85,7 +85,7 @@ impl FrontEnd {
 }
 
 fn started(slots: u64) -> State {
-    let mut state = State::default();
+    let mut state = State::newest();
     let class = |name: &str, weight| Class {
         name: name.into(),
         weight,

@@ -86,6 +86,8 @@ impl FrontEnds {
             classes: BTreeMap::new(),
             reclaims: reclaim_after_s.is_some(),
         };
+        let newest = Command::RaiseVersion(quota::NEWEST_VERSION);
+        front_ends.apply(newest).unwrap();
         let mut changes = vec![set_pool("ent", 40)];
         changes.extend(REGIONS.map(|name| set_region(name, 5, None, 1)));
         let pool = "ent".into();
