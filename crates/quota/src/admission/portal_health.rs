@@ -67,6 +67,8 @@ pub(crate) struct AnswerSum {
 pub(crate) struct RegionLoad {
     /// Slots that the region has.
     pub held: u64,
+    /// Free slots of the pool. Slots pass through them from one session to the next.
+    pub free: u64,
     /// Slots with a session.
     pub in_use: u64,
     /// Slots that the region asks for.
@@ -131,7 +133,8 @@ impl PortalHealth {
                 self.needed_at = now;
                 // If the pool has too few slots for the region, or hardly any admitted user comes, the portal's answers say
                 // nothing about the limit.
-                let is_used = load.held >= limit - limit / 10 && load.in_use >= limit / 2;
+                let reachable = load.held.saturating_add(load.free);
+                let is_used = reachable >= limit - limit / 10 && load.in_use >= limit / 2;
                 Some(if is_used {
                     self.raise(limit, slow)
                 } else {
@@ -203,6 +206,7 @@ mod tests {
     use super::*;
 
     const LOAD: RegionLoad = RegionLoad {
+        free: 0,
         held: 1_000,
         in_use: 1_000,
         demand: 5_000,
@@ -368,7 +372,7 @@ mod tests {
         ) {
             let mut region = region();
             for (slow, in_use, demand, min, max) in rounds {
-                let load = RegionLoad { held: in_use, in_use, demand, min, max };
+                let load = RegionLoad { held: in_use, free: 0, in_use, demand, min, max };
                 if let Some(limit) = region.round(slow, load) {
                     prop_assert!((min..max).contains(&limit));
                 }

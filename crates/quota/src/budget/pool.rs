@@ -283,11 +283,12 @@ impl Pool {
         region: RegionIndex,
         lease: LeaseId,
         seen: PortalAnswers,
+        free: u64,
         now: ClusterTime,
     ) {
         let slots = self.usable();
         self.change_region(region, |region| {
-            let load = region.load(slots);
+            let load = region.load(slots, free);
             region.health.add(lease, seen, load, now);
             if region.portal.slots.is_some() {
                 // When the operator lets the region follow its portal again, it begins without an old limit.

@@ -118,11 +118,12 @@ impl Region {
         self.overtaken.min(usable.saturating_sub(self.leases.held))
     }
 
-    /// What the region has and wants, if the pool has this many slots for all regions.
-    pub fn load(&self, slots: u64) -> RegionLoad {
+    /// What the region has and wants, if the pool has `slots` for all regions, `free` of them free.
+    pub fn load(&self, slots: u64, free: u64) -> RegionLoad {
         let leases = &self.leases;
         RegionLoad {
             held: leases.held,
+            free,
             in_use: leases.held - leases.queue_held + leases.in_use,
             demand: self.demand(),
             min: self.min_slots(),

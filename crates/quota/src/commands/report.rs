@@ -74,8 +74,13 @@ impl State {
             let known = lease.expect_queue_mut();
             (known.in_use, known.spare) = (queue.in_use, spare);
         });
+        // This report has just given back the slots of ended sessions, and its answer takes them
+        // again. Version 1 mistakes that for a pool that has too few slots.
+        let counts_free = self.version() >= 2;
         let (lease, pool) = self.lease_and_pool(index);
-        pool.count_answers(lease.region, lease.id, queue.portal, now);
+        let free = pool.usable().saturating_sub(pool.held);
+        let free = if counts_free { free } else { 0 };
+        pool.count_answers(lease.region, lease.id, queue.portal, free, now);
     }
 
     /// Decides the answer to a report, and counts the slots that it grants. `held` is what the lease had before.
