@@ -1,6 +1,7 @@
 //! Class priority: which users of a region are admitted next.
 //!
-//! 1. Overtaken users: a later user of their class was admitted already.
+//! 1. Overtaken users: a later user of their class was admitted already. The slots that an earlier
+//!    decision found for a class stay with that class.
 //! 2. Users who have waited longer than the pool's `priority_after_s`, oldest first, whatever their class.
 //! 3. Classes that go first, by their position in the rules.
 //! 4. Classes of normal priority by weight, with stride scheduling (Waldspurger and Weihl, 1995). Each class has a *pass*
@@ -123,11 +124,16 @@ fn add_overtaken(
     left: &mut u64,
     next: &mut UsersByClass,
 ) {
+    for (at, class) in open_classes(classes, priority) {
+        next[at] = class.assured.min(*left);
+        *left -= next[at];
+    }
     let classes = open_classes(classes, priority);
     for (at, class) in classes.filter(|&(at, _)| !priority.terms[at].goes_last()) {
         let before_s = priority.complete_before_s.min(class.priority_before_s());
-        next[at] = users_before(class, before_s, *left);
-        *left -= next[at];
+        let users = users_before(class, before_s, next[at] + *left).saturating_sub(next[at]);
+        next[at] += users;
+        *left -= users;
     }
 }
 
@@ -183,7 +189,8 @@ fn others_of(
     for (at, class) in open_classes(classes, priority) {
         if priority.terms[at].priority == of {
             let most = next[at].saturating_add(left);
-            others[at] = users_before(class, priority.complete_before_s, most) - next[at];
+            let users = users_before(class, priority.complete_before_s, most);
+            others[at] = users.saturating_sub(next[at]);
         }
     }
     others
@@ -318,6 +325,14 @@ pub(crate) fn admit(
         }
     }
     admitted
+}
+
+/// Notes the slots that a decision has found for the `next` users of other front-ends.
+pub(crate) fn assure(classes: &mut [ClassQueue], next: &UsersByClass, admitted: &[Admission]) {
+    for (at, (class, next)) in (0..).zip(classes.iter_mut().zip(next)) {
+        let own = admitted.iter().filter(|admission| admission.class == at);
+        class.assured = next - own.map(|it| u64::from(it.users)).sum::<u64>();
+    }
 }
 
 /// Admits the users of a front-end as if it were the only one in the region. See [`admit`].

@@ -80,6 +80,9 @@ pub(crate) struct ClassQueue {
     pub gave_up: u64,
     /// When the admitted users of each arrival second enter.
     pub schedule: Schedule,
+    /// Overtaken users for whom the last decision found a slot. They get it with the next report
+    /// of their front-end, whatever else has happened by then. Always 0 in version 1.
+    pub assured: u64,
     pub totals: UserTotals,
 }
 
@@ -276,16 +279,24 @@ impl RegionQueue {
         }
     }
 
-    /// Users who still wait although a later user of their class was admitted. Classes that are shut or go last don't count,
-    /// because no slot is kept for them.
-    pub fn overtaken(&self) -> u64 {
-        let overtaken = |class: &ClassQueue| -> u64 {
-            let seconds = class.seconds.range(..class.priority_before_s());
-            seconds.map(|(_, users)| users).sum()
-        };
-        let classes = self.classes.iter().zip(&self.terms);
-        let classes = classes.filter(|(_, terms)| !terms.is_shut && !terms.goes_last());
-        classes.map(|(class, _)| overtaken(class)).sum()
+    /// Counts the users who still wait although a later user of their class was admitted, and those
+    /// of them who are assured of a slot. Classes that are shut or go last don't count, because no
+    /// slot is kept for them.
+    pub fn count_overtaken(&mut self) -> (u64, u64) {
+        let (mut overtaken, mut assured) = (0, 0);
+        for (class, terms) in self.classes.iter_mut().zip(&self.terms) {
+            let counts = !terms.is_shut && !terms.goes_last();
+            let before_s = if counts { class.priority_before_s() } else { 0 };
+            let users = class
+                .seconds
+                .range(..before_s)
+                .map(|(_, users)| users)
+                .sum();
+            class.assured = class.assured.min(users);
+            overtaken += users;
+            assured += class.assured;
+        }
+        (overtaken, assured)
     }
 
     /// When the last admitted user enters.

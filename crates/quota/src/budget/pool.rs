@@ -299,7 +299,9 @@ impl Pool {
 
     /// Updates the number of overtaken users of a region.
     pub fn count_overtaken(&mut self, region: RegionIndex) {
-        self.change_region(region, |region| region.overtaken = region.queue.overtaken());
+        self.change_region(region, |region| {
+            (region.overtaken, region.assured) = region.queue.count_overtaken();
+        });
     }
 
     /// Changes the reserves of a region, and the sums that follow from them.

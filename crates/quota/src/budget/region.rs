@@ -41,6 +41,8 @@ pub(crate) struct Region {
     pub queue: RegionQueue,
     /// Overtaken users: they still wait, although a later user of their class was admitted.
     pub overtaken: u64,
+    /// Overtaken users who are [assured](crate::admission::queue::ClassQueue::assured) of a slot.
+    pub assured: u64,
     pub walk_in: WalkIn,
     pub portal: PortalSettings,
     pub health: PortalHealth,
@@ -66,6 +68,7 @@ impl Region {
             demands: DemandIndex::default(),
             queue: RegionQueue::default(),
             overtaken: 0,
+            assured: 0,
             walk_in: WalkIn::default(),
             portal: PortalSettings::default(),
             health: PortalHealth::default(),
@@ -115,7 +118,16 @@ impl Region {
     /// Free slots that no other region gets: one for each overtaken user, as far as this region can use it.
     pub fn kept_for_overtaken(&self) -> u64 {
         let usable = self.usable().unwrap_or(u64::MAX);
-        self.overtaken.min(usable.saturating_sub(self.leases.held))
+        let kept = self.overtaken.min(usable.saturating_sub(self.leases.held));
+        kept.max(self.assured_slots(self.leases.held))
+    }
+
+    /// Slots for assured users, if the region has `held` others. A portal that has become slow
+    /// doesn't take them away, but a limit that an operator has set does.
+    pub fn assured_slots(&self, held: u64) -> u64 {
+        let most = self.ceiling.into_iter().chain(self.portal.slots).min();
+        self.assured
+            .min(most.unwrap_or(u64::MAX).saturating_sub(held))
     }
 
     /// What the region has and wants, if the pool has `slots` for all regions, `free` of them free.

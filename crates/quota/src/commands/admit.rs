@@ -91,7 +91,7 @@ impl State {
         free: u64,
         settle: bool,
     ) -> Vec<Admission> {
-        let now = self.now;
+        let (now, assures) = (self.now, self.version() >= 2);
         self.admit_with(index, |priority, queue, buckets, rest| {
             let classes = &mut queue.classes;
             if mode == Mode::Frozen || mutation::on("seat-own-first") {
@@ -111,6 +111,9 @@ impl State {
                     class.schedule.extend(seconds, now.0, settle);
                 }
                 step.at_ms = entry_ms(class, second, now);
+            }
+            if assures {
+                priority::assure(classes, &next, &admissions);
             }
             admissions
         })
@@ -167,8 +170,8 @@ impl State {
         if !admissions.is_empty() {
             region.queue.replace(&known.waiting, &rest);
             known.waiting = rest;
-            pool.count_overtaken(lease.region);
         }
+        pool.count_overtaken(lease.region);
         admissions
     }
 }
@@ -189,8 +192,10 @@ fn free(pool: &Pool, region: &Region, part: u64, idle: u64) -> u64 {
     let due = part
         .saturating_sub(region.leases.queue_held - idle)
         .max(overtaken);
-    let taken = pool.held - idle + pool.overtaken - region.kept_for_overtaken();
-    due.min(pool.usable().saturating_sub(taken))
+    let unheld = pool.usable().saturating_sub(pool.held - idle);
+    let kept_for_others = pool.overtaken - region.kept_for_overtaken();
+    let assured = region.assured_slots(region.leases.held - idle).min(unheld);
+    due.min(unheld.saturating_sub(kept_for_others)).max(assured)
 }
 
 /// Slots that an open region can still get.

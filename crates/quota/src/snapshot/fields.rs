@@ -15,6 +15,12 @@ pub(super) enum Field {
         region: String,
         option: RegionOption,
     },
+    Assured {
+        pool: String,
+        region: String,
+        class: u8,
+        users: u64,
+    },
 }
 
 impl State {
@@ -34,6 +40,14 @@ impl State {
                             option: *option,
                         }),
                 );
+                let classes = (0..).zip(&region.queue.classes);
+                let assured = classes.filter(|(_, queue)| queue.assured > 0);
+                fields.extend(assured.map(|(class, queue)| Field::Assured {
+                    pool: pool.name.to_string(),
+                    region: region.name.to_string(),
+                    class,
+                    users: queue.assured,
+                }));
             }
         }
         fields
@@ -50,16 +64,22 @@ impl State {
     }
 
     fn restore_field(&mut self, field: &Field) -> Option<()> {
-        let Field::RegionOption {
-            pool,
-            region,
-            option,
-        } = field;
-        option.check(str::to_owned).ok()?;
+        let (Field::RegionOption { pool, region, .. } | Field::Assured { pool, region, .. }) =
+            field;
         let index = self.pool_index(pool).ok()?;
         let pool = &mut self.pools[index];
         let index = *pool.region_names.get(region.as_str())?;
-        pool.regions[index].options.set(*option);
+        let region = &mut pool.regions[index];
+        match *field {
+            Field::RegionOption { option, .. } => {
+                option.check(str::to_owned).ok()?;
+                region.options.set(option);
+            }
+            Field::Assured { class, users, .. } => {
+                region.queue.classes.get_mut(usize::from(class))?.assured = users;
+                pool.count_overtaken(index);
+            }
+        }
         Some(())
     }
 }

@@ -12,6 +12,7 @@ use crate::leases::holders::Holder;
 use crate::leases::lease::{AnswerKind, Granted, Lease};
 use crate::messages::time::ClusterTime;
 use crate::messages::version::FIRST_VERSION;
+use crate::snapshot::fields::Field;
 use crate::snapshot::format::{
     AnswerV1, GrantV1, HolderV1, LeaseV1, MAGIC, POSITIONAL, PoolV1, PromiseV1, QueueV1, RegionV1,
     ReservesV1, StateV1, TAGGED,
@@ -21,7 +22,7 @@ use crate::state::State;
 impl State {
     /// Returns the whole state as bytes. They are equal on all nodes that have applied the same batches.
     pub fn snapshot(&self) -> Vec<u8> {
-        self.encode(&self.v1())
+        self.encode(&self.v1(), &self.fields())
     }
 
     /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot) without leases, audit
@@ -33,14 +34,17 @@ impl State {
         for pool in &mut state.pools {
             pool.holders = Vec::new();
         }
-        self.encode(&state)
+        let mut fields = self.fields();
+        // The waiting users are in the leases.
+        fields.retain(|field| !matches!(field, Field::Assured { .. }));
+        self.encode(&state, &fields)
     }
 
-    fn encode(&self, state: &StateV1<'_>) -> Vec<u8> {
+    fn encode(&self, state: &StateV1<'_>, fields: &[Field]) -> Vec<u8> {
         let magic = MAGIC.as_bytes().to_vec();
         let mut bytes = match self.version() {
             FIRST_VERSION => codec::append(magic, &(POSITIONAL, state)),
-            version => codec::append(magic, &(TAGGED, version, state, self.fields())),
+            version => codec::append(magic, &(TAGGED, version, state, fields)),
         };
         let checksum = crc32c::crc32c(&bytes);
         bytes.extend_from_slice(&checksum.to_le_bytes());
