@@ -4,6 +4,7 @@
 
 pub(crate) mod arrivals;
 pub(crate) mod claims;
+pub(crate) mod last_classes;
 pub(crate) mod portal_health;
 pub(crate) mod priority;
 pub(crate) mod queue;

@@ -348,6 +348,12 @@ impl RegionQueue {
         }
     }
 
+    /// The latest second before which some front-end has reported every user; 0 if none has.
+    pub fn newest_complete_s(&self) -> u32 {
+        let newest = self.complete_before.range(..u32::MAX).next_back();
+        newest.map_or(0, |(&second, _)| second)
+    }
+
     /// The front-ends have reported every user who arrived before this second. `None` if no front-end reports.
     pub fn complete_before_s(&self) -> Option<u32> {
         self.complete_before

@@ -4,6 +4,7 @@
 //! *queues*: waiting users are admitted in the order of [`crate::admission::priority`]. All users of an arrival
 //! second enter at the same time in the whole region, as its [`Schedule`](crate::Schedule) says.
 
+use crate::admission::last_classes;
 use crate::admission::priority::{self, Priority};
 use crate::admission::queue::{ClassQueue, RegionQueue, users_who_count};
 use crate::admission::walk_in::Supply;
@@ -91,13 +92,17 @@ impl State {
         free: u64,
         settle: bool,
     ) -> Vec<Admission> {
-        let (now, assures) = (self.now, self.version() >= 2);
+        let (now, is_strict) = (self.now, self.version() >= 2);
         self.admit_with(index, |priority, queue, buckets, rest| {
             let classes = &mut queue.classes;
             if mode == Mode::Frozen || mutation::on("seat-own-first") {
                 return priority::admit_ignoring_others(classes, priority, free, buckets, rest);
             }
-            let next = priority::next_users(classes, priority, free);
+            let mut next = priority::next_users(classes, priority, free);
+            if is_strict {
+                last_classes::hold_back(queue, priority, now, &mut next);
+            }
+            let classes = &mut queue.classes;
             let mut admissions = priority::admit(classes, priority, &next, buckets, rest);
             for Admission { class, step, .. } in &mut admissions {
                 let class = &mut classes[usize::from(*class)];
@@ -112,7 +117,8 @@ impl State {
                 }
                 step.at_ms = entry_ms(class, second, now);
             }
-            if assures {
+            if is_strict {
+                last_classes::enter_after_others(classes, priority, now, settle, &mut admissions);
                 priority::assure(classes, &next, &admissions);
             }
             admissions

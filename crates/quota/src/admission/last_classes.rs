@@ -1,0 +1,71 @@
+//! Lets users of the classes that go last enter only after all other waiting users.
+//!
+//! [`next_users`](super::priority::next_users) leaves a slot for each other user. That alone
+//! doesn't let them enter first: their front-ends have yet to report, or their second is not
+//! complete.
+
+use crate::admission::priority::{Priority, UsersByClass};
+use crate::admission::queue::{ClassQueue, RegionQueue};
+use crate::messages::reply::Admission;
+use crate::messages::time::ClusterTime;
+
+/// Takes the classes that go last out of `next` while other users wait for a front-end that lags.
+///
+/// Reports come once a second, so users always wait for the newest second to be complete. They wait
+/// for longer if a front-end is silent, or if another is ahead after cluster time stood still.
+pub(crate) fn hold_back(
+    queue: &RegionQueue,
+    priority: &Priority,
+    now: ClusterTime,
+    next: &mut UsersByClass,
+) {
+    let complete_s = priority.complete_before_s;
+    let newest_s = queue
+        .newest_complete_s()
+        .max(now.second().saturating_add(1));
+    if newest_s <= complete_s.saturating_add(1) {
+        return;
+    }
+    // Later seconds are places by lot.
+    let is_held_up =
+        |class: &ClassQueue| class.seconds.range(complete_s..newest_s).next().is_some();
+    let mut classes = queue.classes.iter().zip(&priority.terms);
+    if classes.any(|(class, terms)| !terms.is_shut && !terms.goes_last() && is_held_up(class)) {
+        let classes = next.iter_mut().zip(&priority.terms);
+        for (next, _) in classes.filter(|(_, terms)| terms.goes_last()) {
+            *next = 0;
+        }
+    }
+}
+
+/// If a decision admits users who go last, schedules all other users of complete seconds, and lets
+/// the former enter no earlier than the latter.
+pub(crate) fn enter_after_others(
+    classes: &mut [ClassQueue],
+    priority: &Priority,
+    now: ClusterTime,
+    settle: bool,
+    admissions: &mut [Admission],
+) {
+    let goes_last = |it: &Admission| priority.terms[usize::from(it.class)].goes_last();
+    if !admissions.iter().any(goes_last) {
+        return;
+    }
+    let (complete_s, mut others_ms) = (priority.complete_before_s, 0);
+    for (class, terms) in classes.iter_mut().zip(&priority.terms) {
+        if terms.is_shut || terms.goes_last() {
+            continue;
+        }
+        let seconds = class.seconds.range(..complete_s).map(|(&second, _)| second);
+        // One second more makes them all overtaken, so their slots are kept.
+        let more = seconds.clone().next_back().map(|newest| newest + 1);
+        let more = more.filter(|&second| second < complete_s);
+        class.schedule.extend(seconds.chain(more), now.0, settle);
+        others_ms = others_ms.max(class.schedule.last_ms());
+    }
+    if others_ms > now.0 {
+        for admission in admissions.iter_mut().filter(|it| goes_last(it)) {
+            admission.step.at_ms = admission.step.at_ms.max(others_ms);
+        }
+    }
+}
