@@ -9,6 +9,7 @@
 
 use smol_str::SmolStr;
 
+use crate::budget::reserves::Reserves;
 use crate::budget::sharing::guaranteed;
 use crate::commands::configure::draft::drafted;
 use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
@@ -18,6 +19,7 @@ use crate::limits::MAX_CLOSING_PER_HOLDER;
 use crate::messages::audit::AuditEvent;
 use crate::messages::reply::{Configured, Reply};
 use crate::messages::settings::change::Change;
+use crate::messages::time::ClusterTime;
 use crate::state::State;
 use crate::state::audit::Author;
 
@@ -31,45 +33,83 @@ fn lost_cluster() -> HolderId {
     }
 }
 
+/// What the front-ends of a pool may use, as far as a state knows before its pools are replaced.
+pub(crate) struct InUse {
+    pool: SmolStr,
+    held: u64,
+    /// When the last lease expires.
+    until: ClusterTime,
+    /// By the name of the region.
+    reserves: Vec<(SmolStr, Reserves)>,
+}
+
 impl State {
     /// Lets all pools recover, because leases that lost nodes acknowledged may be missing here. Promised reserves still
     /// count, and so do slots above a capacity that was lowered: this node knows them to be in use.
     pub(crate) fn recover_all_pools(&mut self, author: Author<'_>) -> Reply {
+        let in_use = self.slots_in_use();
         let lost = Self {
             pool_names: std::mem::take(&mut self.pool_names),
             pools: std::mem::take(&mut self.pools),
             leases: std::mem::take(&mut self.leases),
             ..Self::default()
         };
-        let names = lost.pool_names.iter();
-        let in_use = names.map(|(name, &at)| {
-            let pool = &lost.pools[at];
-            let regions = pool.regions_by_name();
-            let promises = regions.map(|r| (r.name.clone(), r.reserves.promises.clone()));
-            (name.clone(), pool.held, promises.collect::<Vec<_>>())
-        });
-        let in_use: Vec<_> = in_use.collect();
         self.take_over(author, lost);
-        for (name, held, promises) in in_use {
-            let Some(&at) = self.pool_names.get(&name) else {
+        self.keep_counting(in_use);
+        Reply::Configured(Configured {
+            revision: self.revision,
+            over_capacity: Vec::new(),
+        })
+    }
+
+    /// Returns what the front-ends of each pool may use.
+    pub(crate) fn slots_in_use(&self) -> Vec<InUse> {
+        let pools = self.pool_names.iter().map(|(name, &at)| {
+            let leases = self
+                .leases_of(at)
+                .into_iter()
+                .map(|index| &self.leases[index]);
+            let until = leases
+                .filter(|lease| lease.slots > 0)
+                .map(|lease| lease.until);
+            let regions = self.pools[at].regions_by_name();
+            InUse {
+                pool: name.clone(),
+                held: self.pools[at].held,
+                until: until.max().unwrap_or(self.now),
+                reserves: regions
+                    .map(|r| (r.name.clone(), r.reserves.clone()))
+                    .collect(),
+            }
+        });
+        pools.collect()
+    }
+
+    /// Lets pools that have just recovered count what was in use before.
+    pub(crate) fn keep_counting(&mut self, in_use: Vec<InUse>) {
+        for before in in_use {
+            let Some(&at) = self.pool_names.get(&before.pool) else {
                 continue;
             };
-            self.add_lost_slots(at, held);
+            self.add_lost_slots(at, before.held);
+            if self.version() >= 2 {
+                // The pool's time to live may be shorter than the one that was granted.
+                for index in self.leases_of(at) {
+                    let lost = &mut self.leases[index];
+                    lost.until = lost.until.max(before.until);
+                }
+            }
             let pool = &mut self.pools[at];
-            for (region, promises) in promises {
+            for (region, known) in before.reserves {
                 if let Some(&region) = pool.region_names.get(&region) {
                     pool.change_reserves(region, |reserves| {
-                        for ((holder, epoch), slots) in promises {
+                        for ((holder, epoch), slots) in known.promises {
                             reserves.set_promise(&holder, epoch, slots);
                         }
                     });
                 }
             }
         }
-        Reply::Configured(Configured {
-            revision: self.revision,
-            over_capacity: Vec::new(),
-        })
     }
 
     /// Replaces all pools by those of a lost state, and lets them recover. Claimed tokens stay claimed: their owners' leases

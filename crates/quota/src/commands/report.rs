@@ -94,6 +94,16 @@ impl State {
         let slots = decision.slots.max(renew.kept);
         self.change_lease(index, |lease| lease.slots = slots);
         let claims = self.claim_tokens(index, queue);
+        if self.version() >= 2 {
+            // A reserve that the front-end has given up is promised again only if there is room.
+            // After a recovery there is none, because the reserve has moved into the lease.
+            let (lease, pool) = self.lease_and_pool(index);
+            pool.change_reserves(region_index, |reserves| {
+                if reserves.promised_to(&lease.holder, lease.epoch) > queue.reserve {
+                    reserves.set_promise(&lease.holder, lease.epoch, queue.reserve);
+                }
+            });
+        }
 
         let lease = &self.leases[index];
         let pool = &mut self.pools[pool_index];

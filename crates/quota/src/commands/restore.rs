@@ -73,7 +73,11 @@ impl State {
             self.record(author, event);
         }
         access.access.commit(&mut self.access);
+        let in_use = self.slots_in_use();
         self.take_over(author, backup);
+        if self.version() >= 2 {
+            self.keep_counting(in_use);
+        }
         Ok(())
     }
 

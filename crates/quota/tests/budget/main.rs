@@ -11,5 +11,6 @@ mod invariants;
 mod model;
 mod recovery;
 mod reference;
+mod repeated_losses;
 mod sharing;
 mod versions;
