@@ -366,10 +366,16 @@ impl Keeper {
         };
         seats.forget_refusals();
         let Some(lease) = lease.filter(|lease| !lease.is_lost) else {
-            return self.take(now, wanted, lease.map_or(0, |lease| lease.slots));
+            let usable = lease.filter(|lease| now < lease.deadline);
+            return self.take(now, wanted, usable.map_or(0, |lease| lease.slots));
         };
         let usage = seats.cap(lease.target.min(wanted));
         let kept = usage.in_use.max(usage.limit).min(lease.slots);
+        // The cluster may give the others away, even if its answer gets lost.
+        self.lease = Some(Lease {
+            slots: kept,
+            ..lease
+        });
         self.send(now, |_, seq| Request::Renew {
             lease: lease.id,
             seq,

@@ -259,6 +259,31 @@ fn a_holder_brings_its_slots_along_to_a_cluster_that_lost_its_data() {
 }
 
 #[test]
+fn a_holder_brings_along_no_slots_that_it_gave_back_or_that_expired() {
+    let (mut keeper, seats) = with_lease(100);
+    let (tag, request) = keeper.poll(at(1_000), &seats).unwrap();
+    assert!(
+        matches!(request, Request::Renew { kept: 4, .. }),
+        "{request:?}"
+    );
+    // The lost cluster may have carried out the first attempt.
+    keeper.failed(at(1_100), tag, at(0));
+    keeper.poll(at(1_100), &seats).unwrap();
+    keeper.refused(at(1_200), tag, Refused::Unknown, &seats);
+    let (tag, request) = keeper.poll(at(1_200), &seats).unwrap();
+    assert!(
+        matches!(request, Request::Take { kept: 4, .. }),
+        "{request:?}"
+    );
+    keeper.failed(at(10_000), tag, at(0));
+    let (_, request) = keeper.poll(at(10_000), &seats).unwrap();
+    assert!(
+        matches!(request, Request::Take { kept: 0, .. }),
+        "{request:?}"
+    );
+}
+
+#[test]
 fn open_seats_are_overdue_once_the_lease_has_expired() {
     let (mut keeper, seats) = with_lease(10);
     admit(&seats, at(1), 8);
