@@ -14,10 +14,11 @@
 //! in touch with the cluster all that time. From then on, no later user may enter first: the cluster knew of both users
 //! when it decided, and both front-ends had heard the decision.
 //!
-//! The slack starts again for a user in two cases:
-//! - A user with an older ticket joins the queue. This user takes the slot meant for the next one, and all
-//!   users behind them wait longer. If the ticket is of another class of the region, this holds for all users.
-//! - A front-end is back in touch, and a user waits there who arrived no later.
+//! The slack starts again when a front-end is back in touch, and a user waits there who arrived no
+//! later.
+//!
+//! A user who joins the queue with an older ticket takes the slot meant for another user of the
+//! same class. For the length of the slack, each such user explains one user who is passed.
 //!
 //! After the slack, admissions are as exact as a front-end's idea of cluster time: `SHARPNESS_NS`, plus the
 //! delay of the quickest of its last answers, plus clock drift since then. In three cases a user may wait
@@ -60,7 +61,8 @@ pub fn check(history: &[Record], slack_ns: u64) -> Vec<Violation> {
     queues.filter_map(|queue| queue.violation).collect()
 }
 
-/// Counts the admissions that kept the order while other users were waiting.
+/// Counts the admissions that could have broken the order, and kept it: more users of the class
+/// had waited for the whole slack than older tickets can explain.
 pub fn admitted_in_order(history: &[Record], slack_ns: u64) -> u64 {
     let queues = check_queues(history, slack_ns).into_iter();
     queues.map(|queue| queue.admitted).sum()
@@ -170,12 +172,7 @@ impl Queues<'_> {
     }
 
     /// Returns the events of a queue and the admissions of those who go last, sorted by time.
-    fn events<'u>(
-        &self,
-        users: &[&'u Waits],
-        older: &[&Waits],
-        last: &[&'u Waits],
-    ) -> Vec<(u64, Event<'u>)> {
+    fn events<'u>(&self, users: &[&'u Waits], last: &[&'u Waits]) -> Vec<(u64, Event<'u>)> {
         let reconnections = self.reconnections(users);
         let admissions = users.iter().chain(last);
         let mut events: Vec<(u64, Event<'u>)> =
@@ -183,11 +180,7 @@ impl Queues<'_> {
         for &user in users {
             let served = self.served.get(&user.user).copied();
             let until = served.map_or(u64::MAX, |(at, _)| at);
-            let first = older.iter().map(|w| match w.class == user.class {
-                true => (w.at_ns, w.second),
-                false => (w.at_ns, 0),
-            });
-            let first = first.chain(reconnections.iter().copied());
+            let first = reconnections.iter().copied();
             let after = first.filter(|&(at, second)| second <= user.second && at > user.at_ns);
             let mut begins: Vec<u64> = [user.at_ns]
                 .into_iter()
@@ -232,11 +225,12 @@ impl Queues<'_> {
         admitted.sort_unstable();
         let mut admitted = admitted.into_iter().peekable();
         let disconnections = self.disconnections(users);
-        let older = with_older_tickets(region);
+        let older = users.iter().copied().filter(|user| has_older_ticket(user));
+        let older: Vec<&Waits> = older.collect();
         // The latest arrival second that has had its turn.
         let mut reached = None;
         let mut waiting: BTreeMap<(u32, u64), (&Waits, u64)> = BTreeMap::new();
-        for (at, event) in self.events(users, &older, last) {
+        for (at, event) in self.events(users, last) {
             match event {
                 Event::Waits(user, to) => {
                     waiting.insert((user.second, user.user), (user, to));
@@ -250,7 +244,6 @@ impl Queues<'_> {
                     {
                         reached = reached.max(Some(second));
                     }
-                    verdict.admitted += u64::from(!waiting.is_empty());
                     // The earlier users may have had their turn without their front-end hearing of it.
                     let came_ns = user.at_ns.saturating_sub(self.slack_ns);
                     let goes_last = user.class == LAST;
@@ -262,11 +255,11 @@ impl Queues<'_> {
                         true => self.cluster_second(at.saturating_sub(SETTLE_NS)),
                         false => user.second,
                     };
-                    let is_late = older.iter().any(|w| w.user == user.user)
+                    let is_late = has_older_ticket(user)
                         || disconnections.range(came_ns..=at).next().is_some()
                         || self.has_new_leader(at);
-                    let mut earlier = waiting.range(..(before_s, 0));
-                    let passed = earlier.find(|((second, _), (first, to))| {
+                    let earlier = waiting.range(..(before_s, 0));
+                    let mut passed = earlier.filter(|((second, _), (first, to))| {
                         let hears = is_late || reached >= Some(*second);
                         let late_ns = if goes_last {
                             // Those whose arrival second had its turn before enter at once, and the others later.
@@ -278,10 +271,15 @@ impl Queues<'_> {
                         };
                         *to > at + late_ns
                     });
-                    if let Some((_, (first, _))) = passed {
+                    // An older ticket can take a slot until its front-end's next answer.
+                    let recent = at.saturating_sub(self.slack_ns)..=at + TOUCH_NS;
+                    let explained = older.iter().filter(|it| recent.contains(&it.at_ns));
+                    let explained = explained.filter(|it| it.second < before_s).count();
+                    if let Some((_, (first, _))) = passed.nth(explained) {
                         verdict.violation = Some(overtaken(at, user, first));
                         return verdict;
                     }
+                    verdict.admitted += u64::from(!goes_last && waiting.len() > explained);
                 }
             }
         }
@@ -336,19 +334,10 @@ impl Queues<'_> {
     }
 }
 
-/// Returns the users who came to a front-end with an older ticket than a user before them. Users who go last take no slots from
-/// others.
-fn with_older_tickets<'a>(users: &[&'a Waits]) -> Vec<&'a Waits> {
-    let mut users = users.to_vec();
-    users.sort_by_key(|user| user.at_ns);
-    let mut latest: BTreeMap<&str, u32> = BTreeMap::new();
-    users.retain(|user| {
-        let latest = latest.entry(&user.holder).or_default();
-        let is_older = user.second < *latest;
-        *latest = user.second.max(*latest);
-        is_older && user.class != LAST
-    });
-    users
+/// Whether the user joined the queue after their arrival second: they came from another front-end
+/// or class, or missed a turn.
+fn has_older_ticket(user: &Waits) -> bool {
+    user.joined_s.is_some_and(|joined_s| user.second < joined_s)
 }
 
 fn overtaken(at_ns: u64, user: &Waits, first: &Waits) -> Violation {

@@ -405,6 +405,10 @@ pub struct Waits {
     pub holder: String,
     /// The arrival second on the user's ticket.
     pub second: u32,
+    /// The second that the front-end gave to new arrivals then. It is later if the user brought
+    /// an older ticket, and earlier if the user has a place by lot. `None` means `second`.
+    #[serde(default)]
+    pub joined_s: Option<u32>,
 }
 
 /// A user stopped waiting.

@@ -224,6 +224,7 @@ fn users_are_admitted_by_arrival_second() {
             class: "everyone".into(),
             holder: "portal-1".into(),
             second,
+            joined_s: None,
         })
     };
     let served = |user, at_ns, seated| {
@@ -269,6 +270,40 @@ fn users_are_admitted_by_arrival_second() {
 }
 
 #[test]
+fn an_older_ticket_explains_one_passed_user_of_its_class() {
+    let waits = |user, class: &str, second, joined_s: u32| {
+        Record::Waits(Waits {
+            at_ns: u64::from(joined_s) * S,
+            user,
+            pool: "ent".into(),
+            region: "corse".into(),
+            class: class.into(),
+            holder: "portal-1".into(),
+            second,
+            joined_s: Some(joined_s),
+        })
+    };
+    let judged = |passed: u64, class, joined_s| {
+        let (at_ns, user, seated) = (20 * S, 10, true);
+        let others = [
+            waits(user, "everyone", 11, 11),
+            Record::Served(Served {
+                at_ns,
+                user,
+                seated,
+            }),
+            waits(11, class, 5, joined_s),
+        ];
+        let passed = (0..passed).map(|user| waits(user, "everyone", 10, 10));
+        broken(passed.chain(others))
+    };
+    assert_eq!(judged(1, "everyone", 19), []);
+    assert_eq!(judged(2, "everyone", 19), [Rule::Order]);
+    assert_eq!(judged(1, "everyone", 16), [Rule::Order]);
+    assert_eq!(judged(1, "parents", 19), [Rule::Order]);
+}
+
+#[test]
 fn users_who_go_last_pass_no_one() {
     let waits = |user, class: &str, second| {
         Record::Waits(Waits {
@@ -279,6 +314,7 @@ fn users_who_go_last_pass_no_one() {
             class: class.into(),
             holder: format!("portal-{user}"),
             second,
+            joined_s: None,
         })
     };
     let seated = |user, at| {

@@ -140,6 +140,8 @@ struct FrontEndState {
     until_ns: u64,
     /// Whether the cluster has answered the front-end's last request.
     is_connected: bool,
+    /// The second that it gives to new arrivals.
+    second: u32,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -261,9 +263,11 @@ impl Crowd {
         inner.front_ends.entry(front_end).or_default().until_ns = 0;
     }
 
-    /// Handles an event of a front-end's queue.
-    pub fn handle_event(&self, front_end: u64, event: Event) {
+    /// Handles an event of a front-end's queue, which gives `second` to new arrivals.
+    pub fn handle_event(&self, front_end: u64, event: Event, second: Option<u32>) {
         let inner = &mut *self.lock();
+        let state = inner.front_ends.entry(front_end).or_default();
+        state.second = second.unwrap_or(state.second);
         let ticket = event.user().id;
         match event {
             Event::Called(_) => inner.record_seat(ticket, front_end),
@@ -289,8 +293,11 @@ impl Crowd {
     pub fn serve(&self, front_end: u64, queue: &FrontEnd) -> bool {
         let inner = &mut *self.lock();
         let now_ns = system_calls::now_ns();
-        inner.front_ends.entry(front_end).or_default().is_connected =
-            queue.status().lease.connected;
+        let (state, status) = (
+            inner.front_ends.entry(front_end).or_default(),
+            queue.status(),
+        );
+        (state.is_connected, state.second) = (status.lease.connected, status.second);
         inner.add_arrivals(now_ns);
         let due = inner.users.iter().filter(|(_, user)| {
             let elsewhere =

@@ -50,11 +50,14 @@ pub async fn run(front_end: FrontEnd, crowd: Crowd, keys: PathBuf, stop: impl Fn
         move || reserve.upgrade().map_or(0, |queue| queue.status().reserve),
         move |until_ns| used.may_use(number, until_ns),
     ));
-    let listener = crowd.clone();
+    let (listener, clock) = (crowd.clone(), Arc::downgrade(&queue));
     let following = tokio::spawn(async move {
         loop {
             match events.recv().await {
-                Ok(event) => listener.handle_event(number, event),
+                Ok(event) => {
+                    let second = clock.upgrade().map(|queue| queue.status().second);
+                    listener.handle_event(number, event, second);
+                }
                 Err(RecvError::Lagged(events)) => unreachable!("{events} events in one step"),
                 Err(RecvError::Closed) => return,
             }

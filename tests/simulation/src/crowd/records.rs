@@ -104,6 +104,7 @@ impl Inner {
             class: CLASSES[usize::from(class)].into(),
             holder: front_end::name(front_end),
             second,
+            joined_s: self.front_ends.get(&front_end).map(|it| it.second),
         }));
     }
 
