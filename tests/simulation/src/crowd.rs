@@ -47,9 +47,6 @@ const ADMITTED_NS: u64 = 60_000 * MS;
 const ARRIVALS_NS: u64 = 10_000 * MS;
 /// When the portals are slow, in a third of the runs.
 const SLOW_NS: Range<u64> = 10_000 * MS..20_000 * MS;
-/// When the limits of slow portals no longer fall. A limit that falls can take the slot kept for a user after a later one was
-/// admitted.
-const LIMITS_RISE_NS: u64 = 27_000 * MS;
 /// Answers of the portal that a front-end sees each time a user with a seat asks.
 const ANSWERS: u32 = 4;
 const MS: u64 = 1_000_000;

@@ -4,9 +4,7 @@ use check::history::{Record, Served, Waits};
 use client::FrontEnd;
 use client::tokens::{Scope, TokenError};
 
-use super::{
-    CLASSES, IN_TOUCH_NS, Inner, LIMITS_RISE_NS, LOT_NS, PARENTS, POOL, Ticket, User, region,
-};
+use super::{CLASSES, IN_TOUCH_NS, Inner, LOT_NS, PARENTS, POOL, Ticket, User, region};
 use crate::front_end;
 use crate::system_calls;
 
@@ -90,7 +88,6 @@ impl Inner {
             || !self.is_in_touch(front_end)
             || is_by_lot
             || self.is_closed(ticket)
-            || self.has_slow_portals && now_ns < LIMITS_RISE_NS
         {
             return;
         }
