@@ -38,8 +38,6 @@ const CLASS_MIX: [u8; 5] = [PARENTS, 0, 2, 0, 0];
 pub const POLL_TIMEOUT_S: u32 = 15;
 /// How long users wait for an answer before they go to another front-end.
 const ANSWER_NS: u64 = 1_500 * MS;
-/// How long users wait who have got a place by lot.
-const LOT_NS: u64 = 12_000 * MS;
 /// How soon after the end of all faults every waiting user must be admitted.
 const ADMITTED_NS: u64 = 60_000 * MS;
 /// How long users still arrive after the end of all faults. This tests the order of admission in a healthy
@@ -147,9 +145,6 @@ struct Ticket {
     second: u32,
     /// The class on the ticket, as an index into [`CLASSES`].
     class: u8,
-    /// Whether the class was closed, and the user got a later arrival second by lot. No run is long enough for these places
-    /// to count: a class has to close two minutes before it opens.
-    is_by_lot: bool,
     /// Whether a front-end has reported that the user lost the place or the seat.
     dropped: bool,
     /// Whether the user has ever had a seat.

@@ -4,7 +4,7 @@ use check::history::{Record, Served, Waits};
 use client::FrontEnd;
 use client::tokens::{Scope, TokenError};
 
-use super::{CLASSES, IN_TOUCH_NS, Inner, LOT_NS, PARENTS, POOL, Ticket, User, region};
+use super::{ARRIVALS_NS, CLASSES, IN_TOUCH_NS, Inner, PARENTS, POOL, Ticket, User, region};
 use crate::front_end;
 use crate::system_calls;
 
@@ -25,7 +25,6 @@ impl Inner {
         let first = Ticket {
             second,
             class: read.class,
-            is_by_lot: second > now_s,
             dropped: false,
             admitted: false,
         };
@@ -45,8 +44,10 @@ impl Inner {
                 .entry(id)
                 .and_modify(|it| it.class = read.class);
         }
-        if known.is_by_lot {
-            user.gives_up_ns = user.gives_up_ns.min(system_calls::now_ns() + LOT_NS);
+        // A place by lot can be two minutes ahead, which is after the end of the run.
+        let last_ns = self.healed_ns.map(|healed_ns| healed_ns + ARRIVALS_NS);
+        if second > now_s && last_ns.is_some_and(|last_ns| system_calls::now_ns() > last_ns) {
+            user.gives_up_ns = 0;
         }
         user.ticket = Some((id, token));
         id
@@ -73,20 +74,13 @@ impl Inner {
     /// Records that a ticket waits at a front-end, unless the history says so already. The user's answer and
     /// the queue's event may arrive in either order.
     pub(super) fn waits(&mut self, ticket: u64, front_end: u64) {
-        let Some(&Ticket {
-            second,
-            class,
-            is_by_lot,
-            ..
-        }) = self.tickets.get(&ticket)
-        else {
+        let Some(&Ticket { second, class, .. }) = self.tickets.get(&ticket) else {
             return;
         };
         let now_ns = system_calls::now_ns();
         // The cluster keeps the order only for front-ends that are in touch. For the others, this happens at a later poll.
         if self.waits.contains_key(&(ticket, front_end))
             || !self.is_in_touch(front_end)
-            || is_by_lot
             || self.is_closed(ticket)
         {
             return;
