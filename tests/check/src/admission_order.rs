@@ -1,10 +1,9 @@
 //! Order of admission: within a region and class, no user is admitted while a user from an earlier arrival
 //! second waits.
 //!
-//! Users of the class [`LAST`] are admitted only while no user of another class waits in their region. This holds while all
-//! front-ends are in touch. Otherwise the others may each have a slot, and still wait for older users to be reported. Nor does
-//! it hold for users whose arrival second is still to come. While there is no leader, cluster time stands still, and front-ends
-//! get ahead of it. Among themselves, users of this class have no strict order: the slot of one can go to a later user of another class.
+//! Users of the class [`LAST`] are admitted only while no user of another class waits in their
+//! region, except users whose place by lot is still to come. Among themselves, users of this class
+//! have no strict order: the slot of one can go to a later user of another class.
 //!
 //! The cluster promises this only for front-ends that are in touch with it. A front-end that is cut off can't
 //! report its queue or hear who is next. A user who brings an older ticket to another front-end is unknown to
@@ -247,29 +246,20 @@ impl Queues<'_> {
                     // The earlier users may have had their turn without their front-end hearing of it.
                     let came_ns = user.at_ns.saturating_sub(self.slack_ns);
                     let goes_last = user.class == LAST;
-                    if goes_last && !users.iter().all(|first| self.was_in_touch(first, at)) {
-                        continue;
-                    }
-                    let before_s = match goes_last {
-                        // The decision is older than the admission.
-                        true => self.cluster_second(at.saturating_sub(SETTLE_NS)),
-                        false => user.second,
-                    };
-                    let is_late = has_older_ticket(user)
+                    let before_s = if goes_last { u32::MAX } else { user.second };
+                    let is_late = goes_last
+                        || has_older_ticket(user)
                         || disconnections.range(came_ns..=at).next().is_some()
                         || self.has_new_leader(at);
                     let earlier = waiting.range(..(before_s, 0));
                     let mut passed = earlier.filter(|((second, _), (first, to))| {
                         let hears = is_late || reached >= Some(*second);
-                        let late_ns = if goes_last {
-                            // Those whose arrival second had its turn before enter at once, and the others later.
-                            TOUCH_NS + SETTLE_NS
-                        } else if hears {
+                        let late_ns = if hears {
                             TOUCH_NS
                         } else {
                             SHARPNESS_NS + self.lag_ns(first, at)
                         };
-                        *to > at + late_ns
+                        *to > at + late_ns && !(goes_last && self.waits_for_lot(first, at))
                     });
                     // An older ticket can take a slot until its front-end's next answer.
                     let recent = at.saturating_sub(self.slack_ns)..=at + TOUCH_NS;
@@ -324,6 +314,12 @@ impl Queues<'_> {
         let before = self.cluster_times.iter().filter(|(at, _)| *at <= at_ns);
         let time_ms = before.map(|&(_, time_ms)| time_ms).max().unwrap_or(0);
         u32::try_from(time_ms / 1_000).unwrap_or(u32::MAX)
+    }
+
+    /// Whether the user has a place by lot whose second had not come at the decision.
+    fn waits_for_lot(&self, user: &Waits, at_ns: u64) -> bool {
+        user.joined_s.is_some_and(|joined_s| user.second > joined_s)
+            && user.second >= self.cluster_second(at_ns.saturating_sub(SETTLE_NS))
     }
 
     /// Whether some front-ends may not know the current leader yet.

@@ -314,7 +314,7 @@ fn users_who_go_last_pass_no_one() {
             class: class.into(),
             holder: format!("portal-{user}"),
             second,
-            joined_s: None,
+            joined_s: Some(9 + user as u32),
         })
     };
     let seated = |user, at| {
@@ -341,11 +341,12 @@ fn users_who_go_last_pass_no_one() {
             seated(2, at),
         ])
     };
-    assert_eq!(judged("everyone", 11, 24), [Rule::Order]);
+    assert_eq!(judged("everyone", 11, 22), [Rule::Order]);
     // The front-end of the first user may hear of the admission a little later.
     assert_eq!(judged("everyone", 11, 21), []);
     assert_eq!(judged("last", 11, 24), []);
-    // It may also have been ahead of cluster time when the user came.
+    // A place by lot counts once its second has come.
+    assert_eq!(judged("everyone", 17, 24), [Rule::Order]);
     assert_eq!(judged("everyone", 18, 24), []);
 }
 
