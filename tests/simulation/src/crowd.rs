@@ -110,9 +110,11 @@ struct Inner {
     tickets: BTreeMap<u64, Ticket>,
     /// Waiting users: (ticket, front-end) and the user's number in the history.
     waits: BTreeMap<(u64, u64), u64>,
-    /// Tickets that a front-end took over while it was cut off. Their users may go on to a third one. The first one then
-    /// learns only by their silence that they have left.
-    unconfirmed: BTreeSet<u64>,
+    /// (ticket, front-end) for each front-end that has a user, waiting or seated.
+    present: BTreeSet<(u64, u64)>,
+    /// Those of `present` that had the user when a front-end that was cut off took the ticket at
+    /// its word, including that front-end. The cluster may never hear that they have the user.
+    unconfirmed: BTreeSet<(u64, u64)>,
     /// The front-end where each ticket has a seat.
     seats: BTreeMap<u64, u64>,
     arrived: u64,
@@ -133,8 +135,6 @@ struct Inner {
 struct FrontEndState {
     /// When the front-end's right to use its slots ends.
     until_ns: u64,
-    /// Whether the cluster has answered the front-end's last request.
-    is_connected: bool,
     /// The second that it gives to new arrivals.
     second: u32,
 }
@@ -192,6 +192,7 @@ impl Crowd {
             users: BTreeMap::new(),
             tickets: BTreeMap::new(),
             waits: BTreeMap::new(),
+            present: BTreeSet::new(),
             unconfirmed: BTreeSet::new(),
             seats: BTreeMap::new(),
             arrived: 0,
@@ -252,6 +253,8 @@ impl Crowd {
             inner.waits_no_more(ticket, front_end, false);
         }
         inner.seats.retain(|_, at| *at != front_end);
+        inner.present.retain(|(_, at)| *at != front_end);
+        inner.unconfirmed.retain(|(_, at)| *at != front_end);
         inner.front_ends.entry(front_end).or_default().until_ns = 0;
     }
 
@@ -265,8 +268,10 @@ impl Crowd {
             Event::Called(_) => inner.record_seat(ticket, front_end),
             Event::Adopted(_) => {
                 inner.trace.count("ticket taken over");
+                inner.present.insert((ticket, front_end));
                 if !inner.is_in_touch(front_end) {
-                    inner.unconfirmed.insert(ticket);
+                    let all = inner.present.range((ticket, 0)..=(ticket, u64::MAX));
+                    inner.unconfirmed.extend(all);
                 }
                 inner.waits(ticket, front_end);
             }
@@ -285,11 +290,7 @@ impl Crowd {
     pub fn serve(&self, front_end: u64, queue: &FrontEnd) -> bool {
         let inner = &mut *self.lock();
         let now_ns = system_calls::now_ns();
-        let (state, status) = (
-            inner.front_ends.entry(front_end).or_default(),
-            queue.status(),
-        );
-        (state.is_connected, state.second) = (status.lease.connected, status.second);
+        inner.front_ends.entry(front_end).or_default().second = queue.status().second;
         inner.add_arrivals(now_ns);
         let due = inner.users.iter().filter(|(_, user)| {
             let elsewhere =

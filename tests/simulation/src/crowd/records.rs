@@ -49,6 +49,7 @@ impl Inner {
         if second > now_s && last_ns.is_some_and(|last_ns| system_calls::now_ns() > last_ns) {
             user.gives_up_ns = 0;
         }
+        self.present.insert((id, user.front_end));
         user.ticket = Some((id, token));
         id
     }
@@ -78,11 +79,7 @@ impl Inner {
             return;
         };
         let now_ns = system_calls::now_ns();
-        // The cluster keeps the order only for front-ends that are in touch. For the others, this happens at a later poll.
-        if self.waits.contains_key(&(ticket, front_end))
-            || !self.is_in_touch(front_end)
-            || self.is_closed(ticket)
-        {
+        if self.waits.contains_key(&(ticket, front_end)) || self.is_closed(ticket) {
             return;
         }
         self.waited += 1;
@@ -123,11 +120,7 @@ impl Inner {
     /// Whether the cluster has answered a front-end lately. Its lease began with the last answer.
     pub(super) fn is_in_touch(&self, front_end: u64) -> bool {
         let (now_ns, until_ns) = (system_calls::now_ns(), self.until_ns(front_end));
-        let is_connected = self
-            .front_ends
-            .get(&front_end)
-            .is_some_and(|it| it.is_connected);
-        is_connected && until_ns > now_ns && until_ns + IN_TOUCH_NS > now_ns + self.ttl_ns
+        until_ns > now_ns && until_ns + IN_TOUCH_NS > now_ns + self.ttl_ns
     }
 
     /// Records that a ticket has a seat at a front-end. Reports a failure if it also has a seat elsewhere
@@ -160,7 +153,8 @@ impl Inner {
             return;
         };
         self.trace.count("seat taken over");
-        let is_known = !self.unconfirmed.contains(&ticket);
+        let is_unconfirmed = |at| self.unconfirmed.contains(&(ticket, at));
+        let is_known = !is_unconfirmed(front_end) && !is_unconfirmed(other);
         if is_known && self.is_in_touch(front_end) && self.is_in_touch(other) {
             let what =
                 format!("ticket {ticket:x} has seats at two front-ends, {front_end} and {other}");
@@ -170,6 +164,8 @@ impl Inner {
 
     pub(super) fn record_departure(&mut self, ticket: u64, front_end: u64) {
         self.waits_no_more(ticket, front_end, false);
+        self.present.remove(&(ticket, front_end));
+        self.unconfirmed.remove(&(ticket, front_end));
         if self.seats.get(&ticket) == Some(&front_end) {
             self.seats.remove(&ticket);
         }
