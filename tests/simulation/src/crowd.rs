@@ -22,10 +22,10 @@ use crate::trace::Trace;
 
 /// The pool of the front-ends with a queue. No other front-end uses it.
 pub const POOL: &str = "line";
-/// The pool's capacity, small enough that users must wait.
-pub const CAPACITY: u64 = 15;
-/// Slots of the capacity that a region's front-ends share as their reserve while they are cut off.
-pub const RESERVE: u64 = 3;
+/// The pool's capacity at [`scale`] 1, small enough that users must wait.
+const CAPACITY: u64 = 15;
+/// Slots of that capacity that a region's front-ends share as their reserve while they are cut off.
+const RESERVE: u64 = 3;
 /// If a front-end was answered less than this long ago, no other one takes over its users without asking.
 const IN_TOUCH_NS: u64 = 9_000 * MS;
 /// The classes.
@@ -52,6 +52,12 @@ const MS: u64 = 1_000_000;
 /// Time to live of the pool's leases in the run of a seed. The longer leases outlive most cuts.
 pub fn ttl_ms(seed: u64) -> u64 {
     [5_000, 5_000, 20_000][seed as usize % 3]
+}
+
+/// Returns the factor for the slots and the users in the run of a seed. Large runs judge hundreds
+/// of admissions. In small ones, a single slot decides who enters.
+fn scale(seed: u64) -> u64 {
+    [16, 24, 12, 20, 1][seed as usize % 5]
 }
 
 /// Returns the region of a front-end. Three front-ends share one region, the fourth has its own.
@@ -120,8 +126,9 @@ struct Inner {
     arrived: u64,
     waited: u64,
     next_ns: u64,
-    /// The average time between two arrivals.
+    /// The average time between two arrivals at [`scale`] 1.
     gap_ms: u64,
+    scale: u64,
     /// Time to live of a lease.
     ttl_ns: u64,
     healed_ns: Option<u64>,
@@ -180,9 +187,13 @@ impl Crowd {
         let gap_ms = [500, 800, 1_600][random.usize(0..3)];
         Self(Arc::new(Mutex::new(Inner {
             gap_ms,
+            scale: scale(seed),
             ttl_ns,
-            // The limits rise so slowly that many users would wait for too long.
-            has_slow_portals: gap_ms == 1_600,
+            // In a small run the limits rise by themselves, too slowly for many users.
+            has_slow_portals: match scale(seed) {
+                1 => gap_ms == 1_600,
+                _ => random.u32(0..3) == 0,
+            },
             random,
             trace,
             keys,
@@ -216,6 +227,23 @@ impl Crowd {
             .until_ns = until_ns;
     }
 
+    /// The pool's capacity.
+    pub fn capacity(&self) -> u64 {
+        CAPACITY * self.lock().scale
+    }
+
+    /// Slots that a region's front-ends share as their reserve.
+    pub fn reserve(&self) -> u64 {
+        RESERVE * self.lock().scale
+    }
+
+    /// Whether the operator has to lift the limits of slow portals after the faults. They rise by
+    /// at most 5 % in 5 s, so the users of a large run would wait for minutes.
+    pub fn needs_limits_lifted(&self) -> bool {
+        let inner = self.lock();
+        inner.has_slow_portals && inner.scale > 1
+    }
+
     /// Time to live of the pool's leases.
     pub fn ttl_ms(&self) -> u64 {
         self.lock().ttl_ns / MS
@@ -238,6 +266,11 @@ impl Crowd {
     /// Notes that all faults are over.
     pub fn healed(&self) {
         self.lock().healed_ns = Some(system_calls::now_ns());
+    }
+
+    /// Whether all faults are over.
+    pub fn is_healed(&self) -> bool {
+        self.lock().healed_ns.is_some()
     }
 
     /// Notes that a front-end has died. Its users lose their places and seats there.

@@ -13,6 +13,10 @@ use clap::{Parser, Subcommand};
 
 /// Real seconds that one simulated instant may take. This is thousands of times longer than usual.
 const STUCK_SECONDS: u32 = 60;
+/// Name of the count of admissions that the order checker has judged.
+const JUDGED: &str = "users admitted in order while others waited";
+/// A batch fails if its runs judge fewer admissions on average. The checker would pass it blindly.
+const JUDGED_PER_SEED: u64 = 100;
 
 /// Runs whole clusters under a simulated scheduler, clock, network and disk.
 #[derive(Debug, Parser)]
@@ -36,6 +40,9 @@ struct Args {
     /// Continue after a seed that fails.
     #[arg(long)]
     keep_going: bool,
+    /// Fail if the order checker judges fewer admissions for each seed, on average.
+    #[arg(long, value_name = "N", default_value_t = JUDGED_PER_SEED)]
+    min_judged: u64,
     #[command(subcommand)]
     what: Option<What>,
 }
@@ -126,7 +133,7 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
     println!("count {} simulated seconds", outcome.seconds);
     let limits = Limits::of(&outcome.history);
     let admitted = admission_order::admitted_in_order(&outcome.history, limits.order_slack_ns);
-    println!("count {admitted} users admitted in order while others waited");
+    println!("count {admitted} {JUDGED}");
     let mut found = outcome.found;
     let judged = judge(&outcome.history, &limits);
     found.extend(judged.iter().map(ToString::to_string));
@@ -244,10 +251,16 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         began.elapsed().as_secs_f64(),
         failed.len()
     );
-    for (what, count) in counts {
+    for (what, count) in &counts {
         println!("{count:>12}  {what}");
     }
     let Some(first) = failed.iter().min() else {
+        let judged = counts.get(JUDGED).copied().unwrap_or(0);
+        let needed = ran.saturating_mul(args.min_judged);
+        if judged < needed {
+            println!("too few admissions were judged: {judged}, expected at least {needed}");
+            return ExitCode::FAILURE;
+        }
         return ExitCode::SUCCESS;
     };
     if !args.keep_going {

@@ -96,6 +96,7 @@ impl Operator {
     pub async fn run(mut self, phase: Phase) {
         self.found_cluster().await;
         self.set_up().await;
+        let mut has_limits = self.crowd.needs_limits_lifted();
         while !phase.over() {
             let pause = self.client.random.u64(200..2_500);
             tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -105,6 +106,9 @@ impl Operator {
                 self.restore_role().await;
                 if self.parents_closed {
                     self.set_parents_mode(v1::Mode::Open).await;
+                }
+                if has_limits && self.crowd.is_healed() {
+                    has_limits = !self.lift_limits().await;
                 }
             }
         }
@@ -166,7 +170,7 @@ impl Operator {
         let pools = [
             (single_calls::POOL, 150),
             (front_end::POOL, 60),
-            (crowd::POOL, crowd::CAPACITY),
+            (crowd::POOL, self.crowd.capacity()),
         ];
         for (pool, capacity) in pools {
             let set = v1::SetPool {
@@ -208,7 +212,7 @@ impl Operator {
                     pool: pool.into(),
                     region: "north".into(),
                     holder: String::new(),
-                    slots: crowd::RESERVE,
+                    slots: self.crowd.reserve(),
                 })));
                 named.push(Change::Other("reserve".into()));
             }
@@ -298,6 +302,25 @@ impl Operator {
                 self.client.configure(ATTEMPTS, changes, named).await;
             }
         }
+    }
+
+    /// Lets each region use all slots, whatever its portal answers. Returns whether that is done.
+    async fn lift_limits(&mut self) -> bool {
+        let lift = |region: &str| {
+            change(Kind::SetPortal(v1::SetPortal {
+                pool: crowd::POOL.into(),
+                region: region.into(),
+                portal: Some(v1::PortalSettings {
+                    slots: Some(self.crowd.capacity()),
+                    ..v1::PortalSettings::default()
+                }),
+            }))
+        };
+        let changes = vec![lift("north"), lift("south")];
+        let named = vec![Change::Other("portal".into()); 2];
+        self.client
+            .configure(PERSISTENT_ATTEMPTS, changes, named)
+            .await
     }
 
     /// Closes the class of the parents, or opens it.
