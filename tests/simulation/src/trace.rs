@@ -111,9 +111,14 @@ impl Inner {
     }
 }
 
-/// Computes the FNV-1a hash.
+/// Computes a hash like FNV-1a, but of eight bytes at a time. A run hashes hundreds of snapshots.
 pub fn hash(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)
+    let (words, rest) = bytes.as_chunks();
+    let words = words.iter().map(|word| u64::from_le_bytes(*word));
+    let all = words.chain(rest.iter().map(|&byte| byte.into()));
+    all.fold(0xcbf2_9ce4_8422_2325, |hash: u64, word| {
+        (hash ^ word)
+            .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+            .rotate_left(23)
     })
 }
