@@ -238,7 +238,8 @@ async fn check_no_forged_headers(user: &mut User, path: &str) {
     }
 }
 
-/// A user arrives during a pause while others wait, and reloads the page until they are in. Returns the portal's first answer.
+/// A user arrives during a pause while others wait, and reloads the page until they are in. Returns
+/// the portal's first answer.
 async fn wait_in_queue(site: &Site, port: u16) -> Answer {
     let mut user = User::new(port);
     let first = user.get("/news", BROWSER).await.unwrap();

@@ -34,8 +34,8 @@
 //! | `server/` | connections: limits, timeouts, TLS |
 //! | `config/` | settings |
 //!
-//! Each of them uses only those below it, and the small files beside them: `address.rs`, `metrics.rs`, `rate_limits.rs`,
-//! `return_path.rs`, `tasks.rs` and `user_status.rs`.
+//! Each of them uses only those below it, and the small files beside them: `address.rs`,
+//! `metrics.rs`, `rate_limits.rs`, `return_path.rs`, `tasks.rs` and `user_status.rs`.
 
 mod address;
 mod admission;

@@ -94,7 +94,7 @@ impl Node {
         Self::boxed_start(config).await
     }
 
-    /// Compiles the future in this crate. Unboxed, each caller would compile all that it spawns.
+    /// Compiles the future in this crate. Unboxed, each caller would compile all of its tasks.
     #[inline(never)]
     fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(Self::open(config))

@@ -2,12 +2,14 @@
 //!
 //! `cli.rs` lists the commands. The code of each is here:
 //!
-//! - `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of that name; `config check` is in `serve/`.
+//! - `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of that name;
+//!   `config check` is in `serve/`.
 //! - `plan` and `completion` have a file of that name.
 //! - Every other command is in `commands/`.
 //!
 //! The commands share `cluster/` (calls to a cluster), `budget_file/` (files of pools and regions), `output/` (tables
-//! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a cluster.
+//! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a
+//! cluster.
 
 mod bench;
 mod budget_file;

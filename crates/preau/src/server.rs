@@ -1,4 +1,4 @@
-//! What `preau serve` and `preau gate` have in common as processes.
+//! Start and signals of the processes `preau serve` and `preau gate`.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 

@@ -199,7 +199,8 @@ fn errors_name_what_is_wrong_with_a_snapshot() {
     );
     check(
         b"PREAUQ\x03",
-        "snapshot is damaged: its format is 3, from before release 0.1.0; see `preau migrate --help`",
+        "snapshot is damaged: its format is 3, from before release 0.1.0; \
+         see `preau migrate --help`",
     );
     check(b"PREAUQ\x01abc", "snapshot is damaged: it has no checksum");
     let mut longer = whole[..whole.len() - 4].to_vec();

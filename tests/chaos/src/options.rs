@@ -45,7 +45,8 @@ pub struct Options {
     /// Faults to inject, separated by commas. Default: every fault that works on this machine.
     #[arg(long, value_delimiter = ',')]
     pub faults: Vec<Fault>,
-    /// Let each fault last so many seconds, not 4 to 9. From 15 on, `preau doctor` must name it.
+    /// Duration of each fault in seconds [default: 4 to 9]. From 15 on, `preau doctor` must name
+    /// it.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     pub fault_seconds: Option<u64>,
     /// Front-ends that hold leases (4 to 1,000).

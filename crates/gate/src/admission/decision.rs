@@ -259,7 +259,8 @@ impl Admission {
         repeats < MAX_REPEATS
     }
 
-    /// Whether the user has yet to learn that their form reached the portal after the session's end.
+    /// Whether the user has yet to learn that their form reached the portal after the session's
+    /// end.
     pub fn take_delivery(&self, user: &User) -> bool {
         let seat = user.tokens.first();
         seat.is_some_and(|seat| self.hints.take(Hint::Delivered { seat }).is_some())

@@ -29,7 +29,7 @@ pub enum Action {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
-    /// What happens to the requests.
+    /// Action on the requests.
     pub action: Action,
     /// Host name, without a port.
     pub host: Option<String>,
@@ -119,7 +119,7 @@ impl Rule {
     }
 }
 
-/// Where an app that keeps no cookie of the gate sends its own secret, such as a login token.
+/// Place of an app's own secret, such as a login token, if it keeps no cookie of the gate.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]

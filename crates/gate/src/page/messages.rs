@@ -1,4 +1,4 @@
-//! What users read about their work: a form that they submitted, or a page that they are on.
+//! Messages about the work of users: a form that they submitted, or a page that they are on.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use super::Page;
 use super::texts::Language;
 use crate::user_status::State;
 
-/// What became of a form that a user submitted without a session.
+/// Fate of a form that a user submitted without a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Submission {

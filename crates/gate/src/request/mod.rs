@@ -122,7 +122,8 @@ impl RequestReader {
         rule.map(|rule| rule.class.clone())
     }
 
-    /// Reads a request to the portal: who makes it, and for what. Without a target, no rule applies.
+    /// Reads a request to the portal: who makes it, and for what. Without a target, no rule
+    /// applies.
     pub fn portal_request(
         &self,
         peer: Option<SocketAddr>,

@@ -30,7 +30,7 @@ pub struct PortalRequest {
     pub is_cross_site: bool,
     /// Whether a page reads something without any credentials.
     pub is_anonymous_part: bool,
-    /// What kind of client asks for what, in metrics.
+    /// Kind of client and request, in metrics.
     pub label: &'static str,
 }
 

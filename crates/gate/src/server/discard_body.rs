@@ -8,8 +8,8 @@ use axum::http::header::EXPECT;
 use http_body_util::BodyExt as _;
 use tokio::time::timeout;
 
-/// Limits for reading a body. If it is larger or slower, its sender may lose the answer. They fit an
-/// upload from a home, because the answer is the page that keeps it.
+/// Limits for reading a body. If it is larger or slower, its sender may lose the answer. They fit
+/// an upload from a home, because the answer is the page that keeps it.
 const MAX_BYTES: usize = 256 << 20;
 const TIMEOUT: Duration = Duration::from_secs(600);
 

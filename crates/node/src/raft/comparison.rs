@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::v1::StateChecksum;
 
-/// What the other members' checksums say.
+/// Members whose checksums differ.
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
     /// For each member that differs, its checksum after the last entry that both have one for.

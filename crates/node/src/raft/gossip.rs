@@ -1,4 +1,4 @@
-//! What members tell each other beside the log: the cluster versions that they support, checksums
+//! News that members exchange beside the log: the cluster versions that they support, checksums
 //! of their states, and how far each disk has been.
 
 use std::collections::BTreeSet;

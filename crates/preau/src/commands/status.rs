@@ -36,7 +36,7 @@ pub struct Args {
 struct Diagnosed {
     #[serde(flatten)]
     status: Status,
-    /// What `preau doctor` finds in the cluster.
+    /// Problems that `preau doctor` finds in the cluster.
     findings: Vec<Finding>,
 }
 

@@ -6,8 +6,8 @@ use super::problem::{Problem, SlowPortal, Waiting};
 use super::status::Status;
 use crate::output::pools::{Pool, Region};
 
-/// Slots reach a region within this time, in seconds. Until then, users who wait don't mean that it is full; the console's
-/// `map.js` says the same.
+/// Slots reach a region within this time, in seconds. Until then, users who wait don't mean that it
+/// is full; the console's `map.js` says the same.
 const SHORT_WAIT_S: u64 = 2;
 
 fn pools(status: &Status) -> impl Iterator<Item = &Pool> {
@@ -124,7 +124,8 @@ fn full(pool: &Pool) -> Option<Problem> {
     })
 }
 
-/// One problem for the pool if it is not open, and one for all of its regions with the same mode and reason.
+/// One problem for the pool if it is not open, and one for all of its regions with the same mode
+/// and reason.
 fn stopped(pool: &Pool) -> Vec<Problem> {
     let problem = |mode, reason: &str, regions, waiting| Problem::Stopped {
         pool: pool.name.clone(),

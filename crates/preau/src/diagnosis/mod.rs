@@ -1,4 +1,4 @@
-//! What is wrong with a cluster. `preau doctor`, `preau status` and the console all ask here.
+//! Finds the problems of a cluster, for `preau doctor`, `preau status` and the console.
 //!
 //! A [`Survey`] returns a [`Status`], and [`diagnose`] its [`Problem`]s. `findings` puts them into
 //! words for a terminal. The console's page has its own, in two languages.

@@ -3,7 +3,8 @@
 use super::problem::Problem;
 use super::status::{Node, Status};
 
-/// Entries that a node may lack before it counts as behind. A busy cluster commits this many in a few seconds.
+/// Entries that a node may lack before it counts as behind. A busy cluster commits this many in a
+/// few seconds.
 const MAX_LAG: u64 = 5_000;
 
 /// A disk that takes longer for each write is slow, in milliseconds. Its alert has the same limit.

@@ -78,10 +78,11 @@ pub enum Problem {
     },
     /// A node is behind the others.
     NodeBehind { node: u64, lag: u64 },
-    /// Users wait because these regions have no free slot. The region with the most waiting users comes first.
+    /// Users wait because these regions have no free slot. The region with the most waiting users
+    /// comes first.
     Full { pool: String, regions: Vec<Waiting> },
-    /// These regions can use fewer slots than they are guaranteed, because their portals were slow. The slowest one comes
-    /// first.
+    /// These regions can use fewer slots than they are guaranteed, because their portals were slow.
+    /// The slowest one comes first.
     SlowPortals {
         pool: String,
         regions: Vec<SlowPortal>,

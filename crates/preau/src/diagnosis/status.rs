@@ -64,8 +64,8 @@ pub struct Node {
     pub refused_calls: u64,
     /// When the node's certificate expires, in seconds since 1970. Null without TLS.
     pub certificate_expires_unix_s: Option<i64>,
-    /// How far the node's clock is ahead of this machine's, or behind it if negative. It is at least so far: the time that
-    /// the call took is taken off.
+    /// How far the node's clock is ahead of this machine's, or behind it if negative. It is at
+    /// least so far: the time that the call took is taken off.
     pub clock_ahead_ms: i64,
     /// The leader that it follows; 0 for none.
     #[serde(skip)]

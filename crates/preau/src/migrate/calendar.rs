@@ -45,7 +45,7 @@ impl Entry {
                 minute: parse_minute(time)?,
                 zone: if zone == "local" { "" } else { zone }.into(),
             }),
-            // One hour of each year comes twice, and only the number tells which one is meant.
+            // One hour of each year comes twice, and only the number tells them apart.
             [_, date, time, zone] => {
                 let printed = unix_time(&format!("{date}T{time}"), zone);
                 When::AtUnixS(self.next_unix_s.or(printed)?)

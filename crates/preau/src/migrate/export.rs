@@ -126,7 +126,7 @@ impl Pool {
     fn changes(&self, now_s: i64) -> Result<Vec<Change>, String> {
         let pool = || self.name.clone();
         let entries = self.calendar.iter().map(|entry| entry.convert(&self.name));
-        // What was due between the export and now still takes effect.
+        // Entries that were due since the export still take effect.
         let next_s = self.calendar.iter().filter_map(|entry| entry.next_unix_s);
         let since_unix_s = next_s.map(|s| s.saturating_sub(1)).fold(now_s, i64::min);
         let mut changes = vec![

@@ -30,7 +30,7 @@ Steps:
   4. Load the budget, then give gates their roles and restart them with the new program:
        preau migrate old.json")]
 pub struct Args {
-    /// What the old program printed; - reads stdin.
+    /// Output of the old program; - reads stdin.
     file: String,
     #[command(flatten)]
     cluster: cluster::Args,

@@ -33,7 +33,7 @@ fn lost_cluster() -> HolderId {
     }
 }
 
-/// What the front-ends of a pool may use, as far as a state knows before its pools are replaced.
+/// Slots that the front-ends of a pool may use, by a state whose pools are about to be replaced.
 pub(crate) struct InUse {
     pool: SmolStr,
     held: u64,

@@ -11,8 +11,8 @@ use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Configure;
 
-/// One request. The encoding uses the positions of commands and of their fields. A new one goes to the end, and
-/// needs a new [version](Command::version).
+/// One request. The encoding uses the positions of commands and of their fields. A new one goes to
+/// the end, and needs a new [version](Command::version).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Take a lease.

@@ -1,4 +1,4 @@
-//! What later versions have added to the state, as a list of tagged fields.
+//! Tagged fields that later versions have added to the state.
 
 use serde::{Deserialize, Serialize};
 

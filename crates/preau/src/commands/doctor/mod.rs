@@ -21,11 +21,12 @@ use crate::toml_file;
 
 /// Check this machine and the cluster, and say what to repair first.
 ///
-/// It checks that the cluster commits, that each node keeps up, that each gate reports, that no slots
-/// are stuck in dead leases, and whether a pause is in force.
+/// It checks that the cluster commits, that each node keeps up, that each gate reports, that no
+/// slots are stuck in dead leases, and whether a pause is in force.
 ///
 /// With --config, it also checks the node on this
-/// machine: its settings and certificates, its limit of open files, and how long its disk takes to sync. It changes no setting.
+/// machine: its settings and certificates, its limit of open files, and how long its disk takes to
+/// sync. It changes no setting.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 The exit code is 0 if all is well, and 1 if something is wrong.

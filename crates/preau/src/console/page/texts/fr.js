@@ -79,7 +79,8 @@ export const texts = (f) => {
     ],
     gates_missing: ({ region, reporting, expected }, named) => [
       `${named(region)} : ${
-        f.count(reporting, 'salle d’attente répond', 'salles d’attente répondent')} sur ${expected}`,
+        f.count(reporting, 'salle d’attente répond', 'salles d’attente répondent')
+      } sur ${expected}`,
       'Démarrez les autres.',
     ],
     slots_stuck: ({ holder, slots: stuck, free_in_s, restarted }) => [
@@ -111,7 +112,8 @@ export const texts = (f) => {
       `${region ? named(region) : pool} : la classe ${name} est en pause`, '',
     ],
     command: (command) => `Commande : ${command}`,
-    gates: (all, shown) => `Salles d’attente${shown < all ? ` (${shown} sur ${f.number(all)})` : ''}`,
+    gates: (all, shown) =>
+      `Salles d’attente${shown < all ? ` (${shown} sur ${f.number(all)})` : ''}`,
     gateColumns: ['Nom', 'Région', 'État', 'Entrés', 'En attente'],
     reports: 'répond',
     silent: (seconds) => `muette depuis ${f.real(seconds)}`,
