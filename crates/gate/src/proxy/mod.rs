@@ -14,7 +14,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::Request;
-use axum::http::header::SET_COOKIE;
+use axum::http::header::{CONNECTION, EXPECT, HeaderValue, SET_COOKIE};
 use axum::response::Response;
 use axum_reverse_proxy::{TunnelCancellation, TunnelGuard};
 use tokio::time::sleep;
@@ -67,7 +67,14 @@ async fn pass(State(proxy): State<Proxy>, request: Request<Body>) -> Response {
     let Decision { answer, basis } = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
     if !answer.is_in() {
         discard_body(&parts.headers, body).await;
-        return room.turn_away(EntryPoint::Proxy, &answer, &user, &wanted, &parts.headers);
+        let mut response =
+            room.turn_away(EntryPoint::Proxy, &answer, &user, &wanted, &parts.headers);
+        // RFC 9110, section 10.1.1. Without this, Apache waits for the body and answers 500.
+        if parts.headers.contains_key(EXPECT) {
+            let close = HeaderValue::from_static("close");
+            response.headers_mut().insert(CONNECTION, close);
+        }
+        return response;
     }
     if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
         user.set_token(token.clone());
