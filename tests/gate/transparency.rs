@@ -1,6 +1,8 @@
 //! Every kind of request, at the gate and behind each proxy: unchanged while there is room, and no
 //! way in while the portal is full.
 
+use std::collections::BTreeSet;
+
 use crate::proxy_process::Proxy;
 use crate::request_kinds::{self, Kind};
 use crate::site::{POOL, Site};
@@ -43,7 +45,7 @@ async fn check(site: &Site, ways: &[(String, u16)]) {
         faults.extend(found.iter().map(|fault| format!("{way}: {fault:.300}")));
     };
     for (way, port) in ways {
-        note(way, with_room(site, *port).await);
+        note(way, with_room(site, way, *port).await);
     }
     let mut seated = User::new(site.gate(0).port);
     seated.get_in().await;
@@ -68,7 +70,7 @@ async fn check(site: &Site, ways: &[(String, u16)]) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 
-async fn with_room(site: &Site, port: u16) -> Vec<String> {
+async fn with_room(site: &Site, way: &str, port: u16) -> Vec<String> {
     let mut faults = Vec::new();
     let (mut seated, mut ended) = (User::new(port), User::new(port));
     seated.get_in().await;
@@ -90,7 +92,13 @@ async fn with_room(site: &Site, port: u16) -> Vec<String> {
                 faults.push(format!("{name}, {user}: status {}", received[1].0));
                 continue;
             };
-            let changed = straight.symmetric_difference(passed);
+            // The one change that the book names.
+            let expected = straight.iter().map(|line| match way {
+                "Traefik" => line.replace("/files/a%2Fb%2fc", "/files/a%2Fb%2Fc"),
+                _ => line.clone(),
+            });
+            let expected: BTreeSet<String> = expected.collect();
+            let changed = expected.symmetric_difference(passed);
             faults.extend(changed.map(|line| format!("{name}, {user}: {line}")));
         }
     }
