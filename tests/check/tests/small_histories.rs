@@ -361,6 +361,7 @@ fn users_may_be_passed_while_their_front_end_is_out_of_touch() {
             class: "everyone".into(),
             holder: holder.into(),
             second,
+            joined_s: Some(at as u32),
         })
     };
     let seated = |user, at_ns| {

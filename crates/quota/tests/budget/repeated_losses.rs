@@ -223,6 +223,8 @@ impl Run {
             }
             Err(Refusal::NoSuchLease { .. }) => return front_end.is_lost = true,
             Err(Refusal::LeaseEnded { .. }) => return front_end.lease = None,
+            // A front-end without a lease can't tell that the cluster has lost its data.
+            Err(Refusal::Invalid { .. }) if front_end.is_forgotten => return front_end.reserve = 0,
             other => panic!("{other:?}"),
         };
         front_end.lease = Some(grant.lease);
