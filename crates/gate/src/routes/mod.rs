@@ -69,7 +69,7 @@ mod tests {
         );
         assert_eq!(
             send_endless_body("/preau/wait", "127.0.0.1:4711").await,
-            (429, 10)
+            (429, 600)
         );
         assert_eq!(
             send_endless_body("/preau/wait", "192.0.2.7:4711").await,

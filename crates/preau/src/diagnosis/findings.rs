@@ -241,8 +241,8 @@ impl Problem {
                 "The calendar and a recovery of all data need the right time. Synchronise it",
             ),
             Self::CertificateExpires { node, days } => (
-                format!("The certificate of node {node}, or an authority, expires in {days} days."),
-                "Replace its files. The node reads them again by itself. See",
+                format!("The certificate of node {node} expires in {days} days."),
+                "Renew it, or its authority if that ends first. No restart is needed. See",
             ),
             Self::MixedReleases { nodes } => {
                 let each = nodes

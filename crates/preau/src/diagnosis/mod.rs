@@ -20,7 +20,7 @@ pub use survey::Survey;
 /// Returns what is wrong in a cluster whose nodes answer, the most urgent first.
 pub fn diagnose(status: &Status) -> Vec<Problem> {
     if status.cluster_id.is_empty() {
-        return vec![Problem::NoCluster];
+        return [vec![Problem::NoCluster], nodes::upkeep(status)].concat();
     }
     let mut found = Vec::from_iter(nodes::consensus(status));
     found.extend(budget::gates(status));

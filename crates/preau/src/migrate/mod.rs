@@ -21,7 +21,7 @@ use export::Export;
 /// stay counted until they have expired. The old directories are left as they are.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Steps:
+Example, step by step:
   1. While the old nodes run, let the old program print the budget:
        /old/preau pool list --output json > old.json
   2. Stop the old nodes for good. Their gates go on until their leases expire.
