@@ -24,9 +24,9 @@
 //! until the front-end's next answer, `TOUCH_NS`:
 //! - The leader is new. Cluster time stood still during the election, and some front-ends don't know that
 //!   yet.
-//! - The user's arrival second had its turn before, but the user came later with an old ticket or found no
-//!   free slot. The cluster keeps a slot for each such user, and the front-end admits them when it hears of
-//!   it.
+//! - A later arrival second had its turn before: the user came with an old ticket, or lost their
+//!   slot to one. The cluster keeps a slot for each such user, and the front-end admits them when
+//!   it hears of it.
 //! - A front-end of the region has lost touch since the admitted user arrived. The schedule moved on without
 //!   it.
 //!
@@ -253,7 +253,7 @@ impl Queues<'_> {
                         || self.has_new_leader(at);
                     let earlier = waiting.range(..(before_s, 0));
                     let mut passed = earlier.filter(|((second, _), (first, to))| {
-                        let hears = is_late || reached >= Some(*second);
+                        let hears = is_late || reached > Some(*second);
                         let late_ns = if hears {
                             TOUCH_NS
                         } else {

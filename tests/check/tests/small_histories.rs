@@ -443,7 +443,7 @@ fn users_may_be_passed_while_their_front_end_is_out_of_touch() {
     // A user with an older ticket came to the same front-end and got the slot.
     let older = [waits(3, 5, 19, "portal-1"), seated(3, 20 * S)];
     assert_eq!(found(&older, 30), []);
-    // A user of the same or a later second has had a turn before. The earlier user is admitted as soon as the
+    // A user of a later second has had a turn before. The earlier user is admitted as soon as the
     // front-end hears of it.
     let turn = [waits(3, 12, 12, "portal-2"), seated(3, 19 * S)];
     let late = |at_ns| [turn[0].clone(), turn[1].clone(), seated(1, at_ns)];
@@ -456,6 +456,13 @@ fn users_may_be_passed_while_their_front_end_is_out_of_touch() {
     let late = |at_ns| [turn[0].clone(), turn[1].clone(), seated(1, at_ns)];
     assert_eq!(found(&late(21 * S), 30), []);
     assert_eq!(found(&late(22 * S), 30), [Rule::Order]);
+    // A turn of the same second is no excuse.
+    let same = [
+        waits(3, 10, 10, "portal-2"),
+        seated(3, 15 * S),
+        soon.clone(),
+    ];
+    assert_eq!(found(&same, 30), [Rule::Order]);
     // After an election, users may wait until their front-end's next answer.
     let leads = Record::Leads(Leads {
         at_ns: 19 * S,
