@@ -109,12 +109,14 @@ impl Inner {
                     self.waits(id, user.front_end);
                 }
                 user.next_poll_ns = now_ns + self.random.u64(600..2_500) * MS;
-                if user.class != PARENTS && self.random.u32(0..60) == 0 {
+                // Each move explains a passed user, so moves are rare while the cluster is healthy.
+                let rarer = self.healed_ns.map_or(1, |_| self.scale);
+                if user.class != PARENTS && self.random.u64(0..60 * rarer) == 0 {
                     // The other class that never closes. The place by time of arrival stays the same.
                     user.class = 2 - user.class;
                     self.trace.count("user changed class");
                 }
-                if self.random.u32(0..20) == 0 {
+                if self.random.u64(0..20 * rarer) == 0 {
                     self.switch_front_end(user);
                 }
             }
