@@ -2,8 +2,9 @@
 //!
 //! Product code asks `mutation::on("skip-dedup")` where it could go wrong. In a normal build the answer is a constant
 //! `false`, and the compiler removes the bug. A build with `PREAU_MUTATIONS=1` contains all bugs, and the environment
-//! variable `PREAU_MUTATION` activates one of them by name. `preau-sim mutations` runs the simulation with each bug in
-//! turn, and fails if one stays undetected. Bugs that only another test can find name that test.
+//! variable `PREAU_MUTATION` activates some of them by name, with commas between the names.
+//! `preau-sim mutations` runs the simulation with each bug in turn, and fails if one stays
+//! undetected. Bugs that only another test can find name that test.
 
 /// A deliberate bug.
 #[derive(Debug, Clone, Copy)]
@@ -155,12 +156,16 @@ pub const fn on(_name: &str) -> bool {
 #[cfg(planted)]
 pub fn on(name: &str) -> bool {
     use std::sync::OnceLock;
-    static ACTIVE: OnceLock<String> = OnceLock::new();
+    static ACTIVE: OnceLock<Vec<String>> = OnceLock::new();
     debug_assert!(
         ALL.iter().any(|bug| bug.name == name),
         "{name} is not listed"
     );
-    ACTIVE.get_or_init(|| std::env::var("PREAU_MUTATION").unwrap_or_default()) == name
+    let active = ACTIVE.get_or_init(|| {
+        let names = std::env::var("PREAU_MUTATION").unwrap_or_default();
+        names.split(',').map(str::to_owned).collect()
+    });
+    active.iter().any(|active| active == name)
 }
 
 /// Whether this build contains the bugs.

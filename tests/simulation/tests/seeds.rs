@@ -63,21 +63,10 @@ fn errors_name_the_bad_seed_range() {
     }
 }
 
-/// Tests the bugs that show within a few seeds. `preau-sim mutations` runs the whole list.
 #[test]
-#[cfg_attr(not(planted), ignore = "needs a build with PREAU_MUTATIONS=1")]
-fn six_seeds_find_each_planted_bug() {
-    for name in [
-        "skip-dedup",
-        "grow-past-capacity",
-        "leak-slots",
-        "repeat-admin",
-        "trust-forwarded",
-        "unchecked-reads",
-        "last-in-turn",
-        "reset-place",
-    ] {
-        let ran = sim(&["mutations", "--only", name, "--most", "6"]);
-        assert!(ran.status.success(), "{name}: {}", text(&ran));
-    }
+#[ignore = "long: a whole cluster"]
+fn a_batch_that_judges_too_few_admissions_fails() {
+    let ran = sim(&["--seeds", "4..5", "--min-judged", "1000"]);
+    assert_eq!(ran.status.code(), Some(1));
+    assert!(text(&ran).contains("too few admissions"), "{}", text(&ran));
 }
