@@ -29,12 +29,12 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 /// Runs seeds, two at a time, and prints a summary.
-fn clean(from: u64, count: u64) {
+fn clean(from: u64, count: u64, options: &[&str]) {
     let seeds = format!("{from}..{}", from + count);
     // Write to standard error directly, because the test harness hides printed output. CI then shows which
     // seeds ran.
     let _ = writeln!(std::io::stderr(), "seeds {seeds}");
-    let ran = sim(&["--seeds", &seeds, "--jobs", "2", "--keep-going"]);
+    let ran = sim(&[&["--seeds", &seeds, "--jobs", "2", "--keep-going"], options].concat());
     let _ = writeln!(std::io::stderr(), "{}", text(&ran));
     assert!(ran.status.success(), "seeds {seeds}: {}", text(&ran));
 }
@@ -42,7 +42,7 @@ fn clean(from: u64, count: u64) {
 #[test]
 #[ignore = "long: many seeds"]
 fn fixed_seeds_have_no_violations() {
-    clean(0, 4);
+    clean(0, 4, &[]);
 }
 
 /// Runs other seeds every day, so that CI covers many over time. A failure names its seed.
@@ -51,7 +51,8 @@ fn fixed_seeds_have_no_violations() {
 fn todays_seeds_have_no_violations() {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let day = now.expect("the clock is past 1970").as_secs() / 86_400;
-    clean(1_000_000 + 2 * day, 2);
+    // Both runs may have short queues. The fixed seeds show that enough admissions are judged.
+    clean(1_000_000 + 2 * day, 2, &["--min-judged", "0"]);
 }
 
 #[test]
