@@ -12,7 +12,7 @@ use crate::site::{POOL, Site, run};
 use crate::user::{BROWSER, User};
 
 const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\naction = 'pause'\n\
-                     [[pool.class]]\nname = 'teachers'";
+                     reason = 'Exam.'\n[[pool.class]]\nname = 'teachers'";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: builds the releases"]
