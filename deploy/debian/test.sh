@@ -127,6 +127,14 @@ done
 nsenter --target "$(leader)" --net python3 -c \
     'import urllib.request; urllib.request.urlopen("http://127.0.0.1/preau/v1/status", timeout=5)'
 
+step "a reload keeps the processes"
+for unit in preau-node preau-gate; do
+    before=$(pid $unit)
+    on_machine systemctl reload $unit
+    sleep 1
+    expect "the process of $unit" "$before" "$(pid $unit)"
+done
+
 step "an upgrade restarts what runs, and keeps data and settings"
 on_machine systemctl stop preau-gate
 before=$(pid preau-node)
