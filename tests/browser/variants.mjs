@@ -92,7 +92,8 @@ async function check(browser, { width, colorScheme, which }) {
     const isOwn = url === base + name || url.startsWith(base + POLL.slice(1)) || url.startsWith(base + WORKED);
     if (!isOwn) complain(`requests ${url}`);
   });
-  await page.route(`${base}${WORKED}*`, (route) => route.abort());
+  // With 204 the browser stays on the page. An aborted request would replace it by an error page.
+  await page.route(`${base}${WORKED}*`, (route) => route.fulfill({ status: 204 }));
   for (name of files.filter(which)) {
     const response = await page.goto(base + name);
     const bytes = (await response.body()).length;
