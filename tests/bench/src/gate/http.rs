@@ -80,7 +80,8 @@ impl Connection {
         // Writing into a string never fails.
         let _ = write!(
             self.text,
-            "{} {} HTTP/1.1\r\nHost: portal.example\r\nX-Forwarded-For: {a}.{b}.{c}.{d}\r\nAccept: text/html\r\n",
+            "{} {} HTTP/1.1\r\nHost: portal.example\r\nX-Forwarded-For: {a}.{b}.{c}.{d}\r\n\
+             X-Forwarded-Proto: http\r\nAccept: text/html\r\n",
             request.method, request.path
         );
         if let Some((name, value)) = request.header {

@@ -32,6 +32,9 @@ pub fn fill(report: &mut Report, measured: &Measured, args: &Args) {
     };
     let worse = ratio(|run| &run.flood.flooded, |run| &run.direct);
     let what = "p99 of admitted users under the flood, to that without".to_owned();
+    // Failed requests have no latency, so the ratio would flatter the gate.
+    let is_sound = |run: &Run| run.direct.errors.is_empty() && run.flood.flooded.errors.is_empty();
+    let worse = worse.filter(|_| measured.runs.iter().all(is_sound));
     report.goals.extend(Goal::at_most(WORSE, what, worse));
     report.findings = findings(measured);
     if let Some(ratio) = ratio(|run| &run.gated, |run| &run.empty) {
