@@ -296,6 +296,20 @@ impl Cluster {
         std::fs::remove_dir_all(self.data(id)).unwrap();
     }
 
+    /// Kills all nodes, deletes their data, and restores a backup on a new cluster.
+    pub async fn lose_data_and_restore(&mut self, backup: &str) {
+        let ids = self.running();
+        for &id in &ids {
+            self.kill(id);
+        }
+        for id in ids {
+            self.delete_data(id);
+            self.spawn(id);
+        }
+        self.found().await;
+        self.run(&["restore", backup]);
+    }
+
     /// Ids of the running nodes.
     pub fn running(&self) -> Vec<u64> {
         let runs = |(id, node): (&u64, &Node)| node.process.as_ref().map(|_| *id);

@@ -107,13 +107,7 @@ async fn diagnosis_names_a_pause_a_dead_gate_and_stuck_slots_and_its_commands_me
 
     let backup = site.cluster.file("ent.backup").display().to_string();
     site.cluster.run(&["backup", &backup]);
-    for id in 1..=3 {
-        site.cluster.kill(id);
-        site.cluster.delete_data(id);
-    }
-    (1..=3).for_each(|id| site.cluster.spawn(id));
-    site.cluster.found().await;
-    site.cluster.run(&["restore", &backup]);
+    site.cluster.lose_data_and_restore(&backup).await;
     mend(&site, "Dead leases of \"lost-cluster\"").await;
     site.cluster.wait_for_health().await;
 }

@@ -84,15 +84,7 @@ async fn every_ticket_is_honoured_when_all_nodes_are_restored_from_a_backup_unde
     // The backup is older than the newest leases.
     sleep(Duration::from_secs(2)).await;
 
-    for id in 1..=3 {
-        cluster.kill(id);
-    }
-    for id in 1..=3 {
-        cluster.delete_data(id);
-        cluster.spawn(id);
-    }
-    cluster.found().await;
-    cluster.run(&["restore", backup]);
+    cluster.lose_data_and_restore(backup).await;
     morning.finish("restored").await;
 }
 

@@ -98,13 +98,7 @@ async fn upgrade(old: &Path) {
     site.cluster.run(&["pool", "capacity", POOL, "2"]);
     waiting.get_in().await;
 
-    for id in 1..=3 {
-        site.cluster.kill(id);
-        site.cluster.delete_data(id);
-    }
-    (1..=3).for_each(|id| site.cluster.spawn(id));
-    site.cluster.found().await;
-    site.cluster.run(&["restore", &backup]);
+    site.cluster.lose_data_and_restore(&backup).await;
     assert_eq!(stored(&site.cluster), before);
 }
 
