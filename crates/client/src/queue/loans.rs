@@ -19,9 +19,9 @@ pub(super) struct Loans {
     pub count: u64,
     /// Whether a request waits for the answer to the next report.
     pub is_urgent: bool,
-    /// Second in which the last report was made.
+    /// Second in which the front-end made its last report.
     pub reported_s: u32,
-    /// Second in which the last answered report was made.
+    /// The same for the last report that the cluster has answered.
     pub answered_s: u32,
     /// A loan found no slot, so others needn't try before this second.
     pub full_until_s: u32,

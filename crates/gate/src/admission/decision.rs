@@ -1,4 +1,4 @@
-//! Decides about a request to the portal: while there is room it passes, whoever sends it.
+//! Decides about a request to the portal. While there is room, every client's request passes.
 
 use std::time::{Duration, Instant};
 
@@ -22,11 +22,11 @@ const MAX_REPEATS: u64 = 7;
 pub struct Decision {
     /// How the user stands, and their new token.
     pub answer: Answer,
-    /// What the decision rests on.
+    /// Ground of the decision.
     pub basis: Basis,
 }
 
-/// What a decision rests on.
+/// Ground on which a request passes or not.
 #[derive(Debug)]
 pub enum Basis {
     /// The user's session, or the lack of one.

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Each cell has 16 bytes, so that the table takes 4 MiB.
 const CELLS: usize = 1 << 18;
 
-/// What a hint is about.
+/// Subject of a hint.
 #[derive(Debug, Clone, Copy, Hash)]
 pub enum Hint<'a> {
     /// The id of the last session that a device has used.

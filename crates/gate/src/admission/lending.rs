@@ -1,4 +1,4 @@
-//! Holds requests while the cluster is asked for a slot, and lends slots to single requests.
+//! Holds requests while the gate asks the cluster for a slot, and lends slots to single requests.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;

@@ -30,7 +30,7 @@ pub struct Observer {
     sessions: Mutex<Sessions>,
 }
 
-/// What a gate would have done since it started.
+/// Counts of an observing gate since it started.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observed {
     /// Sessions now.
