@@ -158,7 +158,7 @@ impl Proxy {
                 let begin = format!(
                     "ServerRoot {at}\nDefaultRuntimeDir {at}\nPidFile {at}/pid\nErrorLog /dev/stderr\n\
                      ServerName localhost\nListen 127.0.0.1:8090\n\
-                     LoadModule mpm_event_module {APACHE}/mod_mpm_event.so\n\
+                     LoadModule mpm_worker_module {APACHE}/mod_mpm_worker.so\n\
                      LoadModule authz_core_module {APACHE}/mod_authz_core.so\n\
                      LoadModule headers_module {APACHE}/mod_headers.so\n\
                      LoadModule proxy_module {APACHE}/mod_proxy.so\n\
