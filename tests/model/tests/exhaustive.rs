@@ -3,6 +3,7 @@
 
 use std::time::Instant;
 
+use model::gates::{self, Gates};
 use model::{Bounds, Bug};
 use stateright::{Checker, HasDiscoveries, Model};
 
@@ -144,5 +145,23 @@ fn planted_bugs_are_found() {
         let broken = broken_by(bug);
         println!("{bug:?}: {broken:?} in {:?}", begun.elapsed());
         assert!(broken.is_some(), "{bug:?} is not detected");
+    }
+}
+
+#[test]
+fn gates_keep_the_budget_unless_a_bug_is_planted() {
+    use gates::Bug::{CountFromAnswer, FreeUnacknowledged, InheritUnchecked, ReturnShared};
+    let check = |bug| Gates(bug).checker().spawn_bfs().join();
+    let checker = check(None);
+    println!("{} states", checker.unique_state_count());
+    checker.assert_properties();
+    for bug in [
+        FreeUnacknowledged,
+        CountFromAnswer,
+        ReturnShared,
+        InheritUnchecked,
+    ] {
+        let found = check(Some(bug)).discovery("within the budget");
+        assert!(found.is_some(), "{bug:?} stays hidden");
     }
 }
