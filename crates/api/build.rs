@@ -6,8 +6,10 @@ use prost::Message as _;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("../../proto");
-    let files = ["lease", "changes", "audit", "history", "admin", "peer"]
-        .map(|name| root.join(format!("preau/v1/{name}.proto")));
+    let files = [
+        "lease", "gate", "changes", "audit", "history", "admin", "peer",
+    ]
+    .map(|name| root.join(format!("preau/v1/{name}.proto")));
     println!("cargo:rerun-if-changed={}", root.display());
 
     let descriptors = protox::compile(&files, [&root])?;

@@ -7,6 +7,7 @@ pub mod codec;
 pub mod connect;
 mod connection;
 mod convert;
+mod gate;
 mod option;
 mod pass;
 mod queue;

@@ -135,7 +135,32 @@ pub const ALL: &[Bug] = &[
         effect: "a front-end that is cut off uses slots that it has given back",
         other_test: Some("cargo test -p client --lib given_back"),
     },
+    gate_bug(
+        "free-unacknowledged",
+        "a gate reuses the slot of a seat that another gate still honours",
+    ),
+    gate_bug(
+        "copy-outlives-lease",
+        "a gate honours another gate's seats after that gate's lease has expired",
+    ),
+    gate_bug(
+        "return-shared",
+        "a gate's slots are free at its return, while other gates honour its seats",
+    ),
+    gate_bug(
+        "inherit-unchecked",
+        "an heir reuses slots before the other gates have dropped the old seats",
+    ),
 ];
+
+/// A bug that needs several gates, which the simulation's front-ends are not.
+const fn gate_bug(name: &'static str, effect: &'static str) -> Bug {
+    Bug {
+        name,
+        effect,
+        other_test: Some("cargo test -p client --lib budget_holds"),
+    }
+}
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {
     Bug {

@@ -7,6 +7,7 @@ use std::task::{Context as TaskContext, Poll};
 use api::v1;
 use api::v1::budget_service_server::BudgetServiceServer;
 use api::v1::cluster_service_server::ClusterServiceServer;
+use api::v1::gate_service_server::GateServiceServer;
 use api::v1::gossip_service_server::GossipServiceServer;
 use api::v1::lease_service_server::LeaseServiceServer;
 use api::v1::maintenance_service_server::MaintenanceServiceServer;
@@ -25,7 +26,9 @@ use crate::access::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
-use crate::services::{Budget, CallCounts, Cluster, Context, CountedCall, Leases, Maintenance};
+use crate::services::{
+    Budget, CallCounts, Cluster, Context, CountedCall, Gates, Leases, Maintenance,
+};
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
 const LEASE_MESSAGE_BYTES: usize = 64 << 10;
@@ -107,12 +110,15 @@ async fn run(
     let calls = context.calls.clone();
     let leases = LeaseServiceServer::new(Leases(context.clone()))
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
+    let gates = GateServiceServer::new(Gates(context.clone()))
+        .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
     let gossip = GossipServiceServer::new(context.gossip.clone());
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context));
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
+        .add_service(gates)
         .add_service(budget.max_decoding_message_size(message_bytes))
         .add_service(cluster.max_decoding_message_size(message_bytes))
         .add_service(maintenance.max_decoding_message_size(message_bytes))

@@ -79,6 +79,7 @@ pub use messages::command::{
     Take,
 };
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
+pub use messages::gate::{Directory, GateReport, ListedGate, RenewGate};
 pub use messages::queue_report::{
     Bucket, ClassCount, KEPT_BY_CLAIMER, PassCount, PortalAnswers, QueueReport, TokenClaim, issuer,
 };

@@ -118,6 +118,8 @@ pub const DEFAULT_SLOW_MS: u32 = 2_000;
 pub const STALE_MS: u64 = 3_000;
 /// If a front-end has not reported for this long, in milliseconds of cluster time, others can take over its users.
 pub const SILENT_MS: u64 = 10_000;
+/// Most leases of gates in a region that act for each other. Further gates use claims.
+pub const MAX_GATES: usize = 64;
 /// Most claims, released and refused tokens in one report, together.
 pub const MAX_CLAIMS_PER_REPORT: usize = 256;
 /// Most claimed tokens that a region remembers.

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use api::v1::lease_service_client::LeaseServiceClient as Client;
 use api::v1::lease_service_server::LeaseService;
 use api::{status, v1};
-use quota::{Command, LeaseId, QueueGrant, Refusal, RegionForecast, Reply, Rules, State};
+use quota::{
+    Command, GateReport, LeaseId, QueueGrant, Refusal, RegionForecast, RenewGate, Reply, Rules,
+    State,
+};
 use tonic::{Request, Response, Status};
 
 use super::context::{ANSWER_BYTES, Context, regions};
@@ -43,14 +46,16 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::RenewRequest>,
     ) -> Result<Response<v1::RenewResponse>, Status> {
-        let answered = self
-            .0
-            .at_leader(
-                request,
-                |context, caller, message| async move { context.renew(&caller, message).await },
-                |channel, request| async { Client::new(channel).renew(request).await },
-            )
-            .await?;
+        let answered =
+            self.0
+                .at_leader(
+                    request,
+                    |context, caller, message| async move {
+                        context.renew(&caller, message, None).await
+                    },
+                    |channel, request| async { Client::new(channel).renew(request).await },
+                )
+                .await?;
         has_grant(answered.get_ref().grant.as_ref())?;
         Ok(answered)
     }
@@ -98,18 +103,19 @@ impl LeaseService for Leases {
 }
 
 impl Context {
-    async fn renew(
+    pub(super) async fn renew(
         &self,
         caller: &Caller,
         message: v1::RenewRequest,
+        gate: Option<GateReport>,
     ) -> Result<v1::RenewResponse, Status> {
         let renewed = match &message.queue {
             Some(queue) => {
                 let known = queue.rules_revision;
-                self.renew_with_queue(caller, message, known).await?
+                self.renew_with_queue(caller, message, gate, known).await?
             }
             None => {
-                let renew = read(message, &Rules::default())?;
+                let renew = read(message, gate, &Rules::default())?;
                 let grant = api::grant(self.propose(caller, renew).await?)?;
                 v1::RenewResponse {
                     grant: Some(grant),
@@ -129,6 +135,7 @@ impl Context {
         &self,
         caller: &Caller,
         mut message: v1::RenewRequest,
+        gate: Option<GateReport>,
         known: u64,
     ) -> Result<v1::RenewResponse, Status> {
         let lease = LeaseId(message.lease_id);
@@ -150,7 +157,7 @@ impl Context {
                 Arc::default()
             }
         };
-        match self.propose(caller, read(message, &rules)?).await? {
+        match self.propose(caller, read(message, gate, &rules)?).await? {
             Reply::QueueGrant(granted) => {
                 let now = self.rules_of(lease);
                 let (rules, revision) = now.unwrap_or((rules, granted.rules_revision));
@@ -190,9 +197,16 @@ impl Context {
     }
 }
 
-fn read(message: v1::RenewRequest, rules: &Rules) -> Result<Command, Status> {
+fn read(
+    message: v1::RenewRequest,
+    gate: Option<GateReport>,
+    rules: &Rules,
+) -> Result<Command, Status> {
     let renew = api::renew(message, rules).map_err(|refusal| status::refused(&refusal))?;
-    Ok(Command::Renew(renew))
+    Ok(match gate {
+        Some(gate) => Command::RenewGate(Box::new(RenewGate { renew, gate })),
+        None => Command::Renew(renew),
+    })
 }
 
 /// Checks that the leader's answer to a forwarded call has a grant.

@@ -11,6 +11,7 @@ use api::v1::audit_record::Event;
 use api::v1::budget_service_client::BudgetServiceClient as Budget;
 use api::v1::change::Change;
 use api::v1::cluster_service_client::ClusterServiceClient as Cluster;
+use api::v1::gate_service_client::GateServiceClient as Gates;
 use api::v1::gossip_service_client::GossipServiceClient as Gossip;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
@@ -88,6 +89,8 @@ fn grant(name: &str, role: v1::Role, regions: &[&str]) -> Change {
 fn rows(lease_id: u64) -> Vec<Row> {
     let holder = |region: &str| v1::LeaseRequest { region: region.into(), ..take("h", 1, 0) };
     let renew = v1::RenewRequest { lease_id, seq: 2, kept: 0, wanted: 1, queue: None };
+    let gate = v1::RenewGateRequest { renew: Some(renew.clone()), ..Default::default() };
+    let gate = v1::RenewGateRequest { address: "http://gate:80".into(), ..gate };
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
@@ -98,6 +101,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Leases.lease(holder("normandie")), "LeaseService/Lease", "--x----"),
         row!(Leases.lease(holder("bretagne")), "LeaseService/Lease", "-------"),
         row!(Leases.renew(renew), "LeaseService/Renew", "--x----"),
+        row!(Gates.renew_gate(gate), "GateService/RenewGate", "--x----"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.inspect(stale), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.r#return(v1::ReturnRequest { lease_id, seq: 3 }), "LeaseService/Return", "--x----"),

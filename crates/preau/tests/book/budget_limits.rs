@@ -72,6 +72,7 @@ pub fn table_of_limits() -> String {
         "Ages by which a report counts the ended sessions of a class" SESSION_AGES;
         "How long the last report of a queue counts, in ms" STALE_MS;
         "Silence of a front-end after which others can take over its users, in ms" SILENT_MS;
+        "Gates of a region that act for each other" MAX_GATES;
         "Claims, released and refused tokens in one report" MAX_CLAIMS_PER_REPORT;
         "Claimed tokens that a region remembers" MAX_CLAIMS;
         "How long a region remembers a claimed token, in seconds" CLAIM_REMEMBER_S;

@@ -4,6 +4,7 @@ mod admit;
 mod answer;
 mod claim_tokens;
 mod configure;
+mod gates;
 mod permissions;
 mod reclaim;
 pub(crate) mod recover;
@@ -65,6 +66,7 @@ impl State {
         match command {
             Command::Take(take) => self.take(author.by, take),
             Command::Renew(renew) => self.renew(renew),
+            Command::RenewGate(renew) => self.renew_gate(renew),
             Command::Return(give) => self.return_lease(give),
             Command::RemoveHolder(remove) => self.remove_holder(author, remove, command.checksum()),
             Command::Configure(configure) => self.configure(author, configure, command.checksum()),
@@ -88,6 +90,7 @@ impl Command {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::Take(take) => take.check(),
+            Self::RenewGate(renew) => renew.gate.check(),
             // The state looks for their lease, or for earlier parts, before it checks anything else.
             Self::Renew(_) | Self::Return(_) | Self::Restore(_) | Self::RecoverPools => Ok(()),
             Self::RaiseVersion(_) | Self::RewindCalendars { .. } => Ok(()),

@@ -3,7 +3,7 @@
 //! | command | who |
 //! | --- | --- |
 //! | `Take` | a front-end of the region |
-//! | `Renew` | the owner of the lease, if it is still a front-end of the region |
+//! | `Renew`, `RenewGate` | the owner of the lease, if it is still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
 //! | `Configure` | an operator who may make each of its changes, see `State::allows_change` |
@@ -68,15 +68,8 @@ impl State {
             Command::Take(Take { pool, region, .. }) => {
                 Who::FrontEnd { pool, region }.check(caller, "take leases")
             }
-            Command::Renew(Renew { lease, .. }) => match self.own_lease(by, *lease)? {
-                Some(lease) => {
-                    let pool = &self.pools[lease.pool];
-                    let region = &pool.regions[lease.region].name;
-                    let pool = &pool.name;
-                    Who::FrontEnd { pool, region }.check(caller, "renew leases")
-                }
-                None => Ok(()),
-            },
+            Command::Renew(renew) => self.allows_renewal(by, caller, renew.lease),
+            Command::RenewGate(gate) => self.allows_renewal(by, caller, gate.renew.lease),
             Command::Return(Return { lease, .. }) => self.own_lease(by, *lease).map(drop),
             Command::RemoveHolder(RemoveHolder { holder, pool, .. }) => {
                 const ACTION: &str = "remove this holder";
@@ -99,6 +92,21 @@ impl State {
             Command::RaiseVersion(_) => Who::Cluster.check(caller, "raise the cluster version"),
             Command::RewindCalendars { .. } => Who::Cluster.check(caller, "rewind calendars"),
         }
+    }
+
+    fn allows_renewal(
+        &self,
+        by: CallerId,
+        caller: &AccessEntry,
+        lease: LeaseId,
+    ) -> Result<(), Refusal> {
+        let Some(lease) = self.own_lease(by, lease)? else {
+            return Ok(());
+        };
+        let pool = &self.pools[lease.pool];
+        let region = &pool.regions[lease.region].name;
+        let pool = &pool.name;
+        Who::FrontEnd { pool, region }.check(caller, "renew leases")
     }
 
     /// Refuses a change that the caller may not make. Each kind of change is listed, so that a new one doesn't compile

@@ -61,6 +61,7 @@ impl State {
                 removed.leases += 1;
                 removed.slots += lease.slots;
                 match remove.is_stopped {
+                    true if self.bequeath(index) => {}
                     true => self.end_dead_lease(index),
                     false => self.supersede(index),
                 }

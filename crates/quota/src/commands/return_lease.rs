@@ -18,14 +18,17 @@ impl State {
         if lease.phase == Phase::Ended {
             return Err(Refusal::LeaseEnded { lease: give.lease });
         }
-        let granted = Granted {
+        let mut granted = Granted {
             slots: lease.slots,
             ..Granted::default()
         };
         let is_whole = !lease.is_reclaimed();
         let (pool, region) = (lease.pool, lease.region);
         let (holder, epoch) = (lease.holder.clone(), lease.epoch);
-        self.end_lease(index);
+        match self.bequeath(index) {
+            true => granted.slots = 0,
+            false => self.end_lease(index),
+        }
         if is_whole {
             self.pools[pool].change_reserves(region, |reserves| {
                 reserves.set_promise(&holder, epoch, 0);

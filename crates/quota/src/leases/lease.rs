@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::holders::HolderId;
-use crate::limits::{STALE_MS, TTL_MS};
+use crate::limits::{SILENT_MS, STALE_MS, TTL_MS};
 use crate::messages::queue_report::Bucket;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Admission, ClaimState, Grant};
@@ -51,6 +51,17 @@ pub(crate) struct LeaseQueue {
     pub complete_before_s: Option<u32>,
     pub reported_at: ClusterTime,
     pub answer: QueueAnswer,
+    pub gate: Option<Box<LeaseGate>>,
+}
+
+/// What the cluster knows of a front-end that is a gate.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LeaseGate {
+    pub address: String,
+    /// The issuers that may honour its seats.
+    pub readers: Vec<u32>,
+    /// Set once the gate has stopped.
+    pub heir: Option<LeaseId>,
 }
 
 /// The part of a [`QueueGrant`](crate::QueueGrant) that a retry gets again. Its slots are in [`Lease::granted`].
@@ -179,6 +190,22 @@ impl Lease {
             ttl_ms: self.granted.ttl_ms.into(),
             drift_ppm: self.granted.drift_ppm,
         }
+    }
+
+    /// The gate that holds this lease, if the holder is one.
+    pub fn gate(&self) -> Option<&LeaseGate> {
+        self.queue.as_ref()?.gate.as_deref()
+    }
+
+    /// See [`Lease::gate`].
+    pub fn gate_mut(&mut self) -> Option<&mut LeaseGate> {
+        self.queue.as_mut()?.gate.as_deref_mut()
+    }
+
+    /// Whether a lease with a queue gets no reports any more, for now or for good.
+    pub fn is_silent(&self, now: ClusterTime) -> bool {
+        let is_overdue = |queue: &LeaseQueue| queue.reported_at.plus_ms(SILENT_MS) <= now;
+        self.phase != Phase::Live || self.queue.as_deref().is_some_and(is_overdue)
     }
 
     /// When the queue's report becomes stale; `None` if there is no report, or it already is.

@@ -7,6 +7,7 @@ use crate::codec;
 use crate::index::LeaseId;
 use crate::limits::MAX_NODE_ADDRESS_BYTES;
 use crate::messages::check;
+use crate::messages::gate::RenewGate;
 use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Configure;
@@ -40,6 +41,8 @@ pub enum Command {
         /// The right time, in seconds since 1970 (UTC).
         now_s: i64,
     },
+    /// Renew the lease of a gate, and take over those that were left to it.
+    RenewGate(Box<RenewGate>),
 }
 
 /// Takes a lease. A holder has one live lease in a pool: a higher epoch supersedes it, and the same epoch resizes it.

@@ -1,5 +1,7 @@
 //! Forecast of a region's waits, which front-ends use to tell their users how long they wait.
 
+use serde::{Deserialize, Serialize};
+
 /// When the waiting users of a region can expect to enter.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RegionForecast {
@@ -31,7 +33,7 @@ pub struct ExpectedEntry {
 }
 
 /// An expected wait: at most `p50_s` half of the time, and at most `p90_s` nine times in ten.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wait {
     /// Seconds.
     pub p50_s: u32,

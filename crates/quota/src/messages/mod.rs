@@ -7,6 +7,7 @@ pub(crate) mod call;
 pub(crate) mod check;
 pub(crate) mod command;
 pub(crate) mod forecast;
+pub(crate) mod gate;
 pub(crate) mod queue_report;
 pub(crate) mod refusal;
 pub(crate) mod reply;

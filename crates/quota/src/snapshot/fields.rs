@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::codec::DecodeError;
+use crate::index::{LeaseId, PoolIndex, RegionIndex};
+use crate::leases::lease::{LeaseGate, Phase};
 use crate::messages::settings::option::RegionOption;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
@@ -20,6 +22,10 @@ pub(super) enum Field {
         region: String,
         class: u8,
         users: u64,
+    },
+    Gate {
+        lease: LeaseId,
+        gate: LeaseGate,
     },
 }
 
@@ -48,6 +54,11 @@ impl State {
                     class,
                     users: queue.assured,
                 }));
+                let gates = self.gates_of(region).into_iter();
+                fields.extend(gates.map(|(index, gate)| Field::Gate {
+                    lease: self.leases[index].id,
+                    gate: gate.clone(),
+                }));
             }
         }
         fields
@@ -64,22 +75,40 @@ impl State {
     }
 
     fn restore_field(&mut self, field: &Field) -> Option<()> {
-        let (Field::RegionOption { pool, region, .. } | Field::Assured { pool, region, .. }) =
-            field;
-        let index = self.pool_index(pool).ok()?;
-        let pool = &mut self.pools[index];
-        let index = *pool.region_names.get(region.as_str())?;
-        let region = &mut pool.regions[index];
-        match *field {
-            Field::RegionOption { option, .. } => {
+        match field {
+            Field::RegionOption {
+                pool,
+                region,
+                option,
+            } => {
                 option.check(str::to_owned).ok()?;
-                region.options.set(option);
+                let (pool, region) = self.find_region(pool, region)?;
+                self.pools[pool].regions[region].options.set(*option);
             }
-            Field::Assured { class, users, .. } => {
-                region.queue.classes.get_mut(usize::from(class))?.assured = users;
-                pool.count_overtaken(index);
+            Field::Assured {
+                pool,
+                region,
+                class,
+                users,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                let pool = &mut self.pools[pool];
+                let classes = &mut pool.regions[region].queue.classes;
+                classes.get_mut(usize::from(*class))?.assured = *users;
+                pool.count_overtaken(region);
+            }
+            Field::Gate { lease, gate } => {
+                let index = self.leases.find(*lease).ok()?;
+                let lease = &mut self.leases[index];
+                (gate.heir.is_none() || lease.phase == Phase::Closing).then_some(())?;
+                lease.queue.as_mut()?.gate = Some(Box::new(gate.clone()));
             }
         }
         Some(())
+    }
+
+    fn find_region(&self, pool: &str, region: &str) -> Option<(PoolIndex, RegionIndex)> {
+        let pool = self.pool_index(pool).ok()?;
+        Some((pool, *self.pools[pool].region_names.get(region)?))
     }
 }

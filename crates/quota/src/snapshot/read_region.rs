@@ -129,6 +129,7 @@ impl State {
             complete_before_s: from.complete_before_s,
             reported_at: from.reported_at,
             answer: from.answer.into_owned(),
+            gate: None,
         }));
         if is_fresh {
             self.stale_queues.add(index, stale_at);

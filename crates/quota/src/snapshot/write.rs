@@ -35,8 +35,8 @@ impl State {
             pool.holders = Vec::new();
         }
         let mut fields = self.fields();
-        // The waiting users are in the leases.
-        fields.retain(|field| !matches!(field, Field::Assured { .. }));
+        // The waiting users and the gates are in the leases.
+        fields.retain(|field| !matches!(field, Field::Assured { .. } | Field::Gate { .. }));
         self.encode(&state, &fields)
     }
 

@@ -1,7 +1,9 @@
 //! Which leases have a queue, and whether its last report still counts.
 
 use crate::admission::queue::users_who_count;
+use crate::budget::region::Region;
 use crate::index::{LeaseIndex, PoolIndex};
+use crate::leases::lease::LeaseGate;
 use crate::limits::MAX_SLOTS;
 use crate::messages::queue_report::issuer;
 use crate::state::State;
@@ -25,6 +27,19 @@ impl State {
             let issuer = issuer(&lease.holder.name, lease.epoch);
             pool.regions[lease.region].issuers.remove(&(issuer, index));
         }
+    }
+
+    /// Returns the leases of a region's gates that count, by id.
+    pub(crate) fn gates_of(&self, region: &Region) -> Vec<(LeaseIndex, &LeaseGate)> {
+        let gate = |&(_, index): &(u32, LeaseIndex)| Some((index, self.leases[index].gate()?));
+        let mut gates: Vec<_> = region.issuers.iter().filter_map(gate).collect();
+        gates.sort_unstable_by_key(|&(index, _)| self.leases[index].id);
+        gates
+    }
+
+    pub(crate) fn region_of(&self, index: LeaseIndex) -> &Region {
+        let lease = &self.leases[index];
+        &self.pools[lease.pool].regions[lease.region]
     }
 
     /// Updates what follows from the rules and modes of a pool. When a class is shut or opens, its users leave the demand of

@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod audit;
+mod gates;
 pub(crate) mod health;
 pub(crate) mod leases;
 pub(crate) mod pools;

@@ -6,6 +6,7 @@ mod common;
 
 mod backup;
 mod calendar;
+mod gates;
 mod hoarding;
 mod invariants;
 mod model;
