@@ -33,6 +33,7 @@ pub struct Builder {
     keys: Option<PathBuf>,
     poll_timeout: Option<Duration>,
     lease_file: Option<LeaseFile>,
+    gate_address: Option<String>,
 }
 
 impl Holder {
@@ -56,6 +57,7 @@ impl Holder {
             keys: None,
             poll_timeout: None,
             lease_file: None,
+            gate_address: None,
         }
     }
 }
@@ -135,6 +137,14 @@ impl Builder {
         self
     }
 
+    /// Makes the front-end a gate, which the other gates of the region reach at this address. The
+    /// program must then carry their messages: see [`Peers`](crate::peers::Peers).
+    #[must_use]
+    pub fn gate_address(mut self, address: impl Into<String>) -> Self {
+        self.gate_address = Some(address.into());
+        self
+    }
+
     /// Takes the first lease for a front-end with a queue.
     ///
     /// # Errors
@@ -149,16 +159,20 @@ impl Builder {
             spare: self.settings.spare,
         };
         let (keys, timeout) = (self.keys.clone(), self.connect_timeout);
-        let lease_file = self.lease_file.clone();
+        let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
+        if let Some(address) = gate_address {
+            queue.lock().queue.become_gate(address);
+        }
         let run = lease_file.as_ref().and_then(LeaseFile::run);
         if let Some(run) = run.filter(|run| run.is_of(&names)) {
             let run = run.resumed();
             let now = run.saved.own;
             keeper = keeper.resume(run.epoch, run.seq, run.lease, now);
             queue.resume(now, run.saved.cluster, run.queue, run.rules);
+            queue.lock().queue.resume_gate(now, run.gates);
         }
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));

@@ -9,6 +9,7 @@ use tokio::sync::{broadcast, watch};
 
 use crate::clock;
 use crate::lease::{Running, Status};
+use crate::peers::Peers;
 use crate::queue::{Accuracy, Event, Modes, NoEntry};
 use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
 use crate::tokens::TokenError;
@@ -169,7 +170,7 @@ impl FrontEnd {
 
     /// Whether the user with this id is in.
     pub fn is_seated(&self, id: u64) -> bool {
-        self.queue.lock().queue.is_seated(id)
+        self.queue.lock().queue.is_let_in(clock::now(), id)
     }
 
     /// Returns the seconds until a session ends if its user stays idle, and whether it is time to
@@ -254,6 +255,11 @@ impl FrontEnd {
         self.queue.id(clock::now(), token)
     }
 
+    /// Returns the handle by which a [gate](crate::Builder::gate_address) talks to the others.
+    pub fn peers(&self) -> Peers<'_> {
+        Peers::new(&self.queue)
+    }
+
     /// The front-end's name as a holder of leases.
     pub fn name(&self) -> &str {
         &self.name
@@ -266,11 +272,12 @@ impl FrontEnd {
     }
 
     /// Returns the lease at once, because this process stops. Users can continue at the region's other front-ends, with
-    /// their tickets and seats.
+    /// their tickets and seats. A gate's slots go to another gate, with the sessions.
     pub async fn hand_over(&self) {
         {
             let queue = &mut self.queue.lock().queue;
             queue.stop();
+            queue.leave_region();
             queue.end_newest(u64::MAX);
         }
         self.running.close().await;

@@ -17,10 +17,13 @@
 //!
 //! # When a front-end dies
 //!
-//! A waiting user keeps their place. The ticket carries their arrival second and is signed with a key that all
-//! front-ends of the region share (`keys`). Without a common key file, the user queues again from the end. The user's next request reaches another front-end, which *claims* the ticket from
-//! the cluster. Once the dead front-end's lease has ended, the cluster grants the claim, and the user waits on at the
-//! new front-end as if they had arrived there. The same holds for a seat: its user continues the session.
+//! A waiting user keeps their place. The ticket carries their arrival second, and is signed with a
+//! key that all front-ends of the region share (`keys`). The user's next request reaches another
+//! front-end, which *claims* the ticket from the cluster. The cluster grants the claim once the
+//! issuer has released the user, or has been silent for ten seconds. The user then waits on as if
+//! they had arrived there. A seated user needs a new slot, and is first in line for it.
+//!
+//! Front-ends that are *gates* need no claims, and serve each other's users: see [`peers`].
 //!
 //! # Without a queue
 //!
@@ -50,6 +53,7 @@
 //! | `lease` | keeps a lease alive: a state machine without I/O, and the task that runs it |
 //! | [`queue`] | the users who wait at this front-end and their sessions, without I/O |
 //! | `shared_queue` | that queue behind a lock, with signed tokens |
+//! | [`peers`] | what a gate exchanges with the other gates of its region |
 //! | [`tokens`] | tickets, seats and invitations, and the keys that sign them |
 //! | `seats` | counts open seats in one atomic word |
 //! | `nodes` | sends any call to a node that can answer it: see [`Nodes`] |
@@ -64,6 +68,7 @@ pub mod fuzzing;
 mod holder;
 mod lease;
 mod nodes;
+pub mod peers;
 pub mod queue;
 #[cfg(test)]
 mod region_tests;

@@ -86,6 +86,7 @@ impl Run {
                     } = &request
                     {
                         let known = Known {
+                            gate: None,
                             rules: self.rules.clone(),
                             forecast_s: 0,
                         };

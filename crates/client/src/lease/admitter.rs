@@ -35,6 +35,15 @@ impl Admitter<'_> {
         }
     }
 
+    /// Whether no user has a slot. The cluster passes on those held back for other gates.
+    pub fn is_empty(&self) -> bool {
+        let in_use = self.seats().usage().in_use;
+        match self {
+            Self::Seats(_) => in_use == 0,
+            Self::Queue(queue) => in_use == queue.gates.held(),
+        }
+    }
+
     /// Admits no users until the next grant.
     pub fn suspend(&mut self) {
         match self {
@@ -55,6 +64,7 @@ impl Admitter<'_> {
     pub fn end(&mut self) {
         self.stop();
         if let Self::Queue(queue) = self {
+            queue.leave_region();
             queue.end_newest(u64::MAX);
         }
     }

@@ -16,6 +16,7 @@ use super::keeper::SavedLease;
 use super::wire::Names;
 use crate::clock;
 use crate::queue::SavedQueue;
+use crate::queue::gates::SavedGates;
 use crate::shared_queue::KnownRules;
 
 /// First word of the file.
@@ -36,6 +37,7 @@ pub struct Run {
     pub seq: u64,
     pub lease: Option<SavedLease>,
     pub queue: SavedQueue,
+    pub gates: SavedGates,
     pub rules: KnownRules,
     pub saved: Moment,
 }

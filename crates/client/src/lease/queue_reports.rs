@@ -217,6 +217,7 @@ mod tests {
             ..QueueReport::default()
         };
         let known = Known {
+            gate: None,
             rules: known,
             forecast_s: 8,
         };

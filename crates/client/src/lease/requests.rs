@@ -1,6 +1,6 @@
 //! The keeper's requests to the cluster, and the answers.
 
-use quota::{Grant, LeaseId, QueueGrant, QueueReport};
+use quota::{Directory, Grant, LeaseId, QueueGrant, QueueReport};
 
 /// A request. The pool, region and holder never change and are added when it is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub enum Answer {
     Grant(Grant),
     /// To [`Request::Renew`] with a queue.
     QueueGrant(Box<QueueGrant>),
+    /// To [`Request::Renew`] of a gate. A cluster of an older version has no directory.
+    GateGrant(Box<QueueGrant>, Option<Directory>),
     /// To [`Request::Return`].
     Returned,
 }

@@ -50,6 +50,7 @@ impl SharedAdmitter {
                 Known {
                     rules: inner.rules.clone(),
                     forecast_s: inner.queue.forecast_s(),
+                    gate: inner.queue.gates.report(),
                 }
             }
         }
@@ -204,12 +205,16 @@ impl Task {
         let (Some(file), SharedAdmitter::Queue(queue)) = (&self.lease_file, &self.admitter) else {
             return;
         };
-        let (queue, rules, cluster) = {
+        let (queue, gates, rules, cluster) = {
             let inner = queue.lock();
-            let Some(cluster) = inner.queue.cluster_time(clock::now()) else {
-                return;
-            };
-            (inner.queue.saved(), inner.rules.clone(), cluster)
+            if inner.queue.gates.is_gone() {
+                // An heir may have the slots by the time that the next process starts.
+                return file.save(Run::default());
+            }
+            // The very first renewal can already get slots, which a new epoch would leave stuck.
+            let cluster = inner.queue.cluster_time(clock::now()).unwrap_or_default();
+            let gates = inner.queue.gates.saved();
+            (inner.queue.saved(), gates, inner.rules.clone(), cluster)
         };
         let (seq, lease) = self.keeper.saved();
         file.save(Run {
@@ -220,6 +225,7 @@ impl Task {
             seq,
             lease,
             queue,
+            gates,
             rules,
             saved: Moment::now(cluster),
         });

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use api::connect::Connection;
 use api::v1;
+use api::v1::gate_service_client::GateServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
-use quota::{Grant, LeaseId};
+use quota::{Directory, GateReport, Grant, LeaseId};
 use tonic::{Code, Status};
 
 use super::queue_reports;
@@ -28,6 +29,8 @@ pub struct Known {
     pub rules: KnownRules,
     /// When the region's newest forecast was made, in seconds of cluster time; 0 for none.
     pub forecast_s: u32,
+    /// What a gate adds to its renewals.
+    pub gate: Option<GateReport>,
 }
 
 /// Outcome of a request.
@@ -79,7 +82,7 @@ async fn one_try(
     known: &Known,
     request: &Request,
 ) -> Result<(Answer, Option<KnownRules>), Status> {
-    let mut client = LeaseServiceClient::new(channel);
+    let mut client = LeaseServiceClient::new(channel.clone());
     let answer = match *request {
         Request::Take {
             epoch,
@@ -114,13 +117,17 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let response = client.renew(request).await?.into_inner();
+            let (response, directory) = renew(channel, request, known.gate.as_ref()).await?;
             nodes.follow(&response.nodes);
             let grant = granted(response.grant)?;
             match response.queue {
                 Some(queue) => {
                     let (grant, changed) = queue_reports::response(grant, queue, &known.rules);
-                    return Ok((Answer::QueueGrant(Box::new(grant)), changed));
+                    let answer = match known.gate {
+                        Some(_) => Answer::GateGrant(Box::new(grant), directory),
+                        None => Answer::QueueGrant(Box::new(grant)),
+                    };
+                    return Ok((answer, changed));
                 }
                 None => Answer::Grant(grant),
             }
@@ -135,6 +142,34 @@ async fn one_try(
         }
     };
     Ok((answer, None))
+}
+
+/// Renews a lease, as a gate if the front-end is one and the node knows of gates.
+async fn renew(
+    channel: Connection,
+    request: v1::RenewRequest,
+    gate: Option<&GateReport>,
+) -> Result<(v1::RenewResponse, Option<Directory>), Status> {
+    if let Some(gate) = gate {
+        let request = v1::RenewGateRequest {
+            renew: Some(request.clone()),
+            address: gate.address.clone(),
+            readers: gate.readers.clone(),
+            inherit: gate.inherit.iter().map(|lease| lease.0).collect(),
+        };
+        match GateServiceClient::new(channel.clone())
+            .renew_gate(request)
+            .await
+        {
+            Err(status) if status.code() == Code::Unimplemented => {}
+            answer => {
+                let v1::RenewGateResponse { renew, directory } = answer?.into_inner();
+                return Ok((renew.unwrap_or_default(), directory.map(Into::into)));
+            }
+        }
+    }
+    let response = LeaseServiceClient::new(channel).renew(request).await?;
+    Ok((response.into_inner(), None))
 }
 
 /// Converts the grant of an answer.

@@ -243,7 +243,9 @@ impl Queue {
             State::Checking | State::Admitted | State::Called | State::Free => {}
         }
         if matches!(state, State::Admitted | State::Called | State::Seated) {
-            self.seats.release();
+            if state != State::Seated || !self.gates.note_end(id) {
+                self.seats.release();
+            }
             self.loans.full_until_s = 0;
         }
         self.loans.count -= u64::from(self.users[at].is_loan);

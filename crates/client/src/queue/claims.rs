@@ -13,6 +13,7 @@ use super::slab::{Entry, NONE, State};
 use super::{Event, Queue, UserState};
 use quota::limits::MAX_CLAIMS_PER_REPORT;
 use quota::{ClaimState, KEPT_BY_CLAIMER, QueueGrant, TokenClaim};
+use serde::{Deserialize, Serialize};
 
 /// Maximum number of open claims.
 const MAX_OPEN: usize = 65_536;
@@ -22,7 +23,7 @@ const REMEMBER_S: u32 = 60;
 
 /// A token that this front-end has to claim, after its signature was verified. Another front-end has issued it, or this
 /// one before a restart or the end of its lease.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignToken {
     /// Random id of the user.
     pub id: u64,
@@ -262,6 +263,9 @@ impl Queue {
         let Some(now_s) = self.clock.second(now) else {
             return UserState::Checking;
         };
+        if let Some(state) = self.claim_as_gate(now, token) {
+            return state;
+        }
         let state = self.claims.claim(token, now_s);
         if !self.cut_off || state != UserState::Checking {
             return state;
@@ -335,7 +339,7 @@ impl Queue {
         self.claims.set_index(id, at);
         self.claims.urgent |= token.start_s.is_some();
         self.enqueue(at, seen);
-        if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER {
+        if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER && !self.gates.in_doubt() {
             self.resumed.note_returned(id);
         }
         self.events.push(Event::Adopted(self.user(at)));
@@ -347,12 +351,19 @@ impl Queue {
         self.hand_over(id) || self.timed_out.take_ticket(id) || withdrawn
     }
 
+    /// Gives up a user whom another gate has taken over.
+    pub(super) fn give_up(&mut self, now: Duration, id: u64) {
+        self.release(id);
+        self.claims.give_up(id, self.clock.second(now).unwrap_or(0));
+    }
+
     /// Removes a user who is now at another front-end. Returns whether the queue had them.
-    fn hand_over(&mut self, id: u64) -> bool {
+    pub(super) fn hand_over(&mut self, id: u64) -> bool {
         let Some(at) = self.find(id) else {
             return false;
         };
         let user = self.user(at);
+        self.gates.note_moved(id);
         self.remove(at);
         self.events.push(Event::Moved(user));
         true
@@ -370,6 +381,10 @@ impl Queue {
 
     /// Claims every user of this front-end.
     pub(super) fn reclaim_all(&mut self) {
+        // Gates tell each other whom they have taken over.
+        if !self.gates.uses_claims() {
+            return;
+        }
         self.timed_out.forget_tickets();
         let mut users: Vec<u32> = self.users.indices().collect();
         // The oldest users are next in the queue, so their claims go first.

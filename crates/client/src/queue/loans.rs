@@ -118,6 +118,7 @@ impl Queue {
         let user = &mut self.users[at];
         if user.is_loan && user.state == State::Seated {
             user.is_loan = false;
+            self.gates.note_change(user.id);
             self.loans.count -= 1;
             self.tally.count_arrived(user.class);
             self.tally.count_admitted(user.class);

@@ -13,6 +13,7 @@ mod arrival_rate;
 mod buckets;
 mod claims;
 mod clock;
+pub(crate) mod gates;
 mod loans;
 mod modes;
 mod portal;
@@ -90,6 +91,7 @@ pub struct Queue {
     /// Users to check again, by the second of their poll timeout or of the end of their session.
     deadlines: BySecond<1>,
     claims: claims::Claims,
+    pub(crate) gates: gates::Gates,
     resumed: resumed_sessions::ResumedSessions,
     loans: loans::Loans,
     timed_out: timed_out::TimedOut,
@@ -151,6 +153,7 @@ impl Queue {
             sessions: BySecond::default(),
             deadlines: BySecond::default(),
             claims: claims::Claims::default(),
+            gates: gates::Gates::default(),
             resumed: resumed_sessions::ResumedSessions::default(),
             loans: loans::Loans::default(),
             timed_out: timed_out::TimedOut::default(),
@@ -247,6 +250,7 @@ impl Queue {
     }
 
     fn poll_at(&mut self, at: u32, now_s: u32) -> UserState {
+        self.share_activity(at, now_s);
         self.users[at].seen = now_s;
         match self.users[at].state {
             State::Waiting | State::Admitted => UserState::Waiting(self.place(at, now_s)),
@@ -294,11 +298,16 @@ impl Queue {
     /// Whether another front-end has recently taken over this user. If they come back, call [`Queue::claim`] instead of
     /// [`Queue::poll`].
     pub fn gave_up(&self, id: u64) -> bool {
-        self.find(id).is_none() && self.claims.gave_up(id)
+        self.find(id).is_none() && (self.claims.gave_up(id) || self.gates.is_retiring())
     }
 
     /// Removes a user from the queue or ends their session. Returns whether the queue knew them.
     pub fn leave(&mut self, now: Duration, id: u64) -> bool {
+        let was_elsewhere = self.leave_copies(now, id);
+        self.leave_here(now, id) || was_elsewhere
+    }
+
+    fn leave_here(&mut self, now: Duration, id: u64) -> bool {
         let Some(at) = self.find(id) else {
             return self.claims.withdraw(id) || self.timed_out.take_ticket(id);
         };

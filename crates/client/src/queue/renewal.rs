@@ -183,6 +183,7 @@ impl Queue {
         self.walk_in = Schedule::default();
         self.requeue_admitted();
         self.resumed.lose_slots();
+        self.forget_readers();
         self.seats.shut();
         let in_use = self.seats.usage().in_use;
         self.end_newest(in_use.saturating_sub(self.reserve));
@@ -195,6 +196,7 @@ impl Queue {
     /// Stops using the slots if the lease has expired. After a pause of the whole process, a request may arrive
     /// before the keeper's next look at the clock.
     pub(super) fn expire_lease(&mut self, now: Duration) {
+        self.release_held(now);
         if now >= self.deadline && self.uses_lease() {
             self.lease_expired(now, false);
         }
@@ -202,8 +204,11 @@ impl Queue {
 
     /// Stops admitting users and accepting arrivals. Sessions continue, and waiting users can go to other front-ends.
     pub fn stop(&mut self) {
+        // The next report would give back the slots of the sessions.
+        let slots = self.slots;
         self.stopping = true;
         self.suspend();
+        self.slots = slots;
     }
 
     /// Admits no users until the next grant.
@@ -222,6 +227,8 @@ impl Queue {
         self.timed_out.forget_tickets();
         // The cluster promised the reserve to the old epoch.
         self.drop_reserve();
+        // The old epoch's lease covers the copies of its seats.
+        self.forget_readers();
         for at in self.users.indices().collect::<Vec<_>>() {
             let user = self.user(at);
             self.remove(at);
@@ -254,7 +261,8 @@ impl Queue {
         let free = self.free_slots();
         let short = self.open && (self.eligible() > 0 || free < self.spare() / 2);
         let is_lent = self.open && self.loans.count > 0 && self.loans.count >= free;
-        short || is_lent || self.loans.is_urgent || self.claims.should_report_early()
+        let is_urgent = self.loans.is_urgent || self.gates.is_urgent();
+        short || is_lent || is_urgent || self.claims.should_report_early()
     }
 
     /// Whether users may be on slots of the lease, and not on the reserve alone.

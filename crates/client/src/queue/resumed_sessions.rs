@@ -113,6 +113,13 @@ impl ResumedSessions {
         }
     }
 
+    /// Takes one of the kept slots, and returns whether there was one.
+    pub fn take_slot(&mut self) -> bool {
+        let is_left = self.awaited > 0;
+        self.awaited -= u64::from(is_left);
+        is_left
+    }
+
     /// Gives up the kept slots, because the lease has ended.
     pub fn lose_slots(&mut self) {
         self.awaited = 0;
@@ -202,7 +209,7 @@ impl Queue {
 
     /// Frees the kept slots once their time is over. Forgets the restart once all earlier tokens have expired.
     pub(super) fn expire_resumed(&mut self, now_s: u32) {
-        if now_s >= self.resumed.until_s && self.resumed.awaited > 0 {
+        if now_s >= self.resumed.until_s && self.resumed.awaited > 0 && !self.gates.in_doubt() {
             self.resumed.awaited = 0;
             self.open_own_slots();
         }

@@ -25,6 +25,9 @@ impl Queue {
             }
         }
         let start = entry.start;
+        if self.gates.note_start(entry.id) {
+            self.seats.release();
+        }
         self.sessions.push(&mut self.users, at, start);
         if start < self.noticed_until {
             self.apply_when_waiting(at, now_s);
@@ -259,7 +262,25 @@ impl Queue {
     }
 
     fn set_session_deadline(&mut self, at: u32) {
-        let due = self.ends(at).min(self.idle_end(at));
-        self.set_deadline(at, due);
+        self.set_deadline(at, self.session_end(at));
+        self.gates.note_change(self.users[at].id);
+    }
+
+    /// Second in which the session ends if its user stays idle.
+    pub(super) fn session_end(&self, at: u32) -> u32 {
+        self.ends(at).min(self.idle_end(at))
+    }
+
+    /// Lets other gates know of a seated user's request, a few times within the idle limit.
+    pub(super) fn share_activity(&mut self, at: u32, now_s: u32) {
+        let user = &self.users[at];
+        if let Some(idle_s) = self.session_rules.idle_s
+            && user.state == State::Seated
+        {
+            let step_s = (idle_s / 8).clamp(1, 60);
+            if user.seen / step_s != now_s / step_s {
+                self.gates.note_change(user.id);
+            }
+        }
     }
 }

@@ -53,7 +53,8 @@ impl fmt::Display for NoEntry {
 pub struct Place {
     /// The user's class, by its position in the pool's rules.
     pub class: u8,
-    /// Waiting users of the same class and front-end who arrived in an earlier second.
+    /// Waiting users of the same class who arrived in an earlier second: at this front-end, and
+    /// at the other gates if it is one.
     pub ahead: u64,
     /// Predicted wait; `None` until the region has admitted enough users to predict it.
     pub wait: Option<Wait>,

@@ -21,7 +21,7 @@ impl Queue {
             });
         Place {
             class: self.users[at].class,
-            ahead,
+            ahead: ahead.saturating_add(self.gates.ahead(self.users[at].class, second)),
             wait: self.expected_wait(at, now_s),
             enter_within_s: None,
         }

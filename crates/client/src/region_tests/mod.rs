@@ -2,6 +2,7 @@
 //! simulated, and the network fails only where a test says so.
 
 mod cut_off;
+mod gates;
 mod hoarding;
 mod random;
 mod restarts;

@@ -219,3 +219,22 @@ fn classes_served_first_enter_first_and_weights_share_the_rest() {
         "{pupils} of 24 by weight 3 to 1"
     );
 }
+
+#[test]
+fn front_end_that_closes_keeps_its_sessions_until_they_end() {
+    let mut region = Region::new(4, 1);
+    let users = region.fill(2);
+    let front = &mut region.front_ends[0];
+    front.keeper.close(&mut front.queue);
+    region.run(5_000);
+    assert_eq!(
+        (region.ended.len(), region.state.pool("ent").unwrap().held),
+        (0, 2)
+    );
+    for user in users {
+        region.leave(0, user.id);
+    }
+    region.run(1_000);
+    assert!(region.front_ends[0].keeper.is_done());
+    assert_eq!(region.state.pool("ent").unwrap().held, 0);
+}

@@ -101,6 +101,20 @@ impl SeatCounter {
         debug_assert!(before >= ONE_SEAT, "a seat was freed twice");
     }
 
+    /// Frees several slots.
+    pub(crate) fn release_many(&self, seats: u64) {
+        let before = self.word.fetch_sub(seats * ONE_SEAT, AcqRel);
+        debug_assert!(before >= seats * ONE_SEAT, "a seat was freed twice");
+    }
+
+    /// Counts inherited seats as in use, whatever the limit. Returns how many of them fit into the
+    /// word. No other thread may admit users meanwhile.
+    pub(crate) fn add(&self, seats: u64) -> u64 {
+        let seats = seats.min(MAX_SEATS - self.usage().in_use);
+        self.word.fetch_add(seats * ONE_SEAT, AcqRel);
+        seats
+    }
+
     /// Allows up to `limit` seats until `deadline`. Seats beyond a lower limit stay open until their users leave.
     pub fn open(&self, limit: u64, deadline: Duration) {
         let limit = limit.min(MAX_SEATS);

@@ -112,7 +112,7 @@ impl SharedQueue {
     }
 
     pub fn poll(&self, now: Duration, token: &str) -> Result<QueueAnswer, TokenError> {
-        self.answer_token(now, token, Queue::poll)
+        self.answer_token(now, token, true, Queue::poll)
     }
 
     /// Like [`SharedQueue::poll`], for a user who has this class now.
@@ -123,7 +123,7 @@ impl SharedQueue {
         class: &str,
     ) -> Result<QueueAnswer, TokenError> {
         let class = self.lock().rules.class(class);
-        self.answer_token(now, token, |queue, now, id| {
+        self.answer_token(now, token, true, |queue, now, id| {
             if let Some(class) = class {
                 queue.set_class(now, id, class);
             }
@@ -133,7 +133,7 @@ impl SharedQueue {
 
     /// Like [`SharedQueue::poll`], but does not count as activity of the user.
     pub fn peek(&self, now: Duration, token: &str) -> Result<QueueAnswer, TokenError> {
-        self.answer_token(now, token, Queue::peek)
+        self.answer_token(now, token, false, Queue::peek)
     }
 
     /// Answers a user who shows a token. `ask` looks up a user of this front-end. All others have to be claimed first.
@@ -141,10 +141,16 @@ impl SharedQueue {
         &self,
         now: Duration,
         text: &str,
+        is_activity: bool,
         ask: impl FnOnce(&mut Queue, Duration, u64) -> UserState,
     ) -> Result<QueueAnswer, TokenError> {
         let (token, mut inner) = self.verify(now, text)?;
         let inner = &mut *inner;
+        if let Some((user, session)) = inner.queue.honour(now, token.id, is_activity) {
+            let user = (user.issuer, Some((user.class, user.second)));
+            let (state, current) = (UserState::Seated(session), Some((text, &token)));
+            return self.answer_for(inner, now, (token.id, user), state, current);
+        }
         inner.queue.rejoin(now, &token);
         let own = token.issuer == self.issuer() && !inner.queue.gave_up(token.id);
         let state = if own && inner.queue.may_be_resumed(token.id, token.issued_s) {
@@ -203,7 +209,11 @@ impl SharedQueue {
         }
     }
 
-    fn issuer(&self) -> u32 {
+    pub fn scope(&self) -> &Scope {
+        &self.scope
+    }
+
+    pub fn issuer(&self) -> u32 {
         self.issuer.load(Ordering::Acquire)
     }
 
@@ -228,7 +238,9 @@ impl SharedQueue {
         let inner = self.lock();
         let now_s = inner.queue.second(now).ok_or(TokenError::NotYet)?;
         // A session can outlast the end that its token names, because the operator may have raised the limit.
-        if now_s >= token.expires_s() && inner.queue.arrival(token.id).is_none() {
+        let is_known =
+            || inner.queue.arrival(token.id).is_some() || inner.queue.is_let_in(now, token.id);
+        if now_s >= token.expires_s() && !is_known() {
             return Err(TokenError::Expired);
         }
         Ok((token, inner))
@@ -243,11 +255,24 @@ impl SharedQueue {
         state: UserState,
         current: Option<(&str, &Token)>,
     ) -> Result<QueueAnswer, TokenError> {
+        let user = (self.issuer(), inner.queue.arrival(id));
+        self.answer_for(inner, now, (id, user), state, current)
+    }
+
+    /// Like [`SharedQueue::answer`], for a user of any issuer, with their class and arrival second.
+    fn answer_for(
+        &self,
+        inner: &Inner,
+        now: Duration,
+        (id, (issuer, arrival)): (u64, (u32, Option<(u8, u32)>)),
+        state: UserState,
+        current: Option<(&str, &Token)>,
+    ) -> Result<QueueAnswer, TokenError> {
         let issued_s = inner.queue.second(now).ok_or(TokenError::NotYet)?;
         let sign = |seat| {
-            let (class, second) = inner.queue.arrival(id).ok_or(TokenError::AlreadyUsed)?;
+            let (class, second) = arrival.ok_or(TokenError::AlreadyUsed)?;
             let token = Token {
-                issuer: self.issuer(),
+                issuer,
                 class,
                 second,
                 issued_s,

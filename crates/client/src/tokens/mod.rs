@@ -26,12 +26,14 @@
 pub mod keys;
 mod pass_code;
 mod scope;
+mod seal;
 #[cfg(test)]
 mod tests;
 mod token;
 
 pub use pass_code::PassCode;
 pub use scope::{Scope, unverified_id};
+pub use seal::ReplyKey;
 pub(crate) use token::AHEAD_S;
 pub use token::{
     INVITATION_LIFE_S, Kind, MAX_TOKEN_CHARS, SeatTerm, TOKEN_LIFE_S, Token, TokenError,

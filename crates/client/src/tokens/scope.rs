@@ -20,8 +20,8 @@ const SEAT_BYTES: usize = TICKET_BYTES + 8;
 /// The pool and region that tokens are valid for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scope {
-    pool: [u8; 4],
-    region: [u8; 4],
+    pub(super) pool: [u8; 4],
+    pub(super) region: [u8; 4],
 }
 
 impl Scope {

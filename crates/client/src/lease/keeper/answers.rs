@@ -7,6 +7,7 @@ use quota::{Grant, QueueGrant};
 use super::{Keeper, Lease, Pending, Phase};
 use crate::lease::admitter::Admitter;
 use crate::lease::requests::{Answer, Refused, Request, Tag};
+use crate::queue::gates::add_inherited;
 use crate::seats::MAX_SEATS;
 
 /// Pause before the next request if only time can resolve a refusal.
@@ -29,6 +30,16 @@ impl Keeper {
             Answer::Grant(grant) => self.granted(now, &pending, grant, None, &mut admitter),
             Answer::QueueGrant(queue) => {
                 self.granted(now, &pending, queue.grant, Some(&*queue), &mut admitter);
+            }
+            Answer::GateGrant(mut granted, directory) => {
+                if let Some(directory) = &directory {
+                    add_inherited(&mut granted.grant, directory);
+                }
+                if let Admitter::Queue(queue) = &mut admitter {
+                    queue.listed(now, &granted.grant, directory);
+                }
+                self.granted(now, &pending, granted.grant, Some(&*granted), &mut admitter);
+                self.cover(now, &mut admitter);
             }
             Answer::Returned => {
                 self.lease = None;

@@ -233,7 +233,7 @@ impl Keeper {
                 self.phase = Phase::Done;
                 None
             }
-            (Phase::Draining, Some(lease)) if admitter.seats().usage().in_use == 0 => {
+            (Phase::Draining, Some(lease)) if admitter.is_empty() => {
                 Some(self.send(now, |_, seq| Request::Return {
                     lease: lease.id,
                     seq,
@@ -280,6 +280,7 @@ impl Keeper {
     /// holder. Only the cluster can say that it has ended.
     fn expire(&mut self, now: Duration, admitter: &mut Admitter<'_>) {
         self.closing = self.closing.filter(|(_, deadline)| now < *deadline);
+        self.cover(now, admitter);
         let just_expired = if self.lease.is_some_and(|lease| now < lease.deadline) {
             if self.unreachable && now >= self.heard + CUT_OFF_AFTER {
                 admitter.cut_off(now);
@@ -300,6 +301,19 @@ impl Keeper {
             queue.end_newest(overdue);
         }
         admitter.tick(now);
+    }
+
+    /// Tells a queue which slots may carry seats that other gates honour.
+    fn cover(&self, now: Duration, admitter: &mut Admitter<'_>) {
+        if let Admitter::Queue(queue) = admitter {
+            let lease = self.lease.map(|lease| (lease.slots, lease.deadline));
+            let usable = lease.into_iter().chain(self.closing);
+            let usable = usable.filter(|(_, deadline)| now < *deadline);
+            let all = usable.reduce(|a, b| (a.0 + b.0, a.1.min(b.1)));
+            let (slots, until) = all.unwrap_or_default();
+            queue.gates.set_cover(slots, until);
+            queue.release_held(now);
+        }
     }
 
     fn renew_every(&self) -> Duration {

@@ -34,7 +34,7 @@ impl Queue {
             .filter(|&at| self.users[at].due != NONE);
         assert_eq!(self.deadlines.check(&self.users), due.count());
         let slots = count(State::Seated) + count(State::Called) + count(State::Admitted);
-        assert_eq!(self.seats.usage().in_use, slots as u64);
+        assert_eq!(self.seats.usage().in_use, slots as u64 + self.gates.held());
         let loans = self.users.indices().filter(|&at| self.users[at].is_loan);
         assert_eq!(self.loans.count, loans.count() as u64);
         let shortened = self.users.indices().filter(|&at| self.users[at].shortened);

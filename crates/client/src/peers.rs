@@ -1,0 +1,167 @@
+//! What a gate exchanges with the other gates of its region, so that any of them serves any user.
+//!
+//! A user belongs to one gate, and has a slot of its lease. The other gates keep a copy of its
+//! seats, by which [`FrontEnd::poll`](crate::FrontEnd::poll) lets them in. This crate doesn't carry
+//! the messages. The gate's program sends each peer a [`Pull`] several times a second, and passes
+//! other requests on to the user's [`Owner`].
+
+use std::time::Duration;
+
+use crate::clock;
+use crate::queue::ForeignToken;
+use crate::shared_queue::SharedQueue;
+use crate::tokens::ReplyKey;
+
+pub use crate::queue::gates::{Changes, Owner, Pull};
+
+/// A gate's view of the other gates of its region. Each is named by its [`quota::issuer`].
+#[derive(Debug, Clone, Copy)]
+pub struct Peers<'a>(&'a SharedQueue);
+
+/// Another gate that is running, as far as the cluster knows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Peer {
+    /// The gate.
+    pub issuer: u32,
+    /// The address that it has announced.
+    pub address: String,
+    /// Whether it answered the last pull.
+    pub is_reachable: bool,
+}
+
+/// A pull that is on its way.
+#[derive(Debug)]
+pub struct PendingPull {
+    /// The message.
+    pub pull: Pull,
+    issuer: u32,
+    sent: Duration,
+}
+
+impl<'a> Peers<'a> {
+    pub(crate) fn new(queue: &'a SharedQueue) -> Self {
+        Self(queue)
+    }
+
+    /// Returns the other gates.
+    pub fn list(self) -> Vec<Peer> {
+        let inner = self.0.lock();
+        let peers = inner.queue.gates.peers();
+        let peers = peers.map(|(issuer, address, is_reachable)| Peer {
+            issuer,
+            address: address.to_owned(),
+            is_reachable,
+        });
+        peers.collect()
+    }
+
+    /// Makes the next pull from a gate; `None` if it is no longer listed. Only one may be pending.
+    pub fn pull(self, issuer: u32) -> Option<PendingPull> {
+        let sent = clock::now();
+        let pull = self.0.lock().queue.pull(sent, issuer)?;
+        Some(PendingPull { pull, issuer, sent })
+    }
+
+    /// Takes the answer to a pull; `None` if none came.
+    pub fn pulled(self, pending: &PendingPull, changes: Option<&Changes>) {
+        let queue = &mut self.0.lock().queue;
+        queue.pulled(
+            (pending.sent, clock::now()),
+            pending.issuer,
+            &pending.pull,
+            changes,
+        );
+    }
+
+    /// Answers the pull of another gate; `None` once this one has stopped.
+    pub fn answer_pull(self, pull: &Pull) -> Option<Changes> {
+        self.0.lock().queue.answer_pull(clock::now(), pull)
+    }
+
+    /// Returns the id of a ticket's or seat's user, and their gate; `None` if the token is invalid.
+    pub fn owner(self, token: &str) -> Option<(u64, Owner)> {
+        let now = clock::now();
+        let token = self.0.read(now, token).ok()?;
+        Some((
+            token.id,
+            self.0.lock().queue.owner(now, &token, self.0.issuer()),
+        ))
+    }
+
+    /// Returns the gate that all gates choose for a key; `None` for this one.
+    pub fn home(self, key: u64) -> Option<u32> {
+        self.0.lock().queue.gates.home(key)
+    }
+
+    /// Whether this gate has a user of a lost gate, or had them last.
+    pub fn knows(self, id: u64) -> bool {
+        self.0.lock().queue.knows(id)
+    }
+
+    /// Returns whether a user of this very gate is in, and their arrival second.
+    pub fn standing(self, id: u64) -> Option<(bool, u32)> {
+        let queue = &self.0.lock().queue;
+        Some((queue.is_seated(id), queue.arrival(id)?.1))
+    }
+
+    /// Whether other gates may still honour the seat of a session that has ended here.
+    pub fn holds(self, id: u64) -> bool {
+        self.0.lock().queue.gates.holds(id)
+    }
+
+    /// Slots that have no user, and are held back because other gates may honour their seats.
+    pub fn held(self) -> u64 {
+        self.0.lock().queue.gates.held()
+    }
+
+    /// Whether this gate has all seats of the gates that answer.
+    pub fn has_all_copies(self) -> bool {
+        self.0.lock().queue.has_all_copies()
+    }
+
+    /// Whether a gate that answers can inherit this one's sessions.
+    pub fn has_heir(self) -> bool {
+        self.0.lock().queue.readers().next().is_some()
+    }
+
+    /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
+    pub fn is_inheriting(self) -> bool {
+        let gates = &self.0.lock().queue.gates;
+        gates.awaits_return() || gates.report().is_some_and(|it| !it.inherit.is_empty())
+    }
+
+    /// Whether the gates that answer have all seats of this one.
+    pub fn is_copied(self) -> bool {
+        self.0.lock().queue.readers().all(|has_all| has_all)
+    }
+
+    /// Stops taking users, and gives up those who wait. Pass each of them to their
+    /// [home](Peers::home), and then [hand over](crate::FrontEnd::hand_over) the lease.
+    pub fn retire(self) -> Vec<ForeignToken> {
+        self.0.lock().queue.retire()
+    }
+
+    /// Takes over waiting users of a gate that retires.
+    pub fn take_over(self, users: &[ForeignToken]) {
+        let (now, queue) = (clock::now(), &mut self.0.lock().queue);
+        for &user in users {
+            queue.take_over(now, user);
+        }
+    }
+
+    /// Encrypts a request so that only one gate of this region accepts it.
+    pub fn seal(self, to: u32, request: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        self.0
+            .keys
+            .with(|keys| self.0.scope().seal(keys, to, request))
+    }
+
+    /// Decrypts a request; `None` unless a gate of this region has sealed it for this one.
+    pub fn open(self, sealed: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        let own = self.0.issuer();
+        self.0
+            .keys
+            .with(|keys| self.0.scope().open(keys, own, sealed))
+    }
+}

@@ -1,0 +1,295 @@
+//! Several gates in a region, each of which serves any user. This module has no I/O.
+//!
+//! A user belongs to one gate, their *issuer*, and has a slot of its lease. Every other gate pulls
+//! a copy of the issuer's seats, and honours them without a call. Three rules keep the budget:
+//!
+//! 1. A copy expires no later than the issuer's lease, and a seat in it no later than its session.
+//! 2. The issuer reuses a slot only when no copy has its seat any more (`readers`).
+//! 3. If the issuer stops, its slots go to an heir, which reuses none of them while a copy of the
+//!    old seats may be valid. A gate that restarts is its own heir (`takeover`).
+
+mod copies;
+mod exchange;
+mod messages;
+mod peers;
+mod readers;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quota::limits::DRIFT_PPM;
+use quota::{Directory, GateReport, Grant, LeaseId, ListedGate};
+use serde::{Deserialize, Serialize};
+
+use super::Queue;
+use super::admission::ms;
+use copies::Copies;
+use peers::{Peer, Unlisted};
+use readers::{Reader, Readers};
+use takeover::TakenOver;
+
+pub use messages::{Changes, Pull};
+pub use takeover::Owner;
+
+/// What a front-end knows of the other gates of its region. It is empty unless it is a gate.
+#[derive(Debug, Default)]
+pub(crate) struct Gates {
+    /// Address at which other gates reach this one.
+    address: Option<String>,
+    issuer: u32,
+    /// Random number of this process.
+    run: u64,
+    /// Answers to readers so far.
+    answers: u64,
+    /// The last directory, and the lease whose renewal it answered.
+    known: Option<(LeaseId, Directory)>,
+    /// When that renewal was made.
+    listed_at: Duration,
+    /// Whether the last answer had a directory with nothing but gates.
+    is_all_gates: bool,
+    drift_ppm: u32,
+    peers: BTreeMap<u32, Peer>,
+    unlisted: Unlisted,
+    readers: Readers,
+    copies: Copies,
+    taken_over: TakenOver,
+    /// Slots that may carry seats in other gates' copies, and until when.
+    cover: (u64, Duration),
+    /// Inherited slots without a known session. They count as in use while readers are in doubt.
+    unexplained: u64,
+    /// The last time that the queue was given.
+    now: Duration,
+    is_retiring: bool,
+    is_gone: bool,
+    /// Whether the next report should go out early.
+    is_urgent: bool,
+}
+
+/// The part of [`Gates`] that the next process takes over.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SavedGates {
+    known: Option<(LeaseId, Directory)>,
+    readers: Vec<u32>,
+    drift_ppm: u32,
+}
+
+impl Gates {
+    /// Whether users of other front-ends have to be claimed from the cluster.
+    pub fn uses_claims(&self) -> bool {
+        !self.is_all_gates
+    }
+
+    pub fn is_retiring(&self) -> bool {
+        self.is_retiring
+    }
+
+    pub fn is_gone(&self) -> bool {
+        self.is_gone
+    }
+
+    pub fn is_urgent(&self) -> bool {
+        self.is_urgent || self.awaits_return()
+    }
+
+    /// Whether a gate that retires has yet to return its lease. This one may be its heir.
+    pub fn awaits_return(&self) -> bool {
+        let mut peers = self.peers.values();
+        peers.any(|peer| peer.is_retiring && !peer.has_stopped && !peer.is_silent)
+    }
+
+    /// Slots that count as in use without a user.
+    pub fn held(&self) -> u64 {
+        self.readers.held() + self.unexplained
+    }
+
+    /// Whether the slot of an ended session is held back.
+    pub fn holds(&self, id: u64) -> bool {
+        self.readers.holds(id)
+    }
+
+    /// Whether other gates may honour seats of an earlier process that this one knows nothing of.
+    pub fn in_doubt(&self) -> bool {
+        self.readers.in_doubt(self.now)
+    }
+
+    /// Returns the gates that are running, with their address and whether they answer.
+    pub fn peers(&self) -> impl Iterator<Item = (u32, &str, bool)> {
+        let running = self.peers.iter().filter(|(_, peer)| !peer.has_stopped);
+        running.map(|(&issuer, peer)| (issuer, peer.address.as_str(), peer.is_reachable()))
+    }
+
+    /// Returns what the next renewal adds, if the front-end is a gate.
+    pub fn report(&self) -> Option<GateReport> {
+        let inherit = self.known.iter().flat_map(|(own, all)| left_to(*own, all));
+        let mut readers: Vec<u32> = self.readers.all.keys().copied().collect();
+        // The cluster notices only after seconds that a gate has stopped.
+        let rank = |peer: &Peer| (!peer.is_serving(), peer.slots);
+        readers.sort_by_key(|issuer| self.peers.get(issuer).map_or((true, u64::MAX), rank));
+        Some(GateReport {
+            address: self.address.clone()?,
+            readers,
+            inherit: inherit.map(|gate| gate.lease).collect(),
+        })
+    }
+
+    pub fn saved(&self) -> SavedGates {
+        SavedGates {
+            known: self.known.clone(),
+            readers: self.readers.all.keys().copied().collect(),
+            drift_ppm: self.drift_ppm,
+        }
+    }
+
+    /// Sets the slots that may carry shared seats, and the time before which all of them count.
+    pub fn set_cover(&mut self, slots: u64, until: Duration) {
+        self.cover = (slots, until);
+    }
+
+    /// Notes that a session has changed.
+    pub(super) fn note_change(&mut self, id: u64) {
+        self.readers.note_change(id);
+    }
+
+    /// Notes the start of a session, and returns whether a slot was still held back for it.
+    pub(super) fn note_start(&mut self, id: u64) -> bool {
+        self.readers.unhold(id)
+    }
+
+    /// Notes the end of a session, and returns whether its slot is held back.
+    pub(super) fn note_end(&mut self, id: u64) -> bool {
+        self.readers.note_end(self.now, id)
+    }
+
+    /// Notes that a user is at another front-end now, from which they may come back.
+    pub(super) fn note_moved(&mut self, id: u64) {
+        self.taken_over.remove(id);
+    }
+
+    /// Brings the peers up to date, and returns the issuers that have stopped since `before`.
+    fn list(&mut self, now: Duration, own: LeaseId, directory: Directory) -> Vec<u32> {
+        let entry = directory.gates.iter().find(|gate| gate.lease == own);
+        self.issuer = entry.map_or(self.issuer, |gate| gate.issuer);
+        for (issuer, reader) in &mut self.readers.all {
+            reader.is_registered = entry.is_some_and(|gate| gate.readers.contains(issuer));
+        }
+        let mut before = std::mem::take(&mut self.peers);
+        let mut stopped: Vec<u32> = before.keys().copied().collect();
+        // Of two leases of one gate, the newer one counts.
+        for gate in directory.gates.iter().rev() {
+            if gate.issuer == self.issuer || self.peers.contains_key(&gate.issuer) {
+                continue;
+            }
+            let mut peer = before.remove(&gate.issuer).unwrap_or(Peer {
+                listed: now,
+                ..Peer::default()
+            });
+            peer.address.clone_from(&gate.address);
+            peer.slots = gate.slots;
+            (peer.is_silent, peer.has_stopped) = (gate.is_silent, gate.heir.is_some());
+            if peer.is_silent && !peer.is_reachable() {
+                peer.waiting.clear();
+            }
+            self.peers.insert(gate.issuer, peer);
+        }
+        stopped.retain(|issuer| self.peers.get(issuer).is_none_or(|peer| peer.has_stopped));
+        self.is_all_gates = !directory.has_others;
+        // A cluster that has lost its data doesn't list gates that are still running.
+        let last = self.known.replace((own, directory));
+        if last.is_none_or(|(lease, _)| lease != own) {
+            stopped.clear();
+        }
+        stopped
+    }
+
+    /// Shortens a time so that it has passed on any clock before it has on this gate's.
+    fn less_drift(&self, time_ms: u64) -> u64 {
+        let drift_ms = time_ms
+            .saturating_mul(self.drift_ppm.into())
+            .div_ceil(1_000_000);
+        time_ms.saturating_sub(drift_ms)
+    }
+}
+
+/// Returns the leases of stopped gates whose heir this lease is.
+fn left_to(own: LeaseId, directory: &Directory) -> impl Iterator<Item = &ListedGate> {
+    let gates = directory.gates.iter();
+    gates.filter(move |gate| gate.heir == Some(own))
+}
+
+/// Adds the slots that were left to a lease to its grant. The cluster keeps them for as long.
+pub(crate) fn add_inherited(grant: &mut Grant, directory: &Directory) {
+    for gate in left_to(grant.lease, directory) {
+        grant.slots = grant.slots.saturating_add(gate.slots);
+        grant.target = grant.target.saturating_add(gate.slots);
+    }
+}
+
+impl Queue {
+    /// Makes this front-end a gate, which other gates reach at an address.
+    pub(crate) fn become_gate(&mut self, address: String) {
+        (self.gates.address, self.gates.run) = (Some(address), self.random.u64(1..));
+    }
+
+    /// Takes the directory of an answer, before its grant. `None` if the cluster has none.
+    pub(crate) fn listed(&mut self, now: Duration, grant: &Grant, directory: Option<Directory>) {
+        let gates = &mut self.gates;
+        (gates.now, gates.is_all_gates, gates.is_urgent) = (now, false, false);
+        let Some(directory) = directory else {
+            return;
+        };
+        (gates.listed_at, gates.drift_ppm) = (self.reported, grant.drift_ppm.min(*DRIFT_PPM.end()));
+        let taken = gates.report().unwrap_or_default().inherit;
+        let new = left_to(grant.lease, &directory).filter(|gate| !taken.contains(&gate.lease));
+        let new: Vec<ListedGate> = new.cloned().collect();
+        let mut stopped = gates.list(now, grant.lease, directory);
+        let unlisted = gates.readers.all.iter().filter(|(issuer, reader)| {
+            !gates.peers.contains_key(issuer) && reader.expires_ms <= ms(now)
+        });
+        stopped.extend(unlisted.map(|(&issuer, _)| issuer));
+        for issuer in stopped {
+            self.gates.unlisted.since(issuer, Duration::ZERO);
+            let free = self.gates.readers.remove(now, issuer);
+            self.seats.release_many(free);
+        }
+        for gate in &new {
+            self.inherit(now, gate);
+        }
+        let Gates { copies, peers, .. } = &mut self.gates;
+        let copies = &mut copies.0;
+        copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);
+    }
+
+    /// Frees the slots that no other gate's copy needs any more.
+    pub(crate) fn release_held(&mut self, now: Duration) {
+        let gates = &mut self.gates;
+        gates.now = now;
+        if gates.held() == 0 {
+            return;
+        }
+        let mut free = gates.readers.release_expired(now);
+        if !gates.in_doubt() {
+            free += std::mem::take(&mut gates.unexplained);
+        }
+        self.seats.release_many(free);
+    }
+
+    /// Holds no slot back any more, because the lease that covered the copies is no longer used.
+    pub(super) fn forget_readers(&mut self) {
+        self.seats.release_many(self.gates.held());
+        let old = std::mem::take(&mut self.gates.readers);
+        self.gates.unexplained = 0;
+        let fresh = old
+            .all
+            .into_keys()
+            .map(|issuer| (issuer, Reader::default()));
+        self.gates.readers.all.extend(fresh);
+    }
+
+    /// Stops acting for other gates, and lets the copies of this one's seats stay as they are.
+    pub(crate) fn leave_region(&mut self) {
+        self.gates.is_gone = self.gates.address.is_some();
+        self.gates.copies = Copies::default();
+    }
+}

@@ -1,0 +1,135 @@
+//! Encrypts and authenticates the messages between the gates of a region.
+//!
+//! A request is the id of the signing key, 16 random bytes, and a box. Its reply is a box. A box is
+//! a random nonce and ChaCha20-Poly1305's output. Both use one key: the HMAC of the pool, the
+//! region, the recipient and those 16 bytes.
+
+use std::fmt;
+
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::hmac;
+use ring::rand::{SecureRandom as _, SystemRandom};
+
+use super::Scope;
+use super::keys::Keys;
+
+/// No token begins like this, so no signature in a token is such a key.
+const PURPOSE: &[u8] = b"preau peers 1";
+const SALT_BYTES: usize = 16;
+const REQUEST: &[u8] = b"request";
+const REPLY: &[u8] = b"reply";
+
+/// Seals and opens the reply to one request.
+pub struct ReplyKey(LessSafeKey);
+
+impl fmt::Debug for ReplyKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ReplyKey")
+    }
+}
+
+impl Scope {
+    /// Seals a request for the gate with this issuer.
+    pub(crate) fn seal(&self, keys: &Keys, to: u32, text: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        let ((id, key), salt) = (keys.signing(), random::<SALT_BYTES>()?);
+        let key = self.message_key(key, to, &salt)?;
+        let sealed = key.seal_as(REQUEST, text)?;
+        Some(([&[id], &salt[..], &sealed].concat(), key))
+    }
+
+    /// Opens a request; `None` unless a gate of this region has sealed it for this issuer.
+    pub(crate) fn open(&self, keys: &Keys, to: u32, bytes: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        let (&id, rest) = bytes.split_first()?;
+        let (salt, sealed) = rest.split_at_checked(SALT_BYTES)?;
+        let key = self.message_key(keys.get(id)?, to, salt)?;
+        Some((key.open_as(REQUEST, sealed)?, key))
+    }
+
+    fn message_key(&self, key: &hmac::Key, to: u32, salt: &[u8]) -> Option<ReplyKey> {
+        let context = [PURPOSE, &self.pool, &self.region, &to.to_be_bytes(), salt].concat();
+        let key = UnboundKey::new(&CHACHA20_POLY1305, hmac::sign(key, &context).as_ref());
+        key.ok().map(LessSafeKey::new).map(ReplyKey)
+    }
+}
+
+impl ReplyKey {
+    /// Seals the reply; `None` if the system provides no random bytes.
+    pub fn seal(&self, text: &[u8]) -> Option<Vec<u8>> {
+        self.seal_as(REPLY, text)
+    }
+
+    /// Opens the reply; `None` unless the recipient of the request has sealed it.
+    pub fn open(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+        self.open_as(REPLY, bytes)
+    }
+
+    fn seal_as(&self, kind: &[u8], text: &[u8]) -> Option<Vec<u8>> {
+        // Random, because a repeated request gets another reply under the same key.
+        let bytes = random::<NONCE_LEN>()?;
+        let (nonce, mut sealed) = (Nonce::assume_unique_for_key(bytes), text.to_vec());
+        let done = self
+            .0
+            .seal_in_place_append_tag(nonce, Aad::from(kind), &mut sealed);
+        done.ok().map(|()| [&bytes[..], &sealed].concat())
+    }
+
+    fn open_as(&self, kind: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, sealed) = bytes.split_first_chunk()?;
+        let (nonce, mut text) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+        let length = self
+            .0
+            .open_in_place(nonce, Aad::from(kind), &mut text)
+            .ok()?
+            .len();
+        text.truncate(length);
+        Some(text)
+    }
+}
+
+fn random<const N: usize>() -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    SystemRandom::new().fill(&mut bytes).ok().map(|()| bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_recipient_in_the_same_region_opens_a_request() {
+        let (keys, scope) = (Keys::random().unwrap(), Scope::new("ent", "normandie"));
+        let (sealed, key) = scope.seal(&keys, 7, b"a seat").unwrap();
+        assert!(!sealed.windows(6).any(|part| part == b"a seat"));
+        let (text, reply_key) = scope.open(&keys, 7, &sealed).unwrap();
+        assert_eq!(text, b"a seat");
+        assert!(scope.open(&keys, 8, &sealed).is_none());
+        assert!(scope.open(&Keys::random().unwrap(), 7, &sealed).is_none());
+        for other in [
+            Scope::new("ent", "bretagne"),
+            Scope::new("cned", "normandie"),
+        ] {
+            assert!(other.open(&keys, 7, &sealed).is_none());
+        }
+        for at in 0..sealed.len() {
+            let mut changed = sealed.clone();
+            changed[at] ^= 1;
+            assert!(scope.open(&keys, 7, &changed).is_none(), "byte {at}");
+            assert!(scope.open(&keys, 7, &sealed[..at]).is_none(), "{at} bytes");
+        }
+
+        let reply = reply_key.seal(b"yes").unwrap();
+        assert_eq!(key.open(&reply).unwrap(), b"yes");
+        assert!(
+            scope
+                .seal(&keys, 7, b"a seat")
+                .unwrap()
+                .1
+                .open(&reply)
+                .is_none()
+        );
+        assert!(
+            key.open(&sealed[1 + SALT_BYTES..]).is_none(),
+            "a request is no reply"
+        );
+    }
+}
