@@ -1,4 +1,5 @@
-# Three nodes and a gate in front of a portal, on one machine, to try Préau. See docs/src/how-to/containers.md.
+# Three nodes and three gates in front of a portal, on one machine, to try Préau.
+# See docs/src/how-to/containers.md.
 #
 # Not for production: the nodes use no TLS, so anyone who reaches their network can change everything.
 name: preau
@@ -19,6 +20,11 @@ x-node-settings: &node-settings
   PREAU_INSECURE: "true"
   # These nodes form a cluster by themselves.
   PREAU_NEW_CLUSTER_NODES: *nodes
+
+x-gate: &gate
+  <<: *preau
+  depends_on:
+    keys: {condition: service_completed_successfully}
 
 services:
   node-1:
@@ -46,20 +52,46 @@ services:
     volumes: ["./budget.toml:/budget.toml:ro"]
     restart: on-failure
 
-  # With its lease file, a gate has its slots again after a crash.
-  gate:
+  # Makes the keys that the gates share, then ends.
+  keys:
     <<: *preau
-    command: [gate, --pool, ent, --region, normandie, --upstream, "http://portal", --name, gate, --lease-file, /var/lib/preau/lease]
-    volumes: ["gate:/var/lib/preau"]
-    ports: ["127.0.0.1:8080:8080"]
+    entrypoint: [sh, -c, "test -s /var/lib/preau/keys || preau key new > /var/lib/preau/keys"]
+    volumes: ["keys:/var/lib/preau"]
+    restart: on-failure
 
-  # Any web server. Only the gate reaches it.
+  gate-1:
+    <<: *gate
+    command: [gate, --name, gate-1, --config, /gate.toml]
+    volumes: ["gate-1:/var/lib/preau", "keys:/etc/preau:ro", "./gate.toml:/gate.toml:ro"]
+
+  gate-2:
+    <<: *gate
+    command: [gate, --name, gate-2, --config, /gate.toml]
+    volumes: ["gate-2:/var/lib/preau", "keys:/etc/preau:ro", "./gate.toml:/gate.toml:ro"]
+
+  gate-3:
+    <<: *gate
+    command: [gate, --name, gate-3, --config, /gate.toml]
+    volumes: ["gate-3:/var/lib/preau", "keys:/etc/preau:ro", "./gate.toml:/gate.toml:ro"]
+
+  # Sends each request to the next gate.
+  balancer:
+    image: nginx
+    volumes: ["./balancer.conf:/etc/nginx/conf.d/default.conf:ro"]
+    ports: ["127.0.0.1:8080:80"]
+    depends_on: [gate-1, gate-2, gate-3]
+    restart: unless-stopped
+
+  # Any web server. Only the gates reach it.
   portal:
     image: nginx
     restart: unless-stopped
 
 volumes:
-  gate:
+  gate-1:
+  gate-2:
+  gate-3:
+  keys:
   node-1:
   node-2:
   node-3:

@@ -1,6 +1,6 @@
 # Puts Préau's gate in front of a portal, with Envoy's ext_authz over gRPC. Needs Envoy 1.30 or later.
 #
-# Change the address of the portal, the two addresses of the gate (`listen` and `ext_authz` in its configuration), and the
+# Change the address of the portal, the two addresses of each gate (`listen` and `ext_authz` in its configuration), and the
 # public address (add your TLS). If Envoy runs on another machine than the gate, add its address to `trusted_proxies` in
 # the gate's configuration.
 
@@ -94,7 +94,10 @@ static_resources:
                       routes:
                         # Pages and API of the gate.
                         - match: { prefix: /preau/ }
-                          route: { cluster: gate, timeout: 10s }
+                          route:
+                            cluster: gate
+                            timeout: 10s
+                            retry_policy: { retry_on: "connect-failure,reset", num_retries: 2 }
                           typed_per_filter_config:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
@@ -144,8 +147,13 @@ static_resources:
                       body_format_override: *page
 
   clusters:
+    # The gates of the region, with one line for each in both clusters. Any of them serves any user.
     - name: gate
       connect_timeout: 1s
+      health_checks: &checks
+        - { tcp_health_check: {}, timeout: 1s, interval: 1s, no_traffic_interval: 1s,
+            unhealthy_threshold: 1, healthy_threshold: 1, reuse_connection: false }
+      common_lb_config: &only_healthy { healthy_panic_threshold: { value: 0 } }
       # Each WebSocket takes a connection and a request, and the default is 1,024.
       circuit_breakers: &limits
         thresholds:
@@ -160,8 +168,12 @@ static_resources:
         endpoints:
           - lb_endpoints:
               - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 8080 } } }
+              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 8081 } } }
+              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 8082 } } }
     - name: gate_ext_authz
       connect_timeout: 1s
+      health_checks: *checks
+      common_lb_config: *only_healthy
       circuit_breakers: *limits
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
@@ -172,6 +184,8 @@ static_resources:
         endpoints:
           - lb_endpoints:
               - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9191 } } }
+              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9192 } } }
+              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9193 } } }
     - name: portal
       connect_timeout: 2s
       circuit_breakers: *limits

@@ -1,7 +1,9 @@
 -- Asks Préau's gate whether a user has a session. The answer is in two variables of the transaction:
---   txn.preau         status of the gate: 204 with a session, 401 without, 0 if the gate did not answer
+--   txn.preau         status of the gate: 204 with a session, 401 without, another if none answered
 --   txn.preau_cookie  new cookie for the browser, if there is one
-local GATE = "http://127.0.0.1:8080/preau/auth"
+local URL = "http://127.0.0.1/preau/auth"
+-- The section `listen gates` of haproxy.cfg.
+local GATES = "abns@preau-gates"
 
 -- Headers that describe the body or the connection. The gate gets all others: an operator can name
 -- any of them as a credential.
@@ -24,7 +26,8 @@ core.register_action("preau", { "http-req" }, function(txn)
         end
     end
 
-    local answer = core.httpclient():get({ url = GATE, headers = headers, timeout = 5000 })
+    local request = { url = URL, dst = GATES, headers = headers, timeout = 5000 }
+    local answer = core.httpclient():get(request)
     txn:set_var("txn.preau", answer and answer.status or 0)
     local cookie = answer and answer.headers and answer.headers["set-cookie"]
     if cookie then

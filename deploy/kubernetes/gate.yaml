@@ -1,7 +1,7 @@
-# A gate: the waiting room in front of a region's portal. Your Ingress sends the portal's users to the Service `gate`.
+# Three gates: the waiting room in front of a region's portal. Your Ingress sends the portal's users to the Service `gate`.
 # See docs/src/how-to/containers.md.
 
-# The gate reads it when it starts. After a change, run: kubectl -n preau rollout restart statefulset gate
+# A gate reads it when it starts. After a change, run: kubectl -n preau rollout restart statefulset gate
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -40,7 +40,18 @@ spec:
       port: 80
       targetPort: http
 ---
-# A StatefulSet, because a gate that starts again needs its name and its lease file: then users who were in stay in.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: gate
+  namespace: preau
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: preau-gate
+---
+# A gate that stops hands its users over. One that crashes resumes them, by its name and lease file.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -48,8 +59,8 @@ metadata:
   namespace: preau
 spec:
   serviceName: gate
-  # For more than one, your Ingress must send each user to the same gate every time. Moving to another takes a second.
-  replicas: 1
+  # Any gate serves any user. The gates reach each other at their pods' port 8080.
+  replicas: 3
   selector:
     matchLabels:
       app: preau-gate
@@ -59,6 +70,13 @@ spec:
         app: preau-gate
     spec:
       automountServiceAccountToken: false
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: preau-gate
       securityContext:
         runAsNonRoot: true
         runAsUser: 4501

@@ -1,32 +1,43 @@
 # Puts Préau's gate in front of a portal, with Traefik's ForwardAuth. Needs Traefik 3.6.9 or later.
 #
-# Change the addresses of the portal and of the gate (which appears twice), and the name of the gate's cookie. By default
+# Change the addresses of the portal and of the gates, and the name of the gate's cookie. By default
 # it is `__Host-preau-POOL`. If the gate's configuration has `cookie.domain`, it is `__Secure-preau-POOL-REGION`, and
 # `cookie.name` overrides both. If Traefik runs on another machine than the gate, add its address to `trusted_proxies` in
-# the gate's configuration.
+# the gate's configuration, and keep 127.0.0.0/8 there: Traefik asks the gates through itself.
 
 http:
   routers:
+    # The questions of ForwardAuth.
+    gates:
+      entryPoints: [gates]
+      rule: Path(`/preau/forward`)
+      middlewares: [next-gate]
+      service: gate
     # Pages and API of the gate.
     preau:
+      entryPoints: [portal]
       rule: PathPrefix(`/preau/`)
       priority: 100
-      middlewares: [no-claims]
+      middlewares: [no-claims, next-gate]
       service: gate
     # The portal. Traefik passes a request on only if the gate allows it.
     portal:
+      entryPoints: [portal]
       rule: PathPrefix(`/`)
       priority: 1
       middlewares: [no-tunnel, no-claims, seated]
       service: portal
     # The portal's WebSockets.
     socket:
+      entryPoints: [portal]
       rule: PathPrefix(`/`) && HeaderRegexp(`Upgrade`, `(?i)^websocket$`)
       priority: 2
       middlewares: [socket-alone, no-claims, seated]
       service: portal
 
   middlewares:
+    next-gate:
+      retry: { attempts: 3 }
     # Only WebSockets may upgrade a connection. An upgrade to HTTP/2 (h2c) would open a tunnel to the portal, and Traefik
     # would not ask the gate about the requests inside it.
     no-tunnel:
@@ -36,12 +47,12 @@ http:
     socket-alone:
       headers:
         customRequestHeaders: { Upgrade: websocket, HTTP2-Settings: "" }
-    # While the gate is down, ForwardAuth answers with an empty 500. That keeps all users out, because the portal could
+    # While the gate is down, ForwardAuth answers 502. That keeps all users out, because the portal could
     # not serve them all at once. To open the portal to all users until the gate is back, remove `seated` from the lists
     # above.
     seated:
       forwardAuth:
-        address: http://127.0.0.1:8080/preau/forward
+        address: http://127.0.0.1:8089/preau/forward
         # Behind a balancer that ends TLS, the gate has to learn the user's scheme. Traefik takes
         # it only from forwardedHeaders.trustedIPs, and `no-claims` removes what rules depend on.
         trustForwardHeader: true
@@ -69,7 +80,10 @@ http:
     gate:
       loadBalancer:
         servers:
+          # One line for each gate of the region. Any of them serves any user.
           - url: http://127.0.0.1:8080
+          # - url: http://127.0.0.1:8081
+          # - url: http://127.0.0.1:8082
         serversTransport: gate
     portal:
       loadBalancer:

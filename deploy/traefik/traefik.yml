@@ -9,6 +9,11 @@ entryPoints:
     transport:
       respondingTimeouts:
         readTimeout: 0s # uploads may take long
+  # ForwardAuth takes one address. Through this one it reaches all gates.
+  gates:
+    address: 127.0.0.1:8089
+    forwardedHeaders:
+      trustedIPs: [127.0.0.1]
 
 providers:
   file:

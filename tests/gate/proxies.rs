@@ -295,7 +295,7 @@ async fn check_restart_of_gate(proxy: Proxy, site: &mut Site, seated: &mut User)
     let answer = seated.get("/", BROWSER).await.unwrap();
     if proxy == Proxy::Traefik {
         // Traefik can't be configured to answer anything else.
-        assert_eq!(answer.status, 500);
+        assert_eq!(answer.status, 502);
     } else {
         assert_eq!(answer.status, 503);
         assert_eq!(answer.header("cache-control"), "no-store");

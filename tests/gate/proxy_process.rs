@@ -75,7 +75,7 @@ impl Proxy {
     pub async fn start(self, binary: &Path, site: &Site) -> ProxyProcess {
         let dir = site.cluster.file(&format!("{self:?}"));
         std::fs::create_dir(&dir).unwrap();
-        let port = free_port();
+        let ports @ [port, _] = [free_port(), free_port()];
         // Copies a configuration file with a few changes, and `begin` before it.
         let copy = |file: &str, begin: &str, changes: &[(&str, &str)]| {
             let text = std::fs::read_to_string(deploy().join(file)).unwrap();
@@ -84,21 +84,14 @@ impl Proxy {
                 text.replace(from, to)
             });
             let to = dir.join(Path::new(file).file_name().unwrap());
-            std::fs::write(&to, format!("{begin}{}", with_ports(&text, site, port))).unwrap();
+            std::fs::write(&to, format!("{begin}{}", with_ports(&text, site, ports))).unwrap();
             to
         };
         let mut command = Command::new(binary);
         let at = dir.to_str().unwrap();
         match self {
             Self::Nginx => {
-                let second = match site.second_gate() {
-                    Some(gate) => format!("server 127.0.0.1:{} backup max_fails=0;", gate.port),
-                    None => SECOND_GATE.to_owned(),
-                };
-                let changes = [
-                    ("listen 8090", "listen 127.0.0.1:8090"),
-                    (SECOND_GATE, &second),
-                ];
+                let changes = [("listen 8090", "listen 127.0.0.1:8090")];
                 copy("nginx/preau.conf", "", &changes);
                 copy("nginx/limits.conf", "", &[]);
                 let main = format!(
@@ -163,9 +156,12 @@ impl Proxy {
                      LoadModule headers_module {APACHE}/mod_headers.so\n\
                      LoadModule proxy_module {APACHE}/mod_proxy.so\n\
                      LoadModule proxy_http_module {APACHE}/mod_proxy_http.so\n\
+                     LoadModule slotmem_shm_module {APACHE}/mod_slotmem_shm.so\n\
+                     LoadModule proxy_balancer_module {APACHE}/mod_proxy_balancer.so\n\
+                     LoadModule lbmethod_byrequests_module {APACHE}/mod_lbmethod_byrequests.so\n\
                      MaxKeepAliveRequests 0\nUser nobody\nGroup nogroup\n"
                 );
-                let file = copy("apache/preau.conf", &with_ports(&begin, site, port), &[]);
+                let file = copy("apache/preau.conf", &with_ports(&begin, site, ports), &[]);
                 command.args(["-D", "FOREGROUND", "-f"]).arg(file);
             }
         }
@@ -210,8 +206,6 @@ impl Drop for ProxyProcess {
     }
 }
 
-/// The comment in nginx's file that adds a second gate.
-const SECOND_GATE: &str = "# server 127.0.0.1:8081 backup max_fails=0;";
 const APACHE: &str = "/usr/lib/apache2/modules";
 
 pub fn deploy() -> PathBuf {
@@ -219,19 +213,26 @@ pub fn deploy() -> PathBuf {
 }
 
 /// Replaces the ports in a file of `deploy` by those of the test. It does so in two steps, because a new port may look
-/// like one of the old ones.
-fn with_ports(text: &str, site: &Site, port: u16) -> String {
-    let ports = [
-        ("8080", "\u{1}", site.gate(0).port),
-        ("8000", "\u{2}", site.portal.port),
-        ("8090", "\u{3}", port),
-        ("9191", "\u{4}", site.gate(0).ext_authz_port),
-    ];
-    let marked = ports.iter().fold(text.to_owned(), |text, (from, mark, _)| {
-        text.replace(from, mark)
+/// like one of the old ones. The lines of further gates lose their `# ` if the site has these
+/// gates.
+fn with_ports(text: &str, site: &Site, [public, inner]: [u16; 2]) -> String {
+    let mut ports = vec![(8000, site.portal.port), (8090, public), (8089, inner)];
+    for (nth, gate) in (0..).zip(site.gates()) {
+        ports.extend([(8080 + nth, gate.port), (9191 + nth, gate.ext_authz_port)]);
+    }
+    let mark = |(mark, (from, to)): (u8, (u16, u16))| (from.to_string(), char::from(mark), to);
+    let ports: Vec<_> = (0x0e..).zip(ports).map(mark).collect();
+    let further = ports.iter().skip(5).map(|(from, ..)| from);
+    let enable = |line: &str| match further.clone().any(|port| line.contains(port)) {
+        true => line.replacen("# ", "", 1) + "\n",
+        false => line.to_owned() + "\n",
+    };
+    let text: String = text.lines().map(enable).collect();
+    let marked = ports.iter().fold(text, |text, (from, mark, _)| {
+        text.replace(from, &mark.to_string())
     });
     ports.iter().fold(marked, |text, (_, mark, to)| {
-        text.replace(mark, &to.to_string())
+        text.replace(*mark, &to.to_string())
     })
 }
 

@@ -115,8 +115,8 @@ impl Site {
         &self.gates[nth]
     }
 
-    pub fn second_gate(&self) -> Option<&Gate> {
-        self.gates.get(1)
+    pub fn gates(&self) -> &[Gate] {
+        &self.gates
     }
 
     fn configure(&self, nth: usize, settings: &str) {
@@ -158,7 +158,11 @@ impl Site {
 
     /// Returns a metric of the first gate, by its name without the prefix.
     pub async fn metric(&self, name: &str) -> Option<u64> {
-        let answer = User::new(self.gate(0).admin_port)
+        self.metric_at(0, name).await
+    }
+
+    pub async fn metric_at(&self, nth: usize, name: &str) -> Option<u64> {
+        let answer = User::new(self.gate(nth).admin_port)
             .get("/metrics", &[])
             .await;
         let text = String::from_utf8(answer.ok()?.body.into()).ok()?;
@@ -210,6 +214,14 @@ impl Site {
     pub fn kill_gate(&mut self, nth: usize) {
         let process = self.gates[nth].process.take();
         kill(&mut process.expect("a running gate"));
+    }
+
+    /// Stops a gate with SIGTERM, and waits until it has ended.
+    pub async fn stop_gate(&mut self, nth: usize) {
+        self.signal_gate(nth, Signal::TERM);
+        let mut process = self.gates[nth].process.take().unwrap();
+        let ended = tokio::task::spawn_blocking(move || process.wait());
+        assert!(ended.await.unwrap().unwrap().success());
     }
 
     /// Gives a stopped gate the name of another one.

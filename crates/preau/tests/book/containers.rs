@@ -56,6 +56,8 @@ fn container_files_have_a_valid_gate_and_budget() {
     let manifest = read("kubernetes/gate.yaml");
     let (_, rest) = manifest.split_once("gate.toml: |\n").unwrap();
     let (settings, _) = rest.split_once("---").unwrap();
-    // Each pod gives its own name as a flag.
-    check_file(&format!("name = \"gate-0\"\n{settings}")).unwrap();
+    for settings in [settings, &read("container/gate.toml")] {
+        // Each container gives its own name as a flag.
+        check_file(&format!("name = \"gate-0\"\n{settings}")).unwrap();
+    }
 }
