@@ -121,14 +121,12 @@ async fn users_stay_in_when_the_gate_restarts_and_all_data_is_lost() {
     site.kill_gate(0);
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
-    for user in [&first, &second] {
-        eventually("the session", || async {
-            let state = user.clone().state().await;
-            (state == "seated").then_some(()).ok_or(state)
-        })
-        .await;
+    for user in [&mut first, &mut second] {
+        assert_eq!(user.state().await, "seated");
     }
     assert_eq!(third.state().await, "waiting");
+    // Until the gate serves alone, its reports give a free slot back to the cluster.
+    tokio::time::sleep(Duration::from_millis(quota::limits::SILENT_MS + 3_000)).await;
     leave(&mut first).await;
     third.get_in().await;
 

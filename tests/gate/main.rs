@@ -31,6 +31,7 @@ mod proxy_process;
 mod request_kinds;
 mod restore;
 mod room;
+mod several_gates;
 mod site;
 mod slow_portal;
 mod transparency;

@@ -77,6 +77,12 @@ impl User {
         }
     }
 
+    /// Sends the next requests to another port, with the same cookie.
+    pub fn at(&mut self, port: u16) -> &mut Self {
+        self.port = port;
+        self
+    }
+
     pub async fn get(&mut self, path: &str, headers: &[(&str, &str)]) -> Result<Answer, String> {
         self.send(Method::GET, path, headers, Bytes::new()).await
     }

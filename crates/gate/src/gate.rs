@@ -4,8 +4,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::FrontEnd;
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -151,6 +153,11 @@ impl Gate {
         }
         let refresh = keep_identity_keys(Arc::clone(&room), stop.clone());
         tasks.spawn("the task for identity keys", refresh);
+        if room.region.is_shared() {
+            let pulls = Arc::clone(&room.region).keep_copies();
+            let pulls = stop.clone().run_until_cancelled_owned(pulls);
+            tasks.spawn("the task for other gates", pulls.map(|_| ()));
+        }
         if config.observe {
             tracing::warn!("the gate only observes, and lets every request through");
         }
@@ -173,7 +180,7 @@ impl Gate {
                 );
                 tasks.spawn(
                     "the lease",
-                    lease::keep(config, nodes, room, lease_file.clone(), stop),
+                    lease::keep(config, nodes, listen, room, lease_file.clone(), stop),
                 );
             }
         }
@@ -223,11 +230,24 @@ impl Gate {
         refresh_identity_keys(&self.room);
     }
 
-    /// Stops the gate after the requests in progress. If it has a lease file, it keeps its lease: the gate that starts next
-    /// can resume it, with the users who are in. Otherwise it returns the lease.
+    /// Stops the gate after the requests in progress. Other gates of the region take over its
+    /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
+    /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
+        // Only the cluster can move slots.
+        let may_move = |it: &&FrontEnd| self.lease_file.is_none() || it.status().lease.connected;
+        let front_end = self.room.admission.front_end();
+        if let Some(front_end) = front_end {
+            self.room.region.finish_inheriting(front_end).await;
+        }
+        let retiring = front_end
+            .filter(|it| it.peers().has_heir())
+            .filter(may_move);
+        if let Some(front_end) = retiring {
+            self.room.region.retire(front_end).await;
+        }
         self.tasks.stop().await;
-        if self.lease_file.is_none() {
+        if retiring.is_some() || self.lease_file.is_none() {
             let returned = timeout(RETURNED_WITHIN, self.room.admission.hand_over());
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");

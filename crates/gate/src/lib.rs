@@ -17,7 +17,8 @@
 //! The gate has no rule of its own about whose turn it is. The `client` crate keeps the lease and the queue, and
 //! follows the coordinator's admission schedule.
 //!
-//! If a gate dies, its users keep their places at another gate: the `client` crate says how.
+//! A user may belong to another gate of the region. `region` then asks that gate in step 3, unless
+//! this one has a copy of the user's seat.
 //!
 //! # Where to find what
 //!
@@ -29,6 +30,7 @@
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
 //! | `waiting_room.rs` | what all endpoints share, and the answers to users who aren't in |
 //! | `responses/`, `page/` | HTTP responses; the waiting page and its texts |
+//! | `region/` | the other gates: copies of their seats, and questions to them |
 //! | `admission/` | who is in, who waits, and when users poll again |
 //! | `request/` | who makes a request: cookies, tokens, identities |
 //! | `server/` | connections: limits, timeouts, TLS |
@@ -48,6 +50,7 @@ mod metrics;
 mod page;
 mod proxy;
 mod rate_limits;
+mod region;
 mod request;
 mod responses;
 mod return_path;

@@ -116,6 +116,21 @@ pub fn metrics(
         "Slots that the gate may use while it is cut off from the cluster",
         queue.map(|queue| queue.reserve),
     );
+    gauge(
+        "held_slots",
+        "Slots in use without a user, because other gates may still honour their seats",
+        status.map(|status| status.held),
+    );
+    gauge(
+        "reachable_peers",
+        "Other gates of the region that answer this one",
+        status.map(|status| status.peers.0),
+    );
+    gauge(
+        "unreachable_peers",
+        "Other gates of the region that have a lease and don't answer this one",
+        status.map(|status| status.peers.1),
+    );
     to.add(
         "answers",
         &["entry_point", "state"],

@@ -1,9 +1,11 @@
 //! How a user stands: in the queue, in the portal, or why neither. The page, the API and the metrics all show it.
 
+use serde::{Deserialize, Serialize};
+
 use quota::Wait;
 
 /// How a user stands, in one word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum State {
     /// In the queue.
     Waiting,
@@ -103,7 +105,7 @@ impl State {
 }
 
 /// Field for the code of a pass on the waiting page.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PassForm {
     /// A link leads to the field.
     Link,
@@ -132,11 +134,11 @@ impl PassForm {
 }
 
 /// How a user stands, with everything that the page and the API show.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserStatus {
     /// The status in one word.
     pub state: State,
-    /// Users of the same class who are ahead in this gate's queue.
+    /// Users of the same class who are ahead, at all gates of the region.
     pub ahead: Option<u64>,
     /// Estimated wait.
     pub wait: Option<Wait>,

@@ -1,5 +1,6 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::http::header::{
@@ -11,10 +12,11 @@ use axum::response::{IntoResponse as _, Response};
 use client::tokens::INVITATION_LIFE_S;
 
 use crate::address::truncated;
-use crate::admission::{Admission, Answer, Decision, StatusCache, TokenChange};
+use crate::admission::{Admission, Answer, Question, Reply, StatusCache, TokenChange};
 use crate::config::Config;
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::page::{Page, Submission};
+use crate::region::Region;
 use crate::request::{
     PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites, peer,
 };
@@ -27,9 +29,11 @@ pub struct WaitingRoom {
     /// Name of the pool.
     pub pool: String,
     /// Name of the region.
-    pub region: String,
-    /// Decides who may use the portal.
-    pub admission: Admission,
+    pub region_name: String,
+    /// Answers questions about the users of all gates.
+    pub region: Arc<Region>,
+    /// Decides about the users of this gate.
+    pub admission: Arc<Admission>,
     /// Latest status of the lease and the queue.
     pub status_cache: Arc<StatusCache>,
     /// The page that users see.
@@ -44,10 +48,12 @@ impl WaitingRoom {
     /// Creates a waiting room without a lease.
     pub fn new(config: &Config, page: Page, requests: RequestReader) -> Arc<Self> {
         let status_cache = Arc::default();
+        let admission = Arc::new(Admission::new(config, Arc::clone(&status_cache)));
         Arc::new(Self {
             pool: config.pool.clone(),
-            region: config.region.clone(),
-            admission: Admission::new(config, Arc::clone(&status_cache)),
+            region_name: config.region.clone(),
+            region: Arc::new(Region::new(config, Arc::clone(&admission))),
+            admission,
             status_cache,
             page,
             requests,
@@ -71,12 +77,19 @@ impl WaitingRoom {
         entry: EntryPoint,
         user: &mut User,
         wanted: &PortalRequest,
-    ) -> Decision {
-        let decision = self.admission.decide(user, wanted).await;
-        if decision.answer.is_in() {
-            self.record_as(entry, decision.name(), &decision.answer, user);
+    ) -> Reply {
+        let (wanted, explains) = (Cow::Borrowed(wanted), entry != EntryPoint::Auth);
+        let mut reply = self
+            .region
+            .ask(user, Question::Decide { wanted, explains })
+            .await;
+        if reply.answer.is_in() {
+            self.record_as(entry, reply.basis.name(&reply.answer), &reply.answer, user);
         }
-        decision
+        if entry != EntryPoint::Proxy {
+            reply.basis.detach();
+        }
+        reply
     }
 
     fn record_as(&self, entry: EntryPoint, state: &'static str, answer: &Answer, user: &User) {
@@ -98,11 +111,12 @@ impl WaitingRoom {
     pub fn turn_away(
         &self,
         entry: EntryPoint,
-        answer: &Answer,
+        reply: &Reply,
         user: &User,
         wanted: &PortalRequest,
         headers: &HeaderMap,
     ) -> Response {
+        let answer = &reply.answer;
         self.record(entry, answer, user);
         let path = &wanted.path;
         let page = |status: &UserStatus, submission| {
@@ -113,8 +127,8 @@ impl WaitingRoom {
         let mut response = match (wanted.kind, answer) {
             (_, answer) if answer.is_in() => repeat_request(path),
             // A ticket would replace the ended seat, by which the next attempt goes first.
-            (RequestKind::Other, _) if self.admission.may_submit_late(user, wanted) => {
-                return match self.admission.count_repeat(user, wanted) {
+            (RequestKind::Other, _) if reply.repeats_late.is_some() => {
+                return match reply.repeats_late == Some(true) {
                     true => repeat_request(path),
                     false => responses::turn_away(&self.admission, answer),
                 };
@@ -122,8 +136,7 @@ impl WaitingRoom {
             (RequestKind::Other, answer) => responses::turn_away(&self.admission, answer),
             (RequestKind::Page, Answer::Invitation(_)) => enter_queue(path),
             (RequestKind::Page, Answer::Status(status, _)) => {
-                let is_delivered = self.admission.take_delivery(user);
-                page(status, is_delivered.then_some(Submission::Delivered))
+                page(status, reply.is_delivered.then_some(Submission::Delivered))
             }
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
             (RequestKind::Form, answer) => {

@@ -63,9 +63,9 @@ fewer = { $service } is taking in fewer people than usual at the moment, so the 
 
 place =
     { $ahead ->
-        [0] You are among the first at this entrance.
-        [one] One person is ahead of you at this entrance.
-       *[other] { $shown } people are ahead of you at this entrance.
+        [0] You are among the first.
+        [one] One person is ahead of you.
+       *[other] { $shown } people are ahead of you.
     }
 wait-soon = Estimated wait: less than a minute.
 wait-within = Estimated wait: less than { $to }.

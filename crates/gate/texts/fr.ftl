@@ -64,9 +64,9 @@ fewer = { $service } accueille moins de monde que d’habitude en ce moment : l
 
 place =
     { $ahead ->
-        [0] Vous êtes parmi les premiers à cette entrée.
-        [one] Une personne est devant vous à cette entrée.
-       *[other] { $shown } personnes sont devant vous à cette entrée.
+        [0] Vous êtes parmi les premiers.
+        [one] Une personne est devant vous.
+       *[other] { $shown } personnes sont devant vous.
     }
 wait-soon = Attente estimée : moins d’une minute.
 wait-within = Attente estimée : moins de { $to }.

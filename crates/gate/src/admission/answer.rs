@@ -1,10 +1,12 @@
 //! The decision about a user.
 
+use serde::{Deserialize, Serialize};
+
 use crate::request::User;
 use crate::user_status::UserStatus;
 
 /// Decision about a user.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The user has no place yet, and gets one by coming back with an invitation: this one, or a new one if it is
     /// `None`. The gate remembers nothing about the user until then.
@@ -14,7 +16,7 @@ pub enum Answer {
 }
 
 /// Change of a user's token.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenChange {
     /// The user keeps it.
     Keep,

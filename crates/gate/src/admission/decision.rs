@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
 
+use serde::{Deserialize, Serialize};
+
 use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
 use super::{Activity, Admission, Answer, Found};
@@ -27,12 +29,15 @@ pub struct Decision {
 }
 
 /// Ground on which a request passes or not.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub enum Basis {
     /// The user's session, or the lack of one.
     Session,
     /// A slot for this request.
+    #[serde(skip)]
     Loan(Borrowed),
+    /// A slot for this request, which is kept for as long as requests usually take.
+    DetachedLoan,
     /// The session of the browser that left out its cookie.
     SameDevice,
     /// The request needs no slot.
@@ -40,30 +45,33 @@ pub enum Basis {
 }
 
 impl Decision {
-    fn pass(basis: Basis) -> Self {
+    /// Lets a request pass.
+    pub fn pass(basis: Basis) -> Self {
         let answer = UserStatus::new(State::Seated).into();
         Self { answer, basis }
     }
+}
 
-    /// Name in metrics and in the log.
-    pub fn name(&self) -> &'static str {
-        match self.basis {
-            Basis::Session => self.answer.state_name(),
-            Basis::Loan(_) => "borrowed",
-            Basis::SameDevice => "same-device",
-            Basis::Bypass => "bypass",
+impl Basis {
+    /// Name of an answer on this basis, in metrics and in the log.
+    pub fn name(&self, answer: &Answer) -> &'static str {
+        match self {
+            Self::Session => answer.state_name(),
+            Self::Loan(_) | Self::DetachedLoan => "borrowed",
+            Self::SameDevice => "same-device",
+            Self::Bypass => "bypass",
         }
     }
 
-    /// Returns the answer for a proxy that passes the request on by itself.
-    pub fn detach(self) -> Answer {
-        if let Basis::Loan(slot) = self.basis {
+    /// Lets a loan end by itself, because the gate won't see the end of its request.
+    pub fn detach(&mut self) {
+        if matches!(self, Self::Loan(_)) {
+            let loan = std::mem::replace(self, Self::DetachedLoan);
             tokio::spawn(async move {
                 tokio::time::sleep(ASSUMED_REQUEST).await;
-                drop(slot);
+                drop(loan);
             });
         }
-        self.answer
     }
 }
 
@@ -215,7 +223,7 @@ impl Admission {
     }
 
     /// Whether a browser that is in has left out its cookie, as it must for some requests.
-    fn is_of_seated_device(
+    pub fn is_of_seated_device(
         &self,
         front_end: &FrontEnd,
         user: &User,

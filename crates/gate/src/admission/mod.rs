@@ -8,12 +8,14 @@ mod credentials;
 mod decision;
 mod hints;
 mod invitations;
+mod keyed_hash;
 mod lending;
 mod observer;
 mod places;
 mod polls;
 mod portal;
 mod proof_of_work;
+mod questions;
 mod status_cache;
 mod statuses;
 mod token_map;
@@ -21,8 +23,11 @@ mod token_map;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use client::peers::Owner;
 use client::tokens::{Kind, TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer};
+
+use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
 use crate::rate_limits::{AddressLimiter, RateLimiter};
@@ -42,6 +47,7 @@ pub use answer::{Answer, TokenChange};
 pub use decision::{Basis, Decision};
 pub use observer::{Observed, Observer};
 pub use polls::max_pause_s;
+pub use questions::{Question, Reply, Standing};
 pub use status_cache::{CachedStatus, Openings, StatusCache};
 
 /// Longest time that a request with a seat from before a restart is held, until the coordinator confirms the seat.
@@ -49,6 +55,8 @@ pub use status_cache::{CachedStatus, Openings, StatusCache};
 const CONFIRM_WITHIN: Duration = Duration::from_millis(1_500);
 /// Interval at which a held request looks whether the seat is confirmed.
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
+/// Time within which every gate that is within reach has pulled a change of the seats.
+const PULLED_WITHIN: Duration = Duration::from_millis(250);
 /// Requests without cookies that pass on one session: per second, and at once.
 const PARTS: (u32, u32) = (10, 200);
 
@@ -83,7 +91,7 @@ pub struct Admission {
 }
 
 /// Whether a request shows that its user is there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Activity {
     /// The user is there. This keeps their place or session alive, and begins the session if it is their turn.
     User,
@@ -240,7 +248,19 @@ impl Admission {
         match retry_while(is_pending, || front_end.poll(token)).await {
             // Another gate may still have the place. If the user left here now, this gate would stop asking for it.
             Ok(QueueAnswer::Checking) | Err(TokenError::NotYet) => false,
-            Ok(_) => front_end.leave(token).is_ok(),
+            Ok(_) => {
+                let has_left = front_end.leave(token).is_ok();
+                // The user's next request may reach a gate whose copy still has the seat.
+                let peers = front_end.peers();
+                let (began, has_all) = (
+                    Instant::now(),
+                    peers.list().iter().all(|it| it.is_reachable),
+                );
+                let is_told = || has_all || began.elapsed() < PULLED_WITHIN;
+                let is_held = || unverified_id(token).is_some_and(|id| peers.holds(id));
+                retry_while(|is_pending| *is_pending, || is_held() && is_told()).await;
+                has_left
+            }
             Err(TokenError::AlreadyUsed) => !self.status_cache.is_cut_off(),
             Err(_) => true,
         }
@@ -333,7 +353,11 @@ impl Admission {
         };
         let remembered = self.places.get(person);
         let remembered = remembered.filter(|(id, _)| shown.is_none_or(|shown| shown.0 != *id));
+        // Another gate answers for its own users.
+        let is_elsewhere =
+            |token: &str| matches!(front_end.peers().owner(token), Some((_, Owner::Gate(_))));
         let found = if let Some((_, token)) = remembered
+            && !is_elsewhere(&token)
             && let Some(answer) = self.poll(asks, &token, None).await
         {
             let is_in_by_other = shown.is_some_and(|shown| shown.1) && !answer.is_in();

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use client::tokens::TOKEN_LIFE_S;
 
+use super::keyed_hash::KeyedHash;
 use crate::request::identity::Person;
 
 /// Maximum number of remembered people. Further people have one place for each browser, like users without
@@ -21,14 +22,15 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct PersonPlaces {
     inner: Mutex<Inner>,
+    hash: KeyedHash,
 }
 
 #[derive(Debug)]
 struct Inner {
-    /// By the person's key.
-    places: HashMap<[u8; 16], Place>,
+    /// By the keyed hash of the person's key.
+    places: HashMap<u128, Place>,
     /// The key of the person who has each place, by the place's id.
-    owners: HashMap<u64, [u8; 16]>,
+    owners: HashMap<u64, u128>,
     swept_at: Instant,
 }
 
@@ -48,6 +50,7 @@ impl Default for PersonPlaces {
         };
         Self {
             inner: Mutex::new(inner),
+            hash: KeyedHash::default(),
         }
     }
 }
@@ -55,25 +58,25 @@ impl Default for PersonPlaces {
 impl PersonPlaces {
     /// Returns the id and the token of a person's place.
     pub fn get(&self, person: &Person) -> Option<(u64, String)> {
-        let inner = self.lock();
-        let place = inner.places.get(&person.key)?;
+        let (key, inner) = (self.key(person), self.lock());
+        let place = inner.places.get(&key)?;
         Some((place.id, place.token.to_string()))
     }
 
     /// Whether a place belongs to another person.
     pub fn is_taken(&self, person: &Person, id: u64) -> bool {
-        self.lock().is_taken(person, id)
+        self.lock().is_taken(self.key(person), id)
     }
 
     /// Remembers the place of a person. A place that belongs to another person stays theirs.
     pub fn set(&self, person: &Person, id: u64, token: &str) {
-        let inner = &mut *self.lock();
+        let (key, inner) = (self.key(person), &mut *self.lock());
         let now = Instant::now();
         inner.sweep(now);
-        if inner.is_taken(person, id) {
+        if inner.is_taken(key, id) {
             return;
         }
-        if inner.places.len() >= MAX_PEOPLE && !inner.places.contains_key(&person.key) {
+        if inner.places.len() >= MAX_PEOPLE && !inner.places.contains_key(&key) {
             return;
         }
         let place = Place {
@@ -81,18 +84,22 @@ impl PersonPlaces {
             token: token.into(),
             seen_at: now,
         };
-        if let Some(previous) = inner.places.insert(person.key, place) {
+        if let Some(previous) = inner.places.insert(key, place) {
             inner.owners.remove(&previous.id);
         }
-        inner.owners.insert(id, person.key);
+        inner.owners.insert(id, key);
     }
 
     /// Forgets the place of a person who has given it up.
     pub fn remove(&self, person: &Person) {
-        let inner = &mut *self.lock();
-        if let Some(place) = inner.places.remove(&person.key) {
+        let (key, inner) = (self.key(person), &mut *self.lock());
+        if let Some(place) = inner.places.remove(&key) {
             inner.owners.remove(&place.id);
         }
+    }
+
+    fn key(&self, person: &Person) -> u128 {
+        self.hash.of(u128::from_be_bytes(person.key))
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -101,8 +108,8 @@ impl PersonPlaces {
 }
 
 impl Inner {
-    fn is_taken(&self, person: &Person, id: u64) -> bool {
-        self.owners.get(&id).is_some_and(|key| *key != person.key)
+    fn is_taken(&self, key: u128, id: u64) -> bool {
+        self.owners.get(&id).is_some_and(|owner| *owner != key)
     }
 
     fn sweep(&mut self, now: Instant) {
@@ -150,6 +157,12 @@ mod tests {
         assert_eq!(place(2), Some((20, "b".into())));
         let inner = places.lock();
         assert_eq!((inner.places.len(), inner.owners.len()), (1, 1));
+    }
+
+    #[test]
+    fn each_gate_keeps_another_hash_of_a_person() {
+        let [first, second] = [(); 2].map(|()| PersonPlaces::default().key(&person(1)));
+        assert_ne!(first, second);
     }
 
     #[test]

@@ -34,6 +34,10 @@ pub struct CachedStatus {
     pub queue: QueueStatus,
     /// The pool's first class, for users whose class is unknown.
     pub first_class: String,
+    /// Other gates of the region that answer, and those that don't.
+    pub peers: (u64, u64),
+    /// Slots that are held back for the copies of other gates.
+    pub held: u64,
     cached_at: Instant,
     /// When the coordinator last answered.
     connected_at: Instant,
@@ -52,12 +56,16 @@ impl StatusCache {
     pub fn refresh(&self, front_end: &FrontEnd) {
         let first_class = front_end.classes().into_iter().next().unwrap_or_default();
         let previous = self.get();
-        let status = CachedStatus::new(
+        let mut status = CachedStatus::new(
             previous.as_deref(),
             front_end.status(),
             first_class,
             Instant::now(),
         );
+        let peers = front_end.peers().list();
+        let reachable = peers.iter().filter(|peer| peer.is_reachable).count();
+        status.peers = (reachable as u64, (peers.len() - reachable) as u64);
+        status.held = front_end.peers().held();
         *self.latest.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(status));
     }
 
@@ -97,6 +105,8 @@ impl CachedStatus {
         Self {
             queue,
             first_class,
+            peers: (0, 0),
+            held: 0,
             cached_at: now,
             connected_at,
             leased_until,

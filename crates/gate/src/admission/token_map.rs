@@ -4,6 +4,8 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::keyed_hash::KeyedHash;
+
 /// Tokens in each of the two generations. A token in use moves to the newer one, so a flood of
 /// new keys pushes out only those that stay unused for this many others.
 const GENERATION: usize = 1 << 18;
@@ -12,7 +14,7 @@ const GENERATION_LIFE: Duration = Duration::from_secs(2 * 3_600);
 
 /// A bounded map from keys to tokens.
 #[derive(Debug, Default)]
-pub struct TokenMap(Mutex<Generations>);
+pub struct TokenMap(Mutex<Generations>, KeyedHash);
 
 #[derive(Debug, Default)]
 struct Generations {
@@ -29,6 +31,7 @@ impl TokenMap {
 
     /// Changes the token of a key. No other request sees the map meanwhile.
     pub fn update<T>(&self, key: u128, change: impl FnOnce(&mut Option<String>) -> T) -> T {
+        let key = self.1.of(key);
         let map = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut token = map.newer.remove(&key).or_else(|| map.older.remove(&key));
         let result = change(&mut token);

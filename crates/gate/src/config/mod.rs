@@ -26,6 +26,7 @@ pub use rule::{Action, Credential, Network, Rule};
 
 use error::{check_range, check_text};
 
+const MAX_ADDRESS_BYTES: usize = 200;
 const MAX_CLASS_RULES: u64 = 64;
 const MAX_RULES: u64 = 256;
 const MAX_CREDENTIALS: u64 = 8;
@@ -48,14 +49,17 @@ pub struct Config {
     pub cluster: Option<String>,
     /// TLS to the nodes.
     pub tls: Option<NodeTls>,
-    /// File with the keys that sign tickets, seats and invitations. Without it, these are valid only at this gate and
-    /// only until it stops.
+    /// File with the keys that sign tickets, seats and invitations. All gates of a region need the
+    /// same. Without it, tokens are valid only at this gate and only until it stops.
     pub keys: Option<PathBuf>,
-    /// Lease file. With it, a restarted gate resumes its lease, and users who were in stay in. Without it, they wait
-    /// until the old lease has expired.
+    /// Lease file. With it, a gate that starts again after a crash resumes its lease and its
+    /// sessions. Without it, the slots are stuck until the old lease has expired.
     pub lease_file: Option<PathBuf>,
     /// Address for users, and for proxies that ask about their requests.
     pub listen: SocketAddr,
+    /// Address at which the region's other gates reach `listen`, as host:port. By default, `listen`
+    /// itself; if that is every address, the one by which the gate reaches the nodes.
+    pub advertise: Option<String>,
     /// Address for operators: metrics and health checks.
     pub admin: SocketAddr,
     /// Address for Envoy's external authorization.
@@ -139,6 +143,12 @@ pub struct Https {
     pub key: PathBuf,
 }
 
+fn is_host_and_port(text: &str) -> bool {
+    let authority = text.parse::<http::uri::Authority>();
+    let has_both = |it: http::uri::Authority| !it.host().is_empty() && it.port_u16() > Some(0);
+    text.len() <= MAX_ADDRESS_BYTES && !text.contains('@') && authority.is_ok_and(has_both)
+}
+
 impl Default for Config {
     fn default() -> Self {
         let loopback = [
@@ -155,6 +165,7 @@ impl Default for Config {
             keys: None,
             lease_file: None,
             listen: (Ipv4Addr::UNSPECIFIED, 8080).into(),
+            advertise: None,
             admin: (Ipv4Addr::LOCALHOST, 9180).into(),
             ext_authz: None,
             upstream: None,
@@ -204,6 +215,14 @@ impl Config {
         }
         if needs_cluster && self.nodes.is_empty() {
             return Err(ConfigError::new("nodes", "none", "at least one host:port"));
+        }
+        if let Some(address) = self.advertise.as_ref().filter(|it| !is_host_and_port(it)) {
+            let expected = "host:port, such as gate-1.example:8080";
+            return Err(ConfigError::new(
+                "advertise",
+                format!("{address:?}"),
+                expected,
+            ));
         }
         check_range("poll_timeout_s", self.poll_timeout_s.into(), 30..=3_600)?;
         self.limits.validate()?;

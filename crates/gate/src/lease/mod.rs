@@ -4,6 +4,7 @@
 mod nodes;
 mod reopening;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
+use crate::region::own_url;
 use crate::waiting_room::WaitingRoom;
 
 pub use nodes::{NodesError, node_tls, nodes};
@@ -30,11 +32,13 @@ const READ_CAPACITY_EVERY: Duration = Duration::from_secs(10);
 pub async fn keep(
     config: Config,
     nodes: Nodes,
+    listen: SocketAddr,
     room: Arc<WaitingRoom>,
     lease_file: Option<LeaseFile>,
     stop: CancellationToken,
 ) {
-    let lease = take(&config, &nodes, lease_file.as_ref());
+    let listen = room.region.is_shared().then_some(listen);
+    let lease = take(&config, &nodes, listen, lease_file.as_ref());
     let Some(front_end) = stop.run_until_cancelled(lease).await else {
         return;
     };
@@ -82,9 +86,14 @@ pub async fn watch_capacity(
 }
 
 /// Takes a lease, and retries until the coordinator grants one.
-async fn take(config: &Config, nodes: &Nodes, lease_file: Option<&LeaseFile>) -> FrontEnd {
+async fn take(
+    config: &Config,
+    nodes: &Nodes,
+    listen: Option<SocketAddr>,
+    lease_file: Option<&LeaseFile>,
+) -> FrontEnd {
     loop {
-        match connect(config, nodes.clone(), lease_file).await {
+        match connect(config, nodes.clone(), listen, lease_file).await {
             Ok(front_end) => {
                 tracing::info!(name = front_end.name(), "the gate can admit users");
                 return front_end;
@@ -103,6 +112,7 @@ async fn take(config: &Config, nodes: &Nodes, lease_file: Option<&LeaseFile>) ->
 async fn connect(
     config: &Config,
     nodes: Nodes,
+    listen: Option<SocketAddr>,
     lease_file: Option<&LeaseFile>,
 ) -> Result<FrontEnd, ConnectError> {
     let mut builder = Holder::on(Ok(nodes))
@@ -118,6 +128,9 @@ async fn connect(
     }
     if let Some(file) = lease_file {
         builder = builder.lease_file(file.clone());
+    }
+    if let Some(listen) = listen {
+        builder = builder.gate_address(own_url(config, listen).await);
     }
     builder.front_end().await
 }

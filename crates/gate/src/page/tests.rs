@@ -134,10 +134,7 @@ fn content_security_policy_allows_the_pages_own_style_and_script() {
 #[test]
 fn statuses_read_well_in_french_and_english() {
     let waiting = text("waiting", "fr");
-    assert_eq!(
-        waiting.place,
-        "1\u{a0}340\u{a0}personnes sont devant vous à cette entrée."
-    );
+    assert_eq!(waiting.place, "1\u{a0}340\u{a0}personnes sont devant vous.");
     assert_eq!(
         waiting.wait,
         "Attente estimée\u{a0}: entre 6 et 11\u{a0}minutes."
@@ -145,7 +142,7 @@ fn statuses_read_well_in_french_and_english() {
     assert_eq!(waiting.tab, "1\u{a0}340\u{a0}devant vous\u{a0}– l’ENT");
     assert_eq!(
         text("waiting-first", "fr").place,
-        "Vous êtes parmi les premiers à cette entrée."
+        "Vous êtes parmi les premiers."
     );
     assert_eq!(
         text("waiting-first", "fr").wait,
@@ -153,7 +150,7 @@ fn statuses_read_well_in_french_and_english() {
     );
     assert_eq!(
         text("waiting-one", "en").place,
-        "One person is ahead of you at this entrance."
+        "One person is ahead of you."
     );
     assert_eq!(
         text("waiting-soon", "fr").wait,
@@ -166,7 +163,7 @@ fn statuses_read_well_in_french_and_english() {
     );
     assert_eq!(
         text("waiting-long", "en").place,
-        "28,412\u{a0}people are ahead of you at this entrance."
+        "28,412\u{a0}people are ahead of you."
     );
     assert_eq!(
         text("waiting-hour", "en").wait,

@@ -7,6 +7,7 @@ mod http_client;
 mod upstream;
 mod upstream_timeout;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use axum_reverse_proxy::{TunnelCancellation, TunnelGuard};
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::admission::{Basis, Decision};
+use crate::admission::{Basis, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::request::{PortalRequest, RequestKind, Target, User, host, peer};
 use crate::server::discard_body;
@@ -64,11 +65,11 @@ async fn pass(State(proxy): State<Proxy>, request: Request<Body>) -> Response {
     let (mut user, wanted) =
         room.requests
             .portal_request(peer(&parts), Some(&target), &parts.headers);
-    let Decision { answer, basis } = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
-    if !answer.is_in() {
+    let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
+    if !reply.answer.is_in() {
         discard_body(&parts.headers, body).await;
         let mut response =
-            room.turn_away(EntryPoint::Proxy, &answer, &user, &wanted, &parts.headers);
+            room.turn_away(EntryPoint::Proxy, &reply, &user, &wanted, &parts.headers);
         // RFC 9110, section 10.1.1. Without this, Apache waits for the body and answers 500.
         if parts.headers.contains_key(EXPECT) {
             let close = HeaderValue::from_static("close");
@@ -76,6 +77,7 @@ async fn pass(State(proxy): State<Proxy>, request: Request<Body>) -> Response {
         }
         return response;
     }
+    let Reply { answer, basis, .. } = reply;
     if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
         user.set_token(token.clone());
     }
@@ -137,12 +139,14 @@ fn keep_active(
                 Basis::Bypass => true,
                 // A forgotten tab must not keep a borrowed slot from users.
                 Basis::Loan(slot) => !(others_wait && wanted.action.is_some()) && slot.renew(),
-                Basis::Session | Basis::SameDevice => false,
+                Basis::Session | Basis::SameDevice | Basis::DetachedLoan => false,
             };
             if goes_on {
                 continue;
             }
-            let decision = Box::pin(room.admission.decide(&mut user, &wanted)).await;
+            let (wanted, explains) = (Cow::Borrowed(&wanted), false);
+            let question = Question::Decide { wanted, explains };
+            let decision = Box::pin(room.region.ask(&mut user, question)).await;
             if !decision.answer.is_in() {
                 return tunnel.cancel();
             }

@@ -7,8 +7,8 @@ mod portal_request;
 mod rules;
 mod user;
 
-use std::hash::{BuildHasher as _, RandomState};
-use std::net::SocketAddr;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::net::{IpAddr, SocketAddr};
 
 use axum::extract::connect_info::ConnectInfo;
 use axum::http::header::{HOST, USER_AGENT};
@@ -19,6 +19,7 @@ use client::tokens::{Kind, MAX_TOKEN_CHARS};
 pub use browser_headers::{accepted_languages, is_cross_origin};
 pub use cookies::{Cookies, across_sites};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
+use ring::digest;
 pub use rules::{Target, plain_path};
 pub use user::User;
 
@@ -48,8 +49,6 @@ pub struct RequestReader {
     is_framed: bool,
     rules: Vec<Rule>,
     credentials: Vec<Credential>,
-    /// SipHash with a random key, which never leaves this process.
-    hasher: RandomState,
 }
 
 impl RequestReader {
@@ -72,7 +71,6 @@ impl RequestReader {
             is_framed: !config.frame_origins.is_empty(),
             rules: config.rules.clone(),
             credentials: config.credentials.clone(),
-            hasher: RandomState::new(),
         })
     }
 
@@ -107,7 +105,7 @@ impl RequestReader {
             over_https,
             skip_cookie: is_page_asset(headers) || may_hide_cookie,
             cookie_crosses_sites: is_recent && (over_https || self.is_framed),
-            device: self.hasher.hash_one((address, headers.get(USER_AGENT))),
+            device: device(address, headers),
             credential: None,
         }
     }
@@ -145,8 +143,9 @@ impl RequestReader {
 
     fn credential(&self, target: Option<&Target<'_>>, headers: &HeaderMap) -> Option<u128> {
         let hash = |secret: &[u8]| {
-            let half = |nth: u8| u128::from(self.hasher.hash_one((nth, secret)));
-            (!secret.is_empty()).then(|| half(0) << 64 | half(1))
+            let hash = digest::digest(&digest::SHA256, secret);
+            let first = hash.as_ref().first_chunk().filter(|_| !secret.is_empty())?;
+            Some(u128::from_be_bytes(*first))
         };
         self.credentials.iter().find_map(|source| match source {
             Credential::Header(name) => hash(headers.get(name)?.as_bytes()),
@@ -184,6 +183,12 @@ pub struct TargetHeaders {
     pub host: &'static str,
     /// Header with the path and the query.
     pub uri: &'static str,
+}
+
+/// Hashes a user's address and browser. The gates of a region must get the same value.
+fn device(address: Option<IpAddr>, headers: &HeaderMap) -> u64 {
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    hasher.hash_one((address, headers.get(USER_AGENT)))
 }
 
 /// Returns the host that a request names.

@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use axum::http::header::REFERER;
 use axum::http::{HeaderMap, Method};
 
+use serde::{Deserialize, Serialize};
+
 use super::browser_headers::{is_anonymous_part, is_cross_site, is_navigation, is_same_origin};
 use crate::config::Action;
 
@@ -12,7 +14,7 @@ use crate::config::Action;
 pub const MAX_PATH_BYTES: usize = 8 << 10;
 
 /// A request to the portal, as the gate or a proxy received it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct PortalRequest {
     /// Path and query. It is safe to redirect a browser there.
     pub path: String,
@@ -31,11 +33,12 @@ pub struct PortalRequest {
     /// Whether a page reads something without any credentials.
     pub is_anonymous_part: bool,
     /// Kind of client and request, in metrics.
+    #[serde(skip)]
     pub label: &'static str,
 }
 
 /// Kind of a request. It decides the form of the gate's answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RequestKind {
     /// A browser that opens a page.
     Page,

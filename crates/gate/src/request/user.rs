@@ -2,10 +2,13 @@
 
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
+
 use super::identity::Person;
 
 /// The user who makes a request, as far as its headers tell.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct User {
     /// Address that the request comes from. If it is unknown, the limits by address don't apply.
     pub address: Option<IpAddr>,
@@ -25,9 +28,9 @@ pub struct User {
     pub skip_cookie: bool,
     /// Whether the browser gets a cookie that it also sends in frames and with other sites' forms.
     pub cookie_crosses_sites: bool,
-    /// Keyed hash of the address and the `User-Agent`. The computers of a classroom share it.
+    /// Hash of the address and the `User-Agent`. The computers of a classroom share it.
     pub device: u64,
-    /// Keyed hash of an app's own credential.
+    /// Hash of an app's own credential. A gate keeps only a keyed hash of it.
     pub credential: Option<u128>,
 }
 

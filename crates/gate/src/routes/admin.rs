@@ -30,7 +30,7 @@ impl Process for Monitored {
         let to_nodes = self.tls.as_ref().and_then(tls::Client::certificate_expires);
         let to_users = self.https.as_ref().and_then(|https| https.expires());
         metrics(
-            [&room.pool, &room.region],
+            [&room.pool, &room.region_name],
             &room.answers,
             room.status_cache.get().as_deref(),
             to_nodes.into_iter().chain(to_users).min(),
@@ -42,12 +42,15 @@ impl Process for Monitored {
     /// Whether a load balancer should send users to this gate.
     async fn ready(&self) -> Result<(), String> {
         let why = match self.room.status_cache.get() {
-            _ if self.stop.is_cancelled() => "the gate is stopping",
+            _ if self.stop.is_cancelled() || self.room.region.is_retiring() => {
+                "the gate is stopping"
+            }
             None if self.room.admission.observer.is_some() => return Ok(()),
             None => "the coordinator hasn't granted a lease yet",
             Some(status) if status.queue.lease.superseded => {
                 "another gate with the same name has taken over the lease; give each gate its own name"
             }
+            Some(_) if !self.room.region.is_warm() => "the gate is copying the other gates' seats",
             Some(_) => return Ok(()),
         };
         Err(why.into())

@@ -16,7 +16,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::openapi::ApiInfo;
-use crate::admission::{Activity, Answer};
+use crate::admission::{Activity, Answer, Question};
 use crate::metrics::EntryPoint;
 use crate::request::{User, is_token};
 use crate::responses::{StatusBody, no_store, status_response};
@@ -113,8 +113,12 @@ pub fn document() -> String {
     ),
 )]
 async fn arrive(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
-    let user = room.user(&parts).without_tokens();
-    let answer = room.admission.check(&user, Activity::User).await;
+    let mut user = room.user(&parts).without_tokens();
+    let answer = room
+        .region
+        .ask(&mut user, Question::Check(Activity::User))
+        .await
+        .answer;
     room.record(EntryPoint::Api, &answer, &user);
     respond(&room, &answer)
 }
@@ -136,10 +140,10 @@ async fn arrive(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> 
     ),
 )]
 async fn ticket(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
-    let Some(user) = user_by_bearer(&room, &parts) else {
+    let Some(mut user) = user_by_bearer(&room, &parts) else {
         return unauthorized(NO_TOKEN);
     };
-    let answer = room.admission.check_or_arrive(&user).await;
+    let answer = room.region.ask(&mut user, Question::Arrive).await.answer;
     room.record(EntryPoint::Api, &answer, &user);
     match answer {
         Answer::Invitation(_) => unauthorized("the token is invalid or has expired; arrive again"),
@@ -159,15 +163,15 @@ async fn ticket(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> 
     ),
 )]
 async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
-    let Some(user) = user_by_bearer(&room, &parts) else {
+    let Some(mut user) = user_by_bearer(&room, &parts) else {
         return unauthorized(NO_TOKEN);
     };
-    let status = room.admission.leave(&user).await;
-    if status.state.is_gone() {
+    let answer = room.region.ask(&mut user, Question::Leave).await.answer;
+    if answer.is_gone() {
         return no_store(StatusCode::NO_CONTENT.into_response());
     }
     let code = StatusCode::SERVICE_UNAVAILABLE;
-    status_response(&room.admission, code, &status.into())
+    status_response(&room.admission, code, &answer)
 }
 
 /// Ask for the status of the gate.
@@ -183,7 +187,7 @@ async fn status(State(room): State<Arc<WaitingRoom>>) -> Response {
     if room.admission.observer.is_some() {
         let status = GateStatus {
             pool: room.pool.clone(),
-            region: room.region.clone(),
+            region: room.region_name.clone(),
             mode: mode_name(Mode::Open),
             reason: String::new(),
             walk_in: true,
@@ -198,7 +202,7 @@ async fn status(State(room): State<Arc<WaitingRoom>>) -> Response {
     let queue = &cached.queue;
     let status = GateStatus {
         pool: room.pool.clone(),
-        region: room.region.clone(),
+        region: room.region_name.clone(),
         mode: mode_name(queue.modes.mode),
         reason: queue.modes.reason.clone(),
         walk_in: queue.walk_in,

@@ -3,6 +3,7 @@
 //! nginx and HAProxy read only the status of `/preau/auth`. If it isn't 2xx, they pass on the answer of `/preau/wait`.
 //! Traefik and Caddy ask `/preau/forward`, and pass on its answer if it isn't 2xx.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::Router;
@@ -11,7 +12,7 @@ use axum::http::{StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get};
 
-use crate::admission::Answer;
+use crate::admission::{Answer, Question};
 use crate::metrics::EntryPoint;
 use crate::request::{PortalRequest, TargetHeaders, User, peer};
 use crate::responses::no_store;
@@ -44,7 +45,7 @@ async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
     let answer = room
         .decide(EntryPoint::Auth, &mut user, &wanted)
         .await
-        .detach();
+        .answer;
     if answer.is_in() {
         return let_through(&room, StatusCode::NO_CONTENT, &answer, &user);
     }
@@ -57,8 +58,11 @@ async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Respons
     let Some((mut user, wanted, parts)) = read(&room, request, &ORIGINAL).await else {
         return missing(ORIGINAL.uri);
     };
-    let answer = room.admission.explain(&mut user, &wanted).await;
-    room.turn_away(EntryPoint::Wait, &answer, &user, &wanted, &parts.headers)
+    let reply = room
+        .region
+        .ask(&mut user, Question::Explain(Cow::Borrowed(&wanted)))
+        .await;
+    room.turn_away(EntryPoint::Wait, &reply, &user, &wanted, &parts.headers)
 }
 
 /// Answers 200 if the request may pass. Otherwise, the answer is for the user.
@@ -67,10 +71,10 @@ async fn forward(State(room): State<Arc<WaitingRoom>>, request: Request) -> Resp
         return missing(FORWARDED.uri);
     };
     let entry = EntryPoint::Forward;
-    let answer = room.decide(entry, &mut user, &wanted).await.detach();
-    match answer.is_in() {
-        true => let_through(&room, StatusCode::OK, &answer, &user),
-        false => room.turn_away(entry, &answer, &user, &wanted, &parts.headers),
+    let reply = room.decide(entry, &mut user, &wanted).await;
+    match reply.answer.is_in() {
+        true => let_through(&room, StatusCode::OK, &reply.answer, &user),
+        false => room.turn_away(entry, &reply, &user, &wanted, &parts.headers),
     }
 }
 

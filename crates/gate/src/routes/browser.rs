@@ -12,7 +12,7 @@ use axum::{Json, Router};
 use serde::Serialize;
 
 use super::parameters::Parameters;
-use crate::admission::{Activity, Answer};
+use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::page::{Banner, SESSION_JS, StatusText};
 use crate::request::{User, accepted_languages, is_cross_origin};
@@ -44,12 +44,12 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
 async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
-    let user = User {
+    let mut user = User {
         class: room.requests.class(&parts.headers, to),
         work: parameters.work.clone(),
         ..room.user(&parts)
     };
-    let answer = room.admission.check_or_enter(&user).await;
+    let answer = room.region.ask(&mut user, Question::Enter).await.answer;
     room.record(EntryPoint::Page, &answer, &user);
     let page = |status: &UserStatus| {
         let mut status = status.clone();
@@ -94,7 +94,7 @@ struct PollBody {
 /// Answers a poll of the page with the user's status as text.
 async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
-    let user = User {
+    let mut user = User {
         class: room.requests.class(&parts.headers, parameters.to()),
         ..room.user(&parts)
     };
@@ -103,14 +103,13 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         None => Activity::User,
     };
     let joins = parameters.join.is_some() && !is_cross_origin(&parts.headers);
-    let answer = match joins {
-        true => room.admission.check_or_rejoin(&user).await,
-        false => room.admission.check(&user, activity).await,
+    let is_elsewhere = parameters.join.as_deref() == Some("elsewhere");
+    let form_path = is_elsewhere.then(|| parameters.to().to_owned());
+    let question = match joins {
+        true => Question::Rejoin { form_path },
+        false => Question::Check(activity),
     };
-    if parameters.join.as_deref() == Some("elsewhere") && joins {
-        room.admission.expect_form(&user, &answer, parameters.to());
-    }
-    let idle = room.admission.idle_left(&user, &answer);
+    let Reply { answer, idle, .. } = room.region.ask(&mut user, question).await;
     room.record(EntryPoint::Page, &answer, &user);
     let status = match &answer {
         Answer::Status(status, _) => status.clone(),
@@ -138,13 +137,13 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     if is_cross_origin(&parts.headers) {
         return cross_origin();
     }
-    let user = room.user(&parts);
-    let status = room.admission.leave(&user).await;
-    if !status.state.is_gone() {
+    let mut user = room.user(&parts);
+    let answer = room.region.ask(&mut user, Question::Leave).await.answer;
+    if !answer.is_gone() {
         // The gate can't give it up right now. The page of the session says why, and has the same button.
         return see_other(SESSION_PATH);
     }
-    let mut response = see_other(&format!("{SESSION_PATH}?left={}", status.state.name()));
+    let mut response = see_other(&format!("{SESSION_PATH}?left={}", answer.state_name()));
     room.delete_cookie(&mut response, &user);
     response
 }
@@ -161,11 +160,19 @@ async fn queue_again(
     }
     let to = parameters.to();
     let mut user = room.user(&parts);
-    let mut answer = room.admission.check(&user, Activity::User).await;
+    let mut answer = room
+        .region
+        .ask(&mut user, Question::Check(Activity::User))
+        .await
+        .answer;
     let was_gone = answer.is_gone();
     if was_gone {
         user = user.without_tokens();
-        answer = room.admission.check(&user, Activity::User).await;
+        answer = room
+            .region
+            .ask(&mut user, Question::Check(Activity::User))
+            .await
+            .answer;
     }
     room.record(EntryPoint::Page, &answer, &user);
     let has_place = |status: &UserStatus| status.state.is_in() || status.state.is_queued();
@@ -233,8 +240,12 @@ fn cross_origin() -> Response {
 /// Shows the page of the session: the time left, and a button to end it.
 async fn session(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
-    let user = room.user(&parts);
-    let answer = room.admission.check(&user, Activity::Background).await;
+    let mut user = room.user(&parts);
+    let answer = room
+        .region
+        .ask(&mut user, Question::Check(Activity::Background))
+        .await
+        .answer;
     room.record(EntryPoint::Page, &answer, &user);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
     let status = match (answer, parameters.left.as_deref()) {

@@ -159,20 +159,17 @@ impl Authorization for ExtAuthz {
         };
         let peer = peer.map(|ip| (ip, 0).into());
         let (mut user, wanted) = room.requests.portal_request(peer, Some(&target), &headers);
-        let answer = room
-            .decide(EntryPoint::Envoy, &mut user, &wanted)
-            .await
-            .detach();
-        let (code, verdict) = if answer.is_in() {
+        let reply = room.decide(EntryPoint::Envoy, &mut user, &wanted).await;
+        let (code, verdict) = if reply.answer.is_in() {
             let mut response = HttpResponse::default();
-            room.set_cookie(&mut response, &answer, &user);
+            room.set_cookie(&mut response, &reply.answer, &user);
             let response_headers_to_add = header_options(response.headers());
             let ok = v3::OkHttpResponse {
                 response_headers_to_add,
             };
             (OK, Verdict::OkResponse(ok))
         } else {
-            let response = room.turn_away(EntryPoint::Envoy, &answer, &user, &wanted, &headers);
+            let response = room.turn_away(EntryPoint::Envoy, &reply, &user, &wanted, &headers);
             let denied = denied_response(response).await;
             (PERMISSION_DENIED, Verdict::DeniedResponse(denied))
         };

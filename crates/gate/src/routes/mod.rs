@@ -1,4 +1,4 @@
-//! Endpoints of the gate, by who asks: browsers, apps, proxies, Envoy and operators.
+//! Endpoints of the gate, by who asks: browsers, apps, proxies, Envoy, other gates and operators.
 
 pub mod admin;
 pub mod api;
@@ -7,6 +7,7 @@ mod browser;
 pub mod ext_authz;
 mod openapi;
 mod parameters;
+mod peer;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,10 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns a router for all paths below `/preau`. It accepts bodies of at most `body_bytes`.
 pub fn router(room: &Arc<WaitingRoom>, body_bytes: usize) -> Router {
-    let router = Router::new().merge(browser::router()).merge(api::router());
+    let router = Router::new()
+        .merge(browser::router())
+        .merge(api::router())
+        .merge(peer::router());
     router
         .layer(DefaultBodyLimit::max(body_bytes))
         .layer(map_request(async |request: Request| {

@@ -57,7 +57,8 @@ struct Remove {
     /// Remove it from this pool only.
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// Free its slots at once. If it still runs, more users than the capacity can be in.
+    /// Free its slots at once, or pass a gate's on to another gate. If it still runs, more users
+    /// than the capacity can be in.
     #[arg(long)]
     stopped: bool,
     #[command(flatten)]
@@ -158,7 +159,7 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
     output.show(&removed, |r| {
         let slots = thousands(r.slots);
         let freed = match args.stopped {
-            true => format!("{slots} slots are free"),
+            true => format!("{slots} slots are free, or go to another gate with their users"),
             false => format!("its leases expire, which frees {slots} slots"),
         };
         format!("holder {:?} removed; {freed}", r.holder)

@@ -141,10 +141,13 @@ async fn play(
     };
     let portal = Portal::start(&cluster, crowd).await?;
     eprintln!("{open}");
-    eprintln!("Demo portal with a waiting room: {}", portal.address());
+    let mut gates = portal.addresses();
+    let first_gate = gates.remove(0);
+    eprintln!("Demo portal with a waiting room: {first_gate}");
+    eprintln!("The same through its other gates: {}", gates.join(" "));
     let pages = Pages {
         console: console.address().to_owned(),
-        portal: portal.address(),
+        portal: first_gate,
         began,
     };
     let outcome = load.run(addresses, pages, output, end).await;

@@ -1,4 +1,4 @@
-//! A small demo portal with a waiting room in front of it, and simulated browsers that queue there.
+//! A small demo portal with three gates in front of it, and simulated browsers that queue there.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -6,7 +6,9 @@ use std::time::Duration;
 use axum::Router;
 use axum::response::Html;
 use crowd::{Crowd, Running};
+use futures_util::future::join_all;
 use gate::{Config, Gate};
+use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
@@ -14,8 +16,8 @@ use crate::budget_file::Budget;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
-/// Port of the waiting room, if it is free.
-const PORT: u16 = 8_080;
+/// Ports of the gates, if they are free.
+const PORTS: [u16; 3] = [8_080, 8_081, 8_082];
 /// The portal has so few sessions that you have to wait, and they are so short that you get in.
 const BUDGET: &str = r#"
 [[pool]]
@@ -42,7 +44,8 @@ const SESSION: (Duration, Duration) = (Duration::from_secs(5), Duration::from_se
 
 /// The portal and its waiting room.
 pub struct Portal {
-    gate: Gate,
+    gates: Vec<Gate>,
+    _keys: NamedTempFile,
     site: JoinHandle<()>,
     /// Dropping it stops the browsers.
     _crowd: Option<Running>,
@@ -57,32 +60,47 @@ impl Portal {
         cluster.configure(budget.changes(), 0).await?;
         let (site, address) = serve_site().await?;
         let mut config = Config::new("portal", "here", cluster.addresses());
-        config.listen = preferred_address(PORT).await;
+        let keys =
+            key_file().map_err(|why| Failure::operation(format!("the demo's keys: {why}")))?;
+        config.keys = Some(keys.path().to_owned());
         config.admin = (Ipv4Addr::LOCALHOST, 0).into();
         config.upstream = Some(format!("http://{address}"));
         config.page.service = "Portail de démonstration".into();
-        let gate = Gate::start(config).await?;
+        let mut gates = Vec::new();
+        for (nth, port) in (1..).zip(PORTS) {
+            config.name = Some(format!("gate-{nth}"));
+            config.listen = preferred_address(port).await;
+            gates.push(Gate::start(config.clone()).await?);
+        }
         let crowd = match crowd {
             0 => None,
-            users => Some(send_crowd(&gate, users)?),
+            users => Some(send_crowd(&gates[0], users)?),
         };
         Ok(Self {
-            gate,
+            gates,
+            _keys: keys,
             site,
             _crowd: crowd,
         })
     }
 
-    /// Returns the waiting room's address.
-    pub fn address(&self) -> String {
-        format!("http://{}/", self.gate.listen())
+    /// Returns the address of each gate.
+    pub fn addresses(&self) -> Vec<String> {
+        let address = |gate: &Gate| format!("http://{}/", gate.listen());
+        self.gates.iter().map(address).collect()
     }
 
     /// Stops both.
     pub async fn shutdown(self) {
-        self.gate.shutdown().await;
+        join_all(self.gates.into_iter().map(Gate::shutdown)).await;
         self.site.abort();
     }
+}
+
+fn key_file() -> Result<NamedTempFile, Box<dyn std::error::Error>> {
+    let file = NamedTempFile::new()?;
+    std::fs::write(file.path(), client::keys::new_key(1)?)?;
+    Ok(file)
 }
 
 fn send_crowd(gate: &Gate, users: usize) -> Result<Running, Failure> {

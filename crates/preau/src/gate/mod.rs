@@ -21,7 +21,8 @@ use crate::toml_file;
 /// proxy (nginx, Traefik, Caddy, HAProxy, Apache or Envoy) asks it which requests to let through. With --upstream, the gate
 /// is the proxy itself.
 ///
-/// A gate that restarts with the same --name, --keys and --lease-file keeps every session and every place in the queue.
+/// Gates with the same --keys serve each other's users, and one that stops hands its users over. A
+/// gate that is alone or has crashed keeps them if it restarts with its --name and --lease-file.
 /// SIGTERM or Ctrl-C stops it, and SIGHUP reloads certificates and keys. The log goes to stderr.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

@@ -20,9 +20,6 @@ pub enum IdentityError {
         /// Content that the gate expects.
         expected: String,
     },
-    /// The operating system provides no random numbers.
-    #[error("identity: the operating system provides no random numbers")]
-    NoRandom,
     /// The token is too long.
     #[error("the identity token is longer than {MAX_TOKEN_BYTES} bytes")]
     TooLong,
@@ -48,7 +45,7 @@ impl IdentityError {
     pub fn reason(&self) -> &'static str {
         match self {
             Self::TooLong => "too-long",
-            Self::NoKey | Self::File { .. } | Self::NoRandom => "unknown-key",
+            Self::NoKey | Self::File { .. } => "unknown-key",
             Self::NotBefore => "malformed",
             Self::NoSubject => "missing-claim",
             Self::TooMany => "rate-limit",

@@ -42,9 +42,9 @@ fn person_is_the_same_whichever_key_signs_and_whichever_header_has_the_token() {
         .person(&bearer(RSA_TOKEN))
         .unwrap()
         .unwrap();
-    assert_ne!(
+    assert_eq!(
         elsewhere.key, person.key,
-        "the key of a person differs between gates"
+        "all gates know a person by the same key"
     );
 }
 

@@ -4,8 +4,8 @@ use std::sync::{PoisonError, RwLock};
 
 use axum::http::HeaderMap;
 use jsonwebtoken::{Validation, decode};
-use ring::hmac;
-use serde::Deserialize;
+use ring::digest;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::error::{IdentityError, MAX_TOKEN_BYTES};
@@ -20,9 +20,11 @@ const MAX_TOKENS: usize = 3;
 pub const LEEWAY_S: u64 = 30;
 
 /// A person, as the portal's login identifies them.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Person {
-    /// Keyed hash of the issuer and the subject. The gate doesn't keep these themselves.
+    /// Hash of the issuer and the subject, the same at every gate. A gate keeps only a keyed hash
+    /// of it.
     pub key: [u8; 16],
     /// The person's priority class in the pool.
     pub class: Option<String>,
@@ -37,7 +39,6 @@ pub struct Person {
 pub struct Identity {
     config: IdentityConfig,
     keys: RwLock<Keys>,
-    hash_key: hmac::Key,
 }
 
 #[derive(Debug, Deserialize)]
@@ -56,11 +57,8 @@ impl Identity {
     /// # Errors
     /// If the file can't be read or contains no usable key.
     pub fn new(config: &IdentityConfig) -> Result<Self, IdentityError> {
-        let random = ring::rand::SystemRandom::new();
-        let hash_key = hmac::Key::generate(hmac::HMAC_SHA256, &random);
         Ok(Self {
             keys: RwLock::new(Keys::read(config)?),
-            hash_key: hash_key.map_err(|_| IdentityError::NoRandom)?,
             config: config.clone(),
         })
     }
@@ -120,14 +118,14 @@ impl Identity {
         if claims.sub.is_empty() {
             return Err(IdentityError::NoSubject);
         }
-        let mut hash = hmac::Context::with_key(&self.hash_key);
+        let mut hash = digest::Context::new(&digest::SHA256);
         // The length separates the issuer from the subject. Otherwise, `ab` + `c` and `a` + `bc` would have the same
         // hash.
         hash.update(&claims.iss.len().to_be_bytes());
         hash.update(claims.iss.as_bytes());
         hash.update(claims.sub.as_bytes());
         let mut key = [0; 16];
-        key.copy_from_slice(&hash.sign().as_ref()[..16]);
+        key.copy_from_slice(&hash.finish().as_ref()[..16]);
         let claim = find_claim(&claims.others, &self.config.class_claim);
         let values = match claim {
             Some(Value::Array(values)) => values.as_slice(),

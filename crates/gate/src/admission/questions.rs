@@ -1,0 +1,182 @@
+//! The questions about a user that a gate answers: for its own endpoints, and for other gates.
+
+use std::borrow::Cow;
+
+use client::FrontEnd;
+use client::tokens::{Kind, unverified_id};
+use serde::{Deserialize, Serialize};
+
+use super::{Activity, Admission, Answer, Basis, Decision};
+use crate::request::identity::Person;
+use crate::request::{PortalRequest, RequestKind, User};
+
+/// A question about a user.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Question<'a> {
+    /// May a request reach the portal? `explains` says that a refusal goes to the user.
+    Decide {
+        wanted: Cow<'a, PortalRequest>,
+        explains: bool,
+    },
+    /// What does the user of a request that was just refused get?
+    Explain(Cow<'a, PortalRequest>),
+    /// See [`Admission::check`].
+    Check(Activity),
+    /// See [`Admission::check_or_arrive`].
+    Arrive,
+    /// See [`Admission::check_or_enter`].
+    Enter,
+    /// See [`Admission::check_or_rejoin`]. The browser may be about to repeat another site's form.
+    Rejoin { form_path: Option<String> },
+    /// See [`Admission::leave`].
+    Leave,
+}
+
+/// The reply to a [`Question`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Reply {
+    /// How the user stands, and their new token.
+    pub answer: Answer,
+    /// Ground on which a request passes.
+    pub basis: Basis,
+    /// Set if a refused submission may still get a slot: whether its script should repeat it now.
+    pub repeats_late: Option<bool>,
+    /// Whether the user has yet to learn that their form reached the portal after their session.
+    pub is_delivered: bool,
+    /// Seconds until the session ends if the user stays idle, and whether to warn them.
+    pub idle: Option<(u32, bool)>,
+    /// Whether the person has another place than this gate remembered.
+    pub is_new_place: bool,
+}
+
+/// The place of a person or an app at this very gate. The best one is the least.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Standing {
+    waits: bool,
+    second: u32,
+    /// Id of the place.
+    pub id: u64,
+}
+
+impl From<Decision> for Reply {
+    fn from(Decision { answer, basis }: Decision) -> Self {
+        Self {
+            answer,
+            basis,
+            repeats_late: None,
+            is_delivered: false,
+            idle: None,
+            is_new_place: false,
+        }
+    }
+}
+
+impl Admission {
+    /// Answers a question at this gate.
+    pub async fn reply(&self, user: &mut User, question: &Question<'_>) -> Reply {
+        let place = |user: &User| Some(self.places.get(user.person.as_ref()?)?.0);
+        let before = place(user);
+        let mut reply = match question {
+            Question::Decide { wanted, .. } => Reply::from(self.decide(user, wanted).await),
+            // Boxed, so that the requests of seated users don't carry its large state.
+            question => Box::pin(self.reply_with_status(user, question)).await,
+        };
+        if let Question::Explain(wanted)
+        | Question::Decide {
+            wanted,
+            explains: true,
+        } = question
+            && !reply.answer.is_in()
+        {
+            match (wanted.kind, &reply.answer) {
+                (RequestKind::Other, _) if self.may_submit_late(user, wanted) => {
+                    reply.repeats_late = Some(self.count_repeat(user, wanted));
+                }
+                (RequestKind::Page, Answer::Status(..)) => {
+                    reply.is_delivered = self.take_delivery(user);
+                }
+                _ => {}
+            }
+        }
+        reply.is_new_place = place(user).is_some_and(|after| Some(after) != before);
+        reply
+    }
+
+    async fn reply_with_status(&self, user: &mut User, question: &Question<'_>) -> Reply {
+        let answer = match question {
+            Question::Explain(wanted) | Question::Decide { wanted, .. } => {
+                self.explain(user, wanted).await
+            }
+            Question::Check(activity) => self.check(user, *activity).await,
+            Question::Arrive => self.check_or_arrive(user).await,
+            Question::Enter => self.check_or_enter(user).await,
+            Question::Rejoin { .. } => self.check_or_rejoin(user).await,
+            Question::Leave => self.leave(user).await.into(),
+        };
+        if let Question::Rejoin {
+            form_path: Some(path),
+        } = question
+        {
+            self.expect_form(user, &answer, path);
+        }
+        Reply {
+            idle: self.idle_left(user, &answer),
+            ..Decision::from(answer).into()
+        }
+    }
+
+    /// Returns the queue and its lease; `None` before the first lease.
+    pub fn front_end(&self) -> Option<&FrontEnd> {
+        self.front_end.get()
+    }
+
+    /// Whether a user's best token is a seat that this gate honours, and knows to be theirs. The
+    /// signature is verified later.
+    pub fn is_plainly_in(&self, front_end: &FrontEnd, user: &User) -> bool {
+        let kept = || self.by_credential.get(user.credential?);
+        let id = match user.tokens.first() {
+            Some(token) => unverified_id(token),
+            None => kept().and_then(|token| unverified_id(&token)),
+        };
+        let is_theirs = |id, person| self.places.get(person).is_some_and(|place| place.0 == id);
+        id.is_some_and(|id| {
+            front_end.is_seated(id) && user.person.as_ref().is_none_or(|who| is_theirs(id, who))
+        })
+    }
+
+    /// Returns the token that this gate remembers for a user's person or credential.
+    pub fn remembered(&self, user: &User) -> Option<String> {
+        let place = user.person.as_ref().and_then(|who| self.places.get(who));
+        let kept = || self.by_credential.get(user.credential?);
+        place.map(|(_, token)| token).or_else(kept)
+    }
+
+    /// Remembers a token for a user's person and credential.
+    pub fn remember_for(&self, front_end: &FrontEnd, user: &User, token: &str) {
+        if let Some(person) = &user.person {
+            self.remember(front_end, person, token);
+        }
+        if let Some(credential) = user.credential {
+            self.by_credential
+                .update(credential, |kept| *kept = Some(token.to_owned()));
+        }
+    }
+
+    /// Returns the place that a user's person or credential has at this very gate.
+    pub fn standing(&self, front_end: &FrontEnd, user: &User) -> Option<Standing> {
+        let token = self.remembered(user);
+        let id = unverified_id(&token.filter(|token| Kind::of(token) != Some(Kind::Invitation))?)?;
+        let (is_in, second) = front_end.peers().standing(id)?;
+        let waits = !is_in;
+        Some(Standing { waits, second, id })
+    }
+
+    /// Gives up a person's place, because they have a better one at another gate.
+    pub fn give_up_place(&self, front_end: &FrontEnd, person: &Person, id: u64) {
+        if let Some((_, token)) = self.places.get(person).filter(|place| place.0 == id) {
+            // This fails only if the place is gone already.
+            let _ = front_end.leave(&token);
+            self.places.remove(person);
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! What gates ask each other, and how a gate answers.
+
+use std::borrow::Cow;
+
+use client::FrontEnd;
+use client::peers::{Changes, Pull};
+use client::queue::ForeignToken;
+use serde::{Deserialize, Serialize};
+
+use super::Region;
+use crate::admission::{Question, Reply, Standing};
+use crate::request::identity::Person;
+use crate::request::{PortalRequest, User};
+
+/// A message to another gate, as JSON. A gate refuses a kind that it doesn't know.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Message<'a> {
+    /// Asks for the changes of the gate's seats.
+    Pull(Cow<'a, Pull>),
+    /// Asks about a user of the gate.
+    Ask {
+        user: Cow<'a, User>,
+        question: Cow<'a, Question<'a>>,
+        /// The token that the sender remembers for the user's person or credential.
+        remembered: Option<String>,
+        /// Whether the gate must answer by itself.
+        is_final: bool,
+    },
+    /// Asks whether the gate has taken over the user with this id, or has a copy of their seat.
+    Knows(u64),
+    /// Asks for the place of a user's person or credential at the gate.
+    Standing(Cow<'a, User>),
+    /// Says that a person has a better place than the one with this id.
+    GiveUp(Person, u64),
+    /// Asks whether a request without a cookie is from a browser that is in.
+    Vouch(Cow<'a, User>, Cow<'a, PortalRequest>),
+    /// Passes on waiting users, because the sender retires.
+    TakeOver(Cow<'a, [ForeignToken]>),
+}
+
+/// The reply to a [`Message`].
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Response {
+    Changes(Changes),
+    /// With the token that the user has afterwards.
+    Reply(Reply, Option<String>),
+    Standing(Standing),
+    Yes,
+    No,
+}
+
+impl Region {
+    /// Answers the text of a message; `None` if it is unreadable.
+    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Vec<u8>> {
+        let response = self
+            .respond(front_end, serde_json::from_slice(text).ok()?)
+            .await;
+        serde_json::to_vec(&response).ok()
+    }
+
+    pub(super) async fn respond(&self, front_end: &FrontEnd, message: Message<'_>) -> Response {
+        let (admission, peers) = (&self.admission, front_end.peers());
+        let yes_if = |is_so| if is_so { Response::Yes } else { Response::No };
+        match message {
+            Message::Pull(pull) => peers
+                .answer_pull(&pull)
+                .map_or(Response::No, Response::Changes),
+            Message::Ask {
+                user,
+                question,
+                remembered,
+                is_final,
+            } => {
+                let mut user = user.into_owned();
+                if let Some(token) = remembered.filter(|_| admission.remembered(&user).is_none()) {
+                    admission.remember_for(front_end, &user, &token);
+                }
+                let target = match is_final {
+                    true => None,
+                    false => self
+                        .find_owner(front_end, &user)
+                        .await
+                        .and_then(|it| it.gate),
+                };
+                let mut reply = self
+                    .ask_at(front_end, target, true, &mut user, &question)
+                    .await;
+                reply.basis.detach();
+                let token = reply.answer.token_of(&user).cloned();
+                Response::Reply(reply, token)
+            }
+            Message::Knows(id) => yes_if(peers.knows(id) || front_end.is_seated(id)),
+            Message::Standing(user) => admission
+                .standing(front_end, &user)
+                .map_or(Response::No, Response::Standing),
+            Message::GiveUp(person, id) => {
+                admission.give_up_place(front_end, &person, id);
+                Response::Yes
+            }
+            Message::Vouch(user, wanted) => {
+                yes_if(admission.is_of_seated_device(front_end, &user, &wanted))
+            }
+            Message::TakeOver(users) => {
+                peers.take_over(&users);
+                Response::Yes
+            }
+        }
+    }
+}

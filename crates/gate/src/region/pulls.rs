@@ -1,0 +1,88 @@
+//! Keeps this gate's copies of the other gates' seats up to date.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use client::FrontEnd;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::messages::{Message, Response};
+use super::{LOOK_EVERY, Region};
+
+/// Pause between two pulls from one gate: usually, and while a slot waits for the next one.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(5));
+/// A gate that takes longer to answer counts as out of reach.
+const PULL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Longest time for which a new gate isn't ready, because it lacks the others' seats.
+const WARM_WITHIN: Duration = Duration::from_secs(3);
+
+impl Region {
+    /// Pulls from each gate that the cluster lists. Ends only if one of those tasks panics.
+    pub async fn keep_copies(self: Arc<Self>) {
+        let (mut tasks, mut pulled) = (JoinSet::new(), BTreeSet::new());
+        let mut leased = None;
+        loop {
+            while let Some(ended) = tasks.try_join_next() {
+                let Ok(issuer) = ended else { return };
+                pulled.remove(&issuer);
+            }
+            if let Some(front_end) = self.admission.front_end() {
+                let peers = front_end.peers();
+                for peer in peers
+                    .list()
+                    .into_iter()
+                    .filter(|peer| pulled.insert(peer.issuer))
+                {
+                    tasks.spawn(Arc::clone(&self).pull_from(peer.issuer));
+                }
+                let is_late = leased.get_or_insert_with(Instant::now).elapsed() >= WARM_WITHIN;
+                self.is_warm
+                    .fetch_or(is_late || peers.has_all_copies(), Relaxed);
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// Pulls from a gate for as long as it is listed, and then returns it.
+    async fn pull_from(self: Arc<Self>, issuer: u32) -> u32 {
+        while let Some(front_end) = self.admission.front_end()
+            && let Some(is_urgent) = self.pull(front_end, issuer).await
+        {
+            sleep(if is_urgent { PAUSE.1 } else { PAUSE.0 }).await;
+        }
+        issuer
+    }
+
+    async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<bool> {
+        let peers = front_end.peers();
+        let peer = peers
+            .list()
+            .into_iter()
+            .find(|peer| peer.issuer == issuer)?;
+        let pending = peers.pull(issuer)?;
+        let message = Message::Pull(Cow::Borrowed(&pending.pull));
+        let call = self.transport.as_ref()?.call(peers, &peer, &message);
+        let changes = match timeout(PULL_TIMEOUT, call).await {
+            Ok(Ok(Response::Changes(changes))) => Ok(changes),
+            Ok(Ok(_)) => Err("it has stopped".to_owned()),
+            Ok(Err(why)) => Err(why),
+            Err(_) => Err(format!("no answer within {PULL_TIMEOUT:?}")),
+        };
+        peers.pulled(&pending, changes.as_ref().ok());
+        match (&changes, peer.is_reachable) {
+            (Err(why), true) => tracing::warn!(
+                address = peer.address,
+                why,
+                "can't reach another gate of the region; if it is running, check its `listen`, \
+                 `advertise` and `keys`"
+            ),
+            (Ok(_), false) => tracing::info!(address = peer.address, "another gate answers again"),
+            _ => {}
+        }
+        Some(changes.is_ok_and(|changes| changes.is_urgent()))
+    }
+}

@@ -1,0 +1,210 @@
+//! Finds the gate that has a user, and asks it.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use client::FrontEnd;
+use client::peers::Owner;
+use client::tokens::{Kind, unverified_id};
+use tokio::time::{Instant, sleep};
+
+use super::Region;
+use super::messages::{Message, Response};
+use crate::admission::{Answer, Basis, Decision, Question, Reply, Standing};
+use crate::request::{RequestKind, User};
+use crate::user_status::State;
+
+/// Pauses before asking again about a user whom no gate has. They may be on their way from a gate
+/// that retires, or from one that this gate has yet to hear of.
+const MOVING_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(600)];
+
+/// The gate to ask.
+#[derive(Debug, Clone, Copy)]
+pub struct Target {
+    /// `None` for this one.
+    pub gate: Option<u32>,
+    /// Whether it must answer by itself. Otherwise it may know that the user has moved on.
+    is_final: bool,
+}
+
+impl Target {
+    fn surely(gate: Option<u32>) -> Self {
+        let is_final = true;
+        Self { gate, is_final }
+    }
+}
+
+impl Region {
+    /// Answers a question at the gate that has the user.
+    pub(super) async fn route(
+        &self,
+        front_end: &FrontEnd,
+        user: &mut User,
+        question: &Question<'_>,
+    ) -> Reply {
+        let (started, mut pauses) = (Instant::now(), MOVING_PAUSES.into_iter());
+        let (owner, reply) = loop {
+            let owner = self.find_owner(front_end, user).await;
+            let Target { gate, is_final } = match owner {
+                Some(owner) => owner,
+                None => Target::surely(self.find_home(front_end, user).await),
+            };
+            let reply = self.ask_at(front_end, gate, is_final, user, question).await;
+            let is_moving = reply.answer.state_name() == State::Checking.name();
+            match pauses.next() {
+                Some(pause) if is_moving && started.elapsed() < pause => sleep(pause).await,
+                _ => break (owner, reply),
+            }
+        };
+        let has_lost_place = owner.is_some() && !reply.answer.is_known_here();
+        let may_have_other = reply.is_new_place || has_lost_place;
+        if user.person.is_some() && may_have_other && !matches!(question, Question::Leave) {
+            return self.keep_one_place(front_end, user, question, reply).await;
+        }
+        if let (Question::Decide { wanted, .. }, Answer::Invitation(_)) = (question, &reply.answer)
+            && user.tokens.is_empty()
+            && (wanted.is_anonymous_part || wanted.kind == RequestKind::Form)
+        {
+            let vouch = Message::Vouch(Cow::Borrowed(user), Cow::Borrowed(wanted));
+            if self.first_to_agree(front_end, &vouch).await.is_some() {
+                return Decision::pass(Basis::SameDevice).into();
+            }
+        }
+        reply
+    }
+
+    /// Returns the gate of a user's ticket or seat; `None` if they have neither.
+    pub(super) async fn find_owner(&self, front_end: &FrontEnd, user: &User) -> Option<Target> {
+        let (peers, remembered) = (front_end.peers(), self.admission.remembered(user));
+        let mut tokens = user.tokens.iter().chain(&remembered);
+        let (id, owner) = tokens.find_map(|token| peers.owner(token))?;
+        let gate = match owner {
+            Owner::Here => None,
+            Owner::Copy(gate) | Owner::Gate(gate) => {
+                let (gate, is_final) = (Some(gate), false);
+                return Some(Target { gate, is_final });
+            }
+            Owner::Lost | Owner::Moved => {
+                let found = self.first_to_agree(front_end, &Message::Knows(id)).await;
+                found.or_else(|| peers.home(id).filter(|_| owner == Owner::Lost))
+            }
+        };
+        Some(Target::surely(gate))
+    }
+
+    /// Returns the gate for a user without a ticket or seat. All gates choose the same one, so that
+    /// requests that come at once get one place.
+    async fn find_home(&self, front_end: &FrontEnd, user: &User) -> Option<u32> {
+        let peers = front_end.peers();
+        let person = user.person.as_ref().map(|it| u128::from_be_bytes(it.key));
+        let known = person.or(user.credential).map(|key| key as u64);
+        let invited = || user.tokens.iter().find_map(|it| front_end.invited(it).ok());
+        let Some(key) = known.or_else(invited).filter(|_| self.may_ask_for(user)) else {
+            return peers.home(fastrand::u64(..)).filter(|_| self.is_retiring());
+        };
+        // The place stays where it is when gates come and go.
+        match known.is_some() {
+            true => self
+                .places(front_end, user)
+                .await
+                .first()
+                .map_or(peers.home(key), |it| it.1),
+            false => peers.home(key),
+        }
+    }
+
+    /// Whether a stranger's request may cause calls. A flood stays at the gate that it hits.
+    fn may_ask_for(&self, user: &User) -> bool {
+        let is_allowed = |address| {
+            self.strangers
+                .acquire(address, self.started.elapsed())
+                .is_ok()
+        };
+        user.address.is_none_or(is_allowed)
+    }
+
+    /// Asks a gate. If it doesn't answer, this one says what it knows.
+    pub(super) async fn ask_at(
+        &self,
+        front_end: &FrontEnd,
+        gate: Option<u32>,
+        is_final: bool,
+        user: &mut User,
+        question: &Question<'_>,
+    ) -> Reply {
+        let response = match gate {
+            Some(gate) => {
+                let ask = Message::Ask {
+                    user: Cow::Borrowed(user),
+                    question: Cow::Borrowed(question),
+                    remembered: self.admission.remembered(user),
+                    is_final,
+                };
+                self.call(front_end, gate, &ask).await
+            }
+            None => None,
+        };
+        let Some(Response::Reply(reply, token)) = response else {
+            return self.admission.reply(user, question).await;
+        };
+        let is_in = reply.answer.is_in() && matches!(reply.basis, Basis::Session);
+        if let Some(token) = token.filter(|token| is_in && Kind::of(token) == Some(Kind::Seat)) {
+            // From now on, this gate lets the user in by its copy.
+            self.admission.remember_for(front_end, user, &token);
+            user.set_token(token);
+        }
+        reply
+    }
+
+    /// Returns the places of a user's person or credential with their gates, the best first.
+    async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<(Standing, Option<u32>)> {
+        let ask = Message::Standing(Cow::Borrowed(user));
+        let responses = self.call_all(front_end, &ask).await.into_iter();
+        let others = responses.filter_map(|(gate, response)| match response {
+            Response::Standing(standing) => Some((standing, Some(gate))),
+            _ => None,
+        });
+        let own = self.admission.standing(front_end, user);
+        let mut places: Vec<_> = others.chain(own.map(|own| (own, None))).collect();
+        places.sort_unstable();
+        places
+    }
+
+    /// Gives up all but the best place of a person, and returns the reply for that one. Each gate
+    /// remembers a new place before it looks for others, so of two at once, one sees the other.
+    async fn keep_one_place(
+        &self,
+        front_end: &FrontEnd,
+        user: &mut User,
+        question: &Question<'_>,
+        reply: Reply,
+    ) -> Reply {
+        let places = self.places(front_end, user).await;
+        let (Some(&(best, gate)), Some(person)) = (places.first(), &user.person) else {
+            return reply;
+        };
+        for &(place, gate) in places.iter().filter(|(place, _)| place.id != best.id) {
+            match gate {
+                Some(gate) => {
+                    let give_up = Message::GiveUp(person.clone(), place.id);
+                    self.call(front_end, gate, &give_up).await;
+                }
+                None => self.admission.give_up_place(front_end, person, place.id),
+            }
+        }
+        let shown = reply
+            .answer
+            .token_of(user)
+            .and_then(|token| unverified_id(token));
+        if shown == Some(best.id) {
+            return reply;
+        }
+        user.tokens.clear();
+        self.ask_at(front_end, gate, true, user, question).await
+    }
+
+    async fn first_to_agree(&self, front_end: &FrontEnd, message: &Message<'_>) -> Option<u32> {
+        let mut responses = self.call_all(front_end, message).await.into_iter();
+        responses.find_map(|(gate, response)| matches!(response, Response::Yes).then_some(gate))
+    }
+}

@@ -1,0 +1,155 @@
+//! Carries sealed messages to other gates, over HTTP to the address at which they serve users.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{Request, StatusCode};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use client::peers::{Peer, Peers};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme, crypto};
+
+/// Path at which a gate answers other gates.
+pub const PEER_PATH: &str = "/preau/peer";
+/// Header that proves the sender to be a gate before a long message is read.
+const PROOF_HEADER: &str = "x-preau-peer";
+/// Longest message without that proof, and with it, in bytes.
+const SHORT_BYTES: usize = 16 << 10;
+const LONG_BYTES: usize = 4 << 20;
+/// Shorter than the time after which the other gate closes an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(900);
+
+/// A pool of connections to other gates.
+#[derive(Debug)]
+pub struct Transport(Client<HttpsConnector<HttpConnector>, Body>);
+
+impl Transport {
+    /// Returns `None` if TLS can't be set up, which only a faulty build can cause.
+    pub fn new() -> Option<Self> {
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        connector.enforce_http(false);
+        let provider = Arc::new(crypto::ring::default_provider());
+        let schemes = provider
+            .signature_verification_algorithms
+            .supported_schemes();
+        let tls = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .ok()?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(AnyCertificate(schemes)))
+            .with_no_client_auth();
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(tls)
+            .https_or_http()
+            .enable_http1()
+            .wrap_connector(connector);
+        let mut client = Client::builder(TokioExecutor::new());
+        client
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_timer(TokioTimer::new());
+        Some(Self(client.build(connector)))
+    }
+
+    /// Sends a message, and returns the reply or the reason why there is none.
+    pub async fn call<R: DeserializeOwned>(
+        &self,
+        peers: Peers<'_>,
+        to: &Peer,
+        message: &(impl Serialize + Sync),
+    ) -> Result<R, String> {
+        let text = serde_json::to_vec(message).map_err(|error| error.to_string())?;
+        let reply = self.send(peers, to, &text).await?;
+        serde_json::from_slice(&reply).map_err(|_| "its reply is unreadable".to_owned())
+    }
+
+    async fn send(&self, peers: Peers<'_>, to: &Peer, text: &[u8]) -> Result<Vec<u8>, String> {
+        let seal = |text| {
+            peers
+                .seal(to.issuer, text)
+                .ok_or("there are no random bytes")
+        };
+        let (sealed, key) = seal(text)?;
+        let mut request = Request::post(format!("{}{PEER_PATH}", to.address));
+        if sealed.len() > SHORT_BYTES {
+            request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
+        }
+        let request = request
+            .body(Body::from(sealed))
+            .map_err(|error| error.to_string())?;
+        let response = self
+            .0
+            .request(request)
+            .await
+            .map_err(|error| error.to_string())?;
+        match response.status() {
+            StatusCode::OK => {}
+            StatusCode::FORBIDDEN => return Err("another gate, or other keys, are there".into()),
+            status => return Err(format!("it answers {status}")),
+        }
+        let body = axum::body::to_bytes(Body::new(response.into_body()), LONG_BYTES).await;
+        let reply = key.open(&body.map_err(|error| error.to_string())?);
+        reply.ok_or_else(|| "the reply is not that gate's".into())
+    }
+}
+
+/// Returns how many bytes to read of a message with these headers.
+pub fn allowed_bytes(peers: Peers<'_>, headers: &axum::http::HeaderMap) -> usize {
+    let proof = headers.get(PROOF_HEADER);
+    let proof = proof.and_then(|proof| URL_SAFE_NO_PAD.decode(proof).ok());
+    match proof.and_then(|proof| peers.open(&proof)) {
+        Some(_) => LONG_BYTES,
+        None => SHORT_BYTES,
+    }
+}
+
+/// A gate's certificate names the portal, and not the gate. The sealed messages need no trust in
+/// the connection.
+#[derive(Debug)]
+struct AnyCertificate(Vec<SignatureScheme>);
+
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.clone()
+    }
+}

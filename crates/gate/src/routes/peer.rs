@@ -1,0 +1,35 @@
+//! The endpoint for the other gates of the region. Only their keys open it.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::to_bytes;
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::post;
+
+use crate::region::{PEER_PATH, allowed_bytes};
+use crate::responses::no_store;
+use crate::waiting_room::WaitingRoom;
+
+pub fn router() -> Router<Arc<WaitingRoom>> {
+    Router::new().route(PEER_PATH, post(answer))
+}
+
+async fn answer(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
+    no_store(respond(&room, request).await.into_response())
+}
+
+async fn respond(room: &WaitingRoom, request: Request) -> Result<Vec<u8>, StatusCode> {
+    let front_end = room.admission.front_end();
+    let front_end = front_end.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
+    let peers = front_end.peers();
+    let most = allowed_bytes(peers, request.headers());
+    let sealed = to_bytes(request.into_body(), most).await.ok();
+    let opened = sealed.and_then(|sealed| peers.open(&sealed));
+    let (text, key) = opened.ok_or(StatusCode::FORBIDDEN)?;
+    let reply = room.region.respond_to(front_end, &text).await;
+    let sealed = key.seal(&reply.ok_or(StatusCode::BAD_REQUEST)?);
+    sealed.ok_or(StatusCode::INTERNAL_SERVER_ERROR)
+}

@@ -1,0 +1,501 @@
+//! Three gates with the shipped lease, before a full portal. Any of them serves any user.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use axum::http::Method;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use jsonwebtoken::{EncodingKey, Header, encode};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::harness::{Cluster, eventually, preau};
+use crate::portal::id;
+use crate::proxy_process::Proxy;
+use crate::releases::{self, RELEASES};
+use crate::site::{Gate, IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
+use crate::user::{APP, BROWSER, IMAGE, User};
+
+const SLOTS: usize = 30;
+/// The users poll more often than the page would.
+const SETTINGS: &str = "[limits.rates]\nticket_per_s = 1_000\naddress_per_s = 1_000";
+
+/// A full portal, and as many users who wait.
+struct Full {
+    site: Site,
+    seated: Vec<User>,
+    waiting: Vec<User>,
+    /// Ports to which the users' requests go in turn.
+    ports: Vec<u16>,
+    round: usize,
+}
+
+impl Full {
+    async fn start() -> Self {
+        Self::on(Cluster::start(&[]).await).await
+    }
+
+    async fn on(cluster: Cluster) -> Self {
+        let site = Site::start_with(cluster, "", SETTINGS, SLOTS, 3).await;
+        let ports: Vec<u16> = site.gates().iter().map(|gate| gate.port).collect();
+        let users = || Vec::from_iter((0..SLOTS).map(|nth| User::new(ports[nth % 3])));
+        let (mut seated, mut waiting) = (users(), users());
+        join_all(seated.iter_mut().map(User::get_in)).await;
+        // While the gates ask for slots, they hold the requests of newcomers.
+        site.cluster
+            .run(&["pool", "pause", POOL, "--reason", "Test."]);
+        sleep(Duration::from_secs(2)).await;
+        for user in &mut waiting {
+            user.queue().await;
+        }
+        site.cluster.run(&["pool", "open", POOL]);
+        for user in &waiting {
+            wait_for_state(user, "waiting").await;
+        }
+        let round = 0;
+        Self {
+            site,
+            seated,
+            waiting,
+            ports,
+            round,
+        }
+    }
+
+    /// Each seated user opens a page, and each waiting one polls. Returns those polls' states.
+    async fn visit(&mut self) -> Vec<String> {
+        self.round += 1;
+        let ports = self.ports.iter().cycle().skip(self.round);
+        for (user, &port) in self.seated.iter_mut().zip(ports.clone()) {
+            let before = id(user.token.as_deref().unwrap());
+            let page = user.at(port).get("/", BROWSER).await.unwrap();
+            assert_eq!(page.status, 200, "round {}", self.round);
+            assert_eq!(id(user.token.as_deref().unwrap()), before, "a new session");
+        }
+        let polls = self.waiting.iter_mut().zip(ports);
+        join_all(polls.map(|(user, &port)| user.at(port).state())).await
+    }
+
+    async fn check_unnoticed(&mut self, rounds: usize) {
+        for _ in 0..rounds {
+            assert_eq!(self.visit().await, vec!["waiting"; self.waiting.len()]);
+        }
+    }
+
+    /// Checks that no page is refused while a gate is silent, and that places are known after 15 s.
+    async fn outlast_silence(&mut self) {
+        let end = Instant::now() + Duration::from_secs(15);
+        while Instant::now() < end {
+            for state in self.visit().await {
+                assert!(state == "waiting" || state == "checking", "{state}");
+            }
+            sleep(Duration::from_millis(500)).await;
+        }
+        self.check_unnoticed(3).await;
+    }
+
+    /// Lets all seated users leave. Each of the others then gets in, so no slot is stuck.
+    async fn check_all_slots_move(&mut self) {
+        for user in &mut self.seated {
+            leave(user).await;
+        }
+        join_all(self.waiting.iter_mut().map(User::get_in)).await;
+        self.seated = std::mem::take(&mut self.waiting);
+        self.check_unnoticed(3).await;
+    }
+
+    /// Runs `work` while the users go on, and checks that they notice nothing.
+    async fn under_load(&mut self, work: impl AsyncFnOnce(&mut Site)) {
+        let (seated, waiting) = (&mut self.seated, &mut self.waiting);
+        let users = async {
+            loop {
+                for user in seated.iter_mut() {
+                    assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
+                }
+                for user in waiting.iter_mut() {
+                    assert_eq!(user.state().await, "waiting");
+                }
+            }
+        };
+        tokio::select! {
+            () = work(&mut self.site) => {}
+            () = users => {}
+        }
+    }
+
+    /// Returns how many answers each gate has given to users.
+    async fn answers(&self) -> Vec<u64> {
+        // Metrics may be a second old.
+        sleep(Duration::from_millis(1_100)).await;
+        let count = async |gate: &Gate| {
+            let metrics = User::new(gate.admin_port)
+                .get("/metrics", &[])
+                .await
+                .unwrap();
+            let text = String::from_utf8_lossy(&metrics.body).into_owned();
+            let lines = text
+                .lines()
+                .filter(|line| line.starts_with("preau_gate_answers_total"));
+            lines
+                .map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap())
+                .sum()
+        };
+        join_all(self.site.gates().iter().map(count)).await
+    }
+
+    async fn wait_for_peers(&self, nth: usize, reachable: u64) {
+        eventually("the other gates", || async {
+            let metric = |name| self.site.metric_at(nth, name);
+            let found = (
+                metric("reachable_peers").await,
+                metric("unreachable_peers").await,
+            );
+            (found == (Some(reachable), Some(0)))
+                .then_some(())
+                .ok_or(format!("{found:?}"))
+        })
+        .await;
+    }
+}
+
+async fn wait_for_state(user: &User, wanted: &str) {
+    eventually(wanted, || async {
+        let state = user.clone().state().await;
+        (state == wanted).then_some(()).ok_or(state)
+    })
+    .await;
+}
+
+async fn leave(user: &mut User) {
+    let left = user.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
+    assert!(left.await.unwrap().header("location").contains("left="));
+}
+
+/// Returns a waiting user's status, as the API has it.
+async fn ticket(user: &mut User) -> Value {
+    let bearer = format!("Bearer {}", user.token.clone().unwrap());
+    let headers = [("authorization", bearer.as_str())];
+    let answer = user.get("/preau/v1/ticket", &headers).await.unwrap();
+    serde_json::from_slice(&answer.body).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
+    let mut full = Full::start().await;
+    full.check_unnoticed(12).await;
+    let ports = full.ports.clone();
+
+    let mut last = User::new(ports[0]);
+    last.queue().await;
+    for &port in &ports {
+        eventually("the region's whole queue", || async {
+            let ahead = ticket(last.clone().at(port)).await["ahead"].take();
+            (ahead == SLOTS).then_some(()).ok_or(ahead.to_string())
+        })
+        .await;
+    }
+
+    // A browser leaves out its cookie for some parts of a page.
+    let agent = ("user-agent", "a browser of its own");
+    let page = full.seated[0]
+        .at(ports[0])
+        .get("/", &[BROWSER[0], BROWSER[1], agent])
+        .await;
+    assert_eq!(page.unwrap().status, 200);
+    let manifest = [
+        ("sec-fetch-dest", "manifest"),
+        ("sec-fetch-mode", "cors"),
+        agent,
+    ];
+    let manifest = [&manifest[..], &[("sec-fetch-site", "same-origin")]].concat();
+    let part = User::new(ports[1]).get("/app.json", &manifest).await;
+    assert_eq!(part.unwrap().status, 200);
+
+    full.site
+        .cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    wait_for_state(&last, "paused").await;
+    for _ in 0..3 {
+        full.visit().await;
+    }
+    for (nth, mut user) in full.seated.drain(..3).enumerate() {
+        let mut copy = user.clone();
+        leave(user.at(ports[nth / 2])).await;
+        for &port in &ports {
+            assert_eq!(
+                copy.at(port).get("/logo.png", IMAGE).await.unwrap().status,
+                429
+            );
+            assert_eq!(copy.state().await, "over");
+        }
+    }
+    full.site.cluster.run(&["pool", "open", POOL]);
+    leave(&mut last).await;
+    full.check_all_slots_move().await;
+
+    for bytes in [0, 100, 100_000] {
+        let body = Bytes::from(vec![0; bytes]);
+        let answer = User::new(ports[0])
+            .send(Method::POST, "/preau/peer", &[], body)
+            .await;
+        // The gate may close the connection before it has got all of a long body.
+        assert!(answer.map_or(bytes > 100, |answer| answer.status == 403));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
+    let settings = format!("credentials = [{{ header = 'x-api-key' }}]\n{SETTINGS}");
+    let site = Site::start_with(Cluster::start(&[]).await, "", &settings, 200, 3).await;
+    let ports: Vec<u16> = site.gates().iter().map(|gate| gate.port).collect();
+    for nth in 0..3 {
+        eventually("the other gates", || async {
+            let found = site.metric_at(nth, "reachable_peers").await;
+            (found == Some(2)).then_some(()).ok_or(format!("{found:?}"))
+        })
+        .await;
+    }
+    let login = |who: usize| {
+        let claims = json!({ "sub": format!("pupil-{who}"), "exp": 4_000_000_000_u64 });
+        let key = EncodingKey::from_secret(IDENTITY_SECRET.as_bytes());
+        encode(&Header::default(), &claims, &key).unwrap()
+    };
+    let open = async |user: &mut User, login: &str| {
+        let headers = [BROWSER[0], BROWSER[1], (IDENTITY_HEADER, login)];
+        for _ in 0..2 {
+            assert_eq!(user.get("/", &headers).await.unwrap().status, 200);
+        }
+        id(user.token.as_deref().unwrap())
+    };
+    for who in 0..4 {
+        let (login, mut devices) = (
+            login(who),
+            Vec::from_iter(ports.iter().map(|&at| User::new(at))),
+        );
+        // One device has a session of its own before the login.
+        devices[who % 3].get_in().await;
+        join_all(devices.iter_mut().map(|device| open(device, &login))).await;
+        let ids = join_all(devices.iter_mut().map(|device| open(device, &login))).await;
+        assert_eq!(ids, [ids[0]; 3]);
+
+        let key = format!("app-{who}");
+        for &port in ports.iter().cycle().take(6) {
+            let answer = User::new(port)
+                .get("/api", &[APP[0], ("x-api-key", &key)])
+                .await;
+            assert_eq!(answer.unwrap().status, 200);
+        }
+    }
+    eventually("four people and four apps", || async {
+        let used = join_all((0..3).map(|nth| site.metric_at(nth, "in_use_slots"))).await;
+        let used: u64 = used.into_iter().flatten().sum();
+        (used == 8).then_some(()).ok_or(used.to_string())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate counts as silent"]
+async fn users_behind_nginx_outlast_stopped_and_killed_gates() {
+    outlast_gates(Proxy::Nginx).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate counts as silent"]
+async fn users_behind_haproxy_outlast_stopped_and_killed_gates() {
+    outlast_gates(Proxy::Haproxy).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts six proxies"]
+async fn each_proxy_balances_between_the_gates_and_passes_over_a_killed_one() {
+    let mut full = Full::start().await;
+    let mut running = Vec::new();
+    for proxy in Proxy::ALL {
+        if let Some(binary) = proxy.find_or_skip().await {
+            running.push((proxy, proxy.start(&binary, &full.site).await));
+        }
+    }
+    for (proxy, process) in &running {
+        let before = full.answers().await;
+        full.ports = vec![process.port];
+        full.check_unnoticed(2).await;
+        let after = full.answers().await;
+        let all_serve = (0..3).all(|nth| after[nth] >= before[nth] + SLOTS as u64 / 2);
+        assert!(all_serve, "{proxy:?}: {before:?}, then {after:?}");
+    }
+    full.site.kill_gate(1);
+    // Envoy goes by its health checks.
+    sleep(Duration::from_secs(3)).await;
+    full.waiting.clear();
+    for (proxy, process) in &running {
+        println!("{proxy:?}");
+        full.ports = vec![process.port];
+        full.check_unnoticed(2).await;
+    }
+}
+
+async fn outlast_gates(proxy: Proxy) {
+    let Some(binary) = proxy.find_or_skip().await else {
+        return;
+    };
+    let mut full = Full::start().await;
+    let running = proxy.start(&binary, &full.site).await;
+    full.ports = vec![running.port];
+    full.check_unnoticed(12).await;
+
+    full.under_load(async |site| {
+        for nth in 0..3 {
+            site.stop_gate(nth).await;
+            site.spawn_gate(nth);
+            site.wait_until_ready(nth).await;
+            // The balancer has to notice that the gate is back.
+            sleep(Duration::from_secs(3)).await;
+        }
+    })
+    .await;
+    assert_eq!(full.site.cluster.leases(POOL).await.len(), 3);
+
+    // The gate that has restarted first has inherited the most.
+    full.site.kill_gate(0);
+    full.outlast_silence().await;
+    full.site
+        .cluster
+        .run(&["holder", "remove", "gate-0", "--stopped"]);
+    full.under_load(async |site| site.stop_gate(1).await).await;
+    full.wait_for_peers(2, 0).await;
+    full.check_unnoticed(3).await;
+    full.check_all_slots_move().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate counts as silent"]
+async fn frozen_gate_costs_no_page_and_lets_no_extra_user_in_when_it_wakes() {
+    let mut full = Full::start().await;
+    full.check_unnoticed(3).await;
+    let all = full.ports.clone();
+    full.site.signal_gate(0, Signal::STOP);
+    full.ports.remove(0);
+
+    // The frozen gate still has these seats, so their slots must not go to waiting users.
+    let mut gone: Vec<User> = full.seated.drain(..6).collect();
+    for user in &gone {
+        leave(user.clone().at(all[1])).await;
+    }
+    full.outlast_silence().await;
+
+    full.site.signal_gate(0, Signal::CONT);
+    full.ports = all.clone();
+    let end = Instant::now() + Duration::from_secs(20);
+    let mut is_full_again = 0;
+    while is_full_again < 6 {
+        let states = full.visit().await;
+        let mut entered = states.iter().filter(|state| *state == "seated").count();
+        is_full_again += usize::from(entered == gone.len());
+        for user in &mut gone {
+            let pages = all
+                .iter()
+                .map(async |&at| user.clone().at(at).get("/a.png", IMAGE).await);
+            let pages = join_all(pages).await.into_iter();
+            entered += usize::from(pages.flatten().any(|page| page.status == 200));
+        }
+        assert!(
+            entered <= gone.len(),
+            "{entered} users on {} slots",
+            gone.len()
+        );
+        assert!(Instant::now() < end, "{states:?}");
+        sleep(Duration::from_millis(300)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn last_gate_to_stop_keeps_all_slots_for_its_next_start() {
+    let mut full = Full::start().await;
+    full.check_unnoticed(3).await;
+    for nth in 0..3 {
+        full.site.stop_gate(nth).await;
+    }
+    let leases = full.site.cluster.leases(POOL).await;
+    assert_eq!(
+        Vec::from_iter(leases.iter().map(|it| it.slots)),
+        [SLOTS as u64]
+    );
+    full.site.spawn_gate(2);
+    full.site.wait_until_ready(2).await;
+    full.ports = vec![full.ports[2]];
+    full.check_unnoticed(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_gate_is_replaced_without_its_disk() {
+    let mut full = Full::start().await;
+    full.check_unnoticed(3).await;
+    full.site.kill_gate(0);
+    std::fs::remove_file(full.site.cluster.file("gate-0.lease")).unwrap();
+    full.site.spawn_gate(0);
+    full.site.wait_until_ready(0).await;
+    for user in &full.waiting {
+        wait_for_state(user, "waiting").await;
+    }
+    full.check_unnoticed(6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once() {
+    let mut full = Full::start().await;
+    full.check_unnoticed(3).await;
+    for id in 1..=3 {
+        full.site.cluster.kill(id);
+    }
+    for nth in 0..3 {
+        full.site.kill_gate(nth);
+        full.site.spawn_gate(nth);
+        full.site.wait_until_ready(nth).await;
+        for other in 0..3 {
+            full.wait_for_peers(other, 2).await;
+        }
+        full.check_unnoticed(3).await;
+    }
+
+    // No copy is left, and no gate has ever answered this process.
+    (0..3).for_each(|nth| full.site.kill_gate(nth));
+    (0..3).for_each(|nth| full.site.spawn_gate(nth));
+    for nth in 0..3 {
+        full.site.wait_until_ready(nth).await;
+        full.wait_for_peers(nth, 2).await;
+    }
+    full.check_unnoticed(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the releases"]
+async fn gates_of_the_last_release_are_upgraded_one_by_one() {
+    let Some(old) = releases::program(RELEASES[1]) else {
+        return;
+    };
+    let new = PathBuf::from(preau().get_program());
+    let mut full = Full::on(Cluster::start_program(&old).await).await;
+    for id in 1..=3 {
+        full.site.cluster.upgrade(id, &new, &[]).await;
+    }
+    // Until the last gate is upgraded, each user stays with their gate.
+    for nth in 0..3 {
+        full.site.stop_gate(nth).await;
+        full.site.spawn_gate(nth);
+        full.site.wait_until_ready(nth).await;
+        for user in &mut full.seated {
+            assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
+        }
+        for user in &full.waiting {
+            wait_for_state(user, "waiting").await;
+        }
+    }
+    for nth in 0..3 {
+        full.wait_for_peers(nth, 2).await;
+    }
+    full.check_unnoticed(6).await;
+    full.check_all_slots_move().await;
+}
