@@ -1,5 +1,7 @@
 """Prints the names of the tests that `cargo test` leaves out because they are long.
 
+Usage: long_tests.py computing|waiting. The first kind can run at any priority.
+
 They carry `#[ignore = "long: …"]`. Tests that are ignored for another reason are not listed: some are processes that
 other tests start, and some need a special build or a quarter of an hour.
 """
@@ -10,10 +12,13 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 LONG = re.compile(r'#\[ignore = "long: [^"]*"\]\s*(?:#\[[^\n]*\]\s*)*(?:async )?fn (\w+)')
+COMPUTING = [ROOT / "crates/sim", ROOT / "tests/model", ROOT / "tests/simulation"]
 
 
 def main():
+    wanted = {"computing": True, "waiting": False}[sys.argv[1]]
     files = [*ROOT.glob("crates/**/*.rs"), *ROOT.glob("tests/**/*.rs")]
+    files = [file for file in files if any(map(file.is_relative_to, COMPUTING)) == wanted]
     sources = [file.read_text("utf-8") for file in files]
     found = sorted(name for source in sources for name in LONG.findall(source))
     marked = sum(source.count('#[ignore = "long: ') for source in sources)

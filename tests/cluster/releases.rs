@@ -1,8 +1,8 @@
 //! Builds the programs of earlier releases.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
 
 use crate::harness::said;
 
@@ -14,9 +14,11 @@ pub const RELEASES: [&str; 2] = [
 
 /// Builds a release, unless it was built before. `None` if this source tree has no history.
 pub fn program(commit: &str) -> Option<PathBuf> {
-    static ONE_BUILD: Mutex<()> = Mutex::new(());
-    let _only_build = ONE_BUILD.lock().unwrap();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases");
+    std::fs::create_dir_all(&dir).unwrap();
+    // Another test, also of another process, may be building it.
+    let only_build = File::create(dir.join("lock")).unwrap();
+    only_build.lock().unwrap();
     let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
     if program.exists() {
         return Some(program);

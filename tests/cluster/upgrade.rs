@@ -33,3 +33,15 @@ async fn cluster_is_upgraded_from_each_release_and_taken_back_under_load() {
         assert!(service.gap < MAX_GAP, "{service}");
     }
 }
+
+/// CI runs this beside the tests that wait, ahead of those that need the programs.
+#[test]
+#[ignore = "builds the releases ahead of time"]
+fn releases_build() {
+    for program in RELEASES.into_iter().filter_map(releases::program) {
+        let version = std::process::Command::new(program)
+            .arg("--version")
+            .output();
+        assert!(version.unwrap().stdout.starts_with(b"preau 0.1.0"));
+    }
+}

@@ -64,7 +64,7 @@ const SERVERS: &[(&str, &str)] = &[
     ("preau gate --config", ""),
     ("preau console", "http://127.0.0.1:"),
     ("python3 -m http.server", ""),
-    ("cargo run --release -- dev", "127.0.0.1:"),
+    ("cargo run -- dev", "127.0.0.1:"),
 ];
 
 /// Nodes record figures at the end of each minute, and the guides may be there earlier.
@@ -75,7 +75,7 @@ const WAIT_FOR_FIGURES: &str =
 const START: Duration = Duration::from_secs(1_200);
 
 #[test]
-#[ignore = "long: compiles a release build and runs its demo"]
+#[ignore = "long: compiles the demo and runs it"]
 fn tutorial_works_as_printed() {
     run("tutorial_works_as_printed", &[TUTORIAL]);
 }
