@@ -34,7 +34,7 @@ async fn cluster_is_upgraded_from_each_release_and_taken_back_under_load() {
     }
 }
 
-/// CI runs this beside the tests that wait, ahead of those that need the programs.
+/// CI runs this beside the tests that wait, ahead of the tests that need the programs.
 #[test]
 #[ignore = "builds the releases ahead of time"]
 fn releases_build() {

@@ -1,4 +1,4 @@
-//! What a gate exchanges with the other gates of its region, so that any of them serves any user.
+//! Exchanges between the gates of a region, by which any of them serves any user.
 //!
 //! A user belongs to one gate, and has a slot of its lease. The other gates keep a copy of its
 //! seats, by which [`FrontEnd::poll`](crate::FrontEnd::poll) lets them in. This crate doesn't carry

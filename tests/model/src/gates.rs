@@ -1,7 +1,7 @@
 //! A model of three gates that share one slot. The first has it, and may leave it to the second.
 //!
 //! No gate has to take a step, and no answer has to arrive. Frozen gates and cuts therefore need no
-//! steps of their own. Users keep their cookie after a logout: whoever is in a valid copy is in.
+//! steps of their own. Users keep their cookie after a logout: every user in a valid copy is in.
 
 use stateright::{Model, Property};
 

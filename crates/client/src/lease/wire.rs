@@ -29,7 +29,7 @@ pub struct Known {
     pub rules: KnownRules,
     /// When the region's newest forecast was made, in seconds of cluster time; 0 for none.
     pub forecast_s: u32,
-    /// What a gate adds to its renewals.
+    /// A gate's addition to its renewals.
     pub gate: Option<GateReport>,
 }
 

@@ -34,7 +34,7 @@ pub struct CachedStatus {
     pub queue: QueueStatus,
     /// The pool's first class, for users whose class is unknown.
     pub first_class: String,
-    /// Other gates of the region that answer, and those that don't.
+    /// Other gates of the region: (reachable, unreachable).
     pub peers: (u64, u64),
     /// Slots that are held back for the copies of other gates.
     pub held: u64,

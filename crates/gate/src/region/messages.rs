@@ -1,4 +1,4 @@
-//! What gates ask each other, and how a gate answers.
+//! Messages between gates, and their responses.
 
 use std::borrow::Cow;
 

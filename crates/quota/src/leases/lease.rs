@@ -54,7 +54,7 @@ pub(crate) struct LeaseQueue {
     pub gate: Option<Box<LeaseGate>>,
 }
 
-/// What the cluster knows of a front-end that is a gate.
+/// The cluster's record of a front-end that is a gate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseGate {
     pub address: String,

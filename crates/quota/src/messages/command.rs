@@ -41,7 +41,7 @@ pub enum Command {
         /// The right time, in seconds since 1970 (UTC).
         now_s: i64,
     },
-    /// Renew the lease of a gate, and take over those that were left to it.
+    /// Renew the lease of a gate, and take over the leases that were left to it.
     RenewGate(Box<RenewGate>),
 }
 

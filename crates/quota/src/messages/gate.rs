@@ -1,4 +1,4 @@
-//! What the gates of a region tell the cluster, and learn from it about each other.
+//! Reports of gates, and the directory from which they learn of each other.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,11 +13,11 @@ use crate::messages::refusal::Refusal;
 pub struct RenewGate {
     /// The renewal, with a queue. Its slots include those of the inherited leases.
     pub renew: Renew,
-    /// What only a gate reports.
+    /// The gate's own part.
     pub gate: GateReport,
 }
 
-/// What a gate adds to a renewal.
+/// A gate's addition to a renewal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GateReport {
     /// Address at which other gates reach it.

@@ -1,4 +1,4 @@
-//! What two gates exchange, several times a second. Gates of different releases meet, so unknown
+//! Messages between two gates, several times a second. Gates of different releases meet, so unknown
 //! fields are ignored and missing ones have defaults.
 
 use serde::{Deserialize, Serialize};

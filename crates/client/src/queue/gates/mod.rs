@@ -32,7 +32,7 @@ use takeover::TakenOver;
 pub use messages::{Changes, Pull};
 pub use takeover::Owner;
 
-/// What a front-end knows of the other gates of its region. It is empty unless it is a gate.
+/// A front-end's view of the other gates of its region. It is empty unless it is a gate.
 #[derive(Debug, Default)]
 pub(crate) struct Gates {
     /// Address at which other gates reach this one.
@@ -44,7 +44,7 @@ pub(crate) struct Gates {
     answers: u64,
     /// The last directory, and the lease whose renewal it answered.
     known: Option<(LeaseId, Directory)>,
-    /// When that renewal was made.
+    /// Time of that renewal.
     listed_at: Duration,
     /// Whether the last answer had a directory with nothing but gates.
     is_all_gates: bool,

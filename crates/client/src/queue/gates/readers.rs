@@ -32,7 +32,7 @@ pub struct Reader {
     pub has: BTreeMap<u64, u64>,
     /// Seats whose state it has yet to get.
     pub changed: BTreeSet<u64>,
-    /// Whether `changed` is all that it lacks.
+    /// Whether the reader has every seat that is not in `changed`.
     pub is_tracked: bool,
     /// Whether it has emptied its copy since `has` began. It may have one from an earlier lease.
     pub is_reset: bool,

@@ -50,7 +50,7 @@ struct Gates {
     gates: Vec<Gate>,
     /// Pairs of sender and recipient between which no message passes.
     cuts: BTreeSet<(usize, usize)>,
-    /// One in so many messages is late, and as many are lost; 0 for none.
+    /// Messages are late, and lost, each with a probability of 1 / `trouble`; 0 for never.
     trouble: u32,
     /// The token of every user who has ever come, those who have left included.
     tokens: Vec<String>,
