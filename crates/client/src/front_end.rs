@@ -8,7 +8,7 @@ use quota::PortalAnswers;
 use tokio::sync::{broadcast, watch};
 
 use crate::clock;
-use crate::lease::{Running, Status};
+use crate::lease::{Admitter, Running, Status};
 use crate::peers::Peers;
 use crate::queue::{Accuracy, Event, Modes, NoEntry};
 use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
@@ -274,12 +274,7 @@ impl FrontEnd {
     /// Returns the lease at once, because this process stops. Users can continue at the region's other front-ends, with
     /// their tickets and seats. A gate's slots go to another gate, with the sessions.
     pub async fn hand_over(&self) {
-        {
-            let queue = &mut self.queue.lock().queue;
-            queue.stop();
-            queue.leave_region();
-            queue.end_newest(u64::MAX);
-        }
+        Admitter::from(&mut self.queue.lock().queue).end();
         self.running.close().await;
     }
 }

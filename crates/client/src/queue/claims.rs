@@ -38,6 +38,19 @@ pub struct ForeignToken {
     pub start_s: Option<u32>,
 }
 
+impl ForeignToken {
+    /// Returns the token that a user of this queue has from an issuer.
+    pub(super) fn of(user: &Entry, issuer: u32) -> Self {
+        Self {
+            id: user.id,
+            issuer,
+            class: user.class,
+            second: user.second,
+            start_s: (user.start != NONE).then_some(user.start),
+        }
+    }
+}
+
 /// Claims of this front-end, and claims of others for its users.
 #[derive(Debug, Default)]
 pub struct Claims {
@@ -205,13 +218,7 @@ impl Claims {
             return;
         }
         let issuer = self.unclaimed.get(&user.id).copied();
-        let token = ForeignToken {
-            id: user.id,
-            issuer: issuer.unwrap_or(KEPT_BY_CLAIMER),
-            class: user.class,
-            second: user.second,
-            start_s: (user.start != NONE).then_some(user.start),
-        };
+        let token = ForeignToken::of(user, issuer.unwrap_or(KEPT_BY_CLAIMER));
         self.claim(token, user.seen);
     }
 
@@ -332,17 +339,23 @@ impl Queue {
             }
             return;
         }
-        let class = usize::from(token.class).min(self.waiting.len() - 1) as u8;
-        let mut entry = Entry::new(id, class, token.second.min(NONE - 1), seen);
-        entry.start = token.start_s.map_or(NONE, |start| start.min(now_s));
-        let at = self.users.insert(entry);
-        self.claims.set_index(id, at);
         self.claims.urgent |= token.start_s.is_some();
-        self.enqueue(at, seen);
+        self.enqueue_foreign(token, seen, now_s);
         if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER && !self.gates.in_doubt() {
             self.resumed.note_returned(id);
         }
+    }
+
+    /// Adds a token's user to the queue, last seen in the second `seen`. Returns their index.
+    pub(super) fn enqueue_foreign(&mut self, token: ForeignToken, seen: u32, now_s: u32) -> u32 {
+        let class = usize::from(token.class).min(self.waiting.len() - 1) as u8;
+        let mut entry = Entry::new(token.id, class, token.second.min(NONE - 1), seen);
+        entry.start = token.start_s.map_or(NONE, |start| start.min(now_s));
+        let at = self.users.insert(entry);
+        self.claims.set_index(token.id, at);
+        self.enqueue(at, seen);
         self.events.push(Event::Adopted(self.user(at)));
+        at
     }
 
     /// Gives up a user or a claim, because another front-end claims the token. Returns whether there was one.
@@ -351,7 +364,7 @@ impl Queue {
         self.hand_over(id) || self.timed_out.take_ticket(id) || withdrawn
     }
 
-    /// Gives up a user whom another gate has taken over.
+    /// Gives up a user, because another gate has taken them over.
     pub(super) fn give_up(&mut self, now: Duration, id: u64) {
         self.release(id);
         self.claims.give_up(id, self.clock.second(now).unwrap_or(0));
@@ -381,7 +394,7 @@ impl Queue {
 
     /// Claims every user of this front-end.
     pub(super) fn reclaim_all(&mut self) {
-        // Gates tell each other whom they have taken over.
+        // A gate that takes over a user tells their old gate directly.
         if !self.gates.uses_claims() {
             return;
         }

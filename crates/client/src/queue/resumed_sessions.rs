@@ -201,10 +201,15 @@ impl Queue {
             if !self.seats.admit(|| now) {
                 return;
             }
-            self.dequeue(at);
-            self.clear_deadline(at);
-            self.start_session(at, now_s);
+            self.seat_on_counted_slot(at, now_s);
         }
+    }
+
+    /// Seats a waiting user on a slot that is counted as in use already.
+    pub(super) fn seat_on_counted_slot(&mut self, at: u32, now_s: u32) {
+        self.dequeue(at);
+        self.clear_deadline(at);
+        self.start_session(at, now_s);
     }
 
     /// Frees the kept slots once their time is over. Forgets the restart once all earlier tokens have expired.

@@ -97,8 +97,7 @@ impl SeatCounter {
 
     /// Frees the slot of one admitted user.
     pub fn release(&self) {
-        let before = self.word.fetch_sub(ONE_SEAT, AcqRel);
-        debug_assert!(before >= ONE_SEAT, "a seat was freed twice");
+        self.release_many(1);
     }
 
     /// Frees several slots.

@@ -133,7 +133,7 @@ pub fn new_key(id: u8) -> Result<String, KeysError> {
 }
 
 /// Random bytes from the operating system.
-fn random_bytes<const N: usize>() -> Result<[u8; N], KeysError> {
+pub(super) fn random_bytes<const N: usize>() -> Result<[u8; N], KeysError> {
     let mut bytes = [0; N];
     SystemRandom::new()
         .fill(&mut bytes)

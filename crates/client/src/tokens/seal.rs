@@ -8,10 +8,9 @@ use std::fmt;
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
-use ring::rand::{SecureRandom as _, SystemRandom};
 
 use super::Scope;
-use super::keys::Keys;
+use super::keys::{Keys, random_bytes};
 
 /// No token begins like this, so no signature in a token is such a key.
 const PURPOSE: &[u8] = b"preau peers 1";
@@ -31,7 +30,7 @@ impl fmt::Debug for ReplyKey {
 impl Scope {
     /// Seals a request for the gate with this issuer.
     pub(crate) fn seal(&self, keys: &Keys, to: u32, text: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
-        let ((id, key), salt) = (keys.signing(), random::<SALT_BYTES>()?);
+        let ((id, key), salt) = (keys.signing(), random_bytes::<SALT_BYTES>().ok()?);
         let key = self.message_key(key, to, &salt)?;
         let sealed = key.seal_as(REQUEST, text)?;
         Some(([&[id], &salt[..], &sealed].concat(), key))
@@ -65,7 +64,7 @@ impl ReplyKey {
 
     fn seal_as(&self, kind: &[u8], text: &[u8]) -> Option<Vec<u8>> {
         // Random, because a repeated request gets another reply under the same key.
-        let bytes = random::<NONCE_LEN>()?;
+        let bytes = random_bytes::<NONCE_LEN>().ok()?;
         let (nonce, mut sealed) = (Nonce::assume_unique_for_key(bytes), text.to_vec());
         let done = self
             .0
@@ -84,11 +83,6 @@ impl ReplyKey {
         text.truncate(length);
         Some(text)
     }
-}
-
-fn random<const N: usize>() -> Option<[u8; N]> {
-    let mut bytes = [0; N];
-    SystemRandom::new().fill(&mut bytes).ok().map(|()| bytes)
 }
 
 #[cfg(test)]

@@ -110,15 +110,15 @@ impl Admission {
             Question::Check(activity) => self.check(user, *activity).await,
             Question::Arrive => self.check_or_arrive(user).await,
             Question::Enter => self.check_or_enter(user).await,
-            Question::Rejoin { .. } => self.check_or_rejoin(user).await,
+            Question::Rejoin { form_path } => {
+                let answer = self.check_or_rejoin(user).await;
+                if let Some(path) = form_path {
+                    self.expect_form(user, &answer, path);
+                }
+                answer
+            }
             Question::Leave => self.leave(user).await.into(),
         };
-        if let Question::Rejoin {
-            form_path: Some(path),
-        } = question
-        {
-            self.expect_form(user, &answer, path);
-        }
         Reply {
             idle: self.idle_left(user, &answer),
             ..Decision::from(answer).into()

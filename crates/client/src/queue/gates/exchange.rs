@@ -37,7 +37,7 @@ impl Queue {
         })
     }
 
-    /// Takes the answer to a pull that was made at `sent`; `None` if there was none.
+    /// Takes the answer to the pull that this gate made at `sent`; `None` if there was none.
     pub(crate) fn pulled(
         &mut self,
         (sent, now): (Duration, Duration),

@@ -9,8 +9,8 @@ use super::messages::Row;
 use super::peers::Contact;
 use super::{Gates, SavedGates};
 use crate::queue::admission::ms;
-use crate::queue::slab::{Entry, NONE, State};
-use crate::queue::{Event, ForeignToken, MAX_USERS, Queue, Session, UserState};
+use crate::queue::slab::State;
+use crate::queue::{ForeignToken, MAX_USERS, Queue, Session, UserState};
 use crate::tokens::{TOKEN_LIFE_S, Token};
 
 /// Users in each of the two generations of [`TakenOver`].
@@ -123,15 +123,8 @@ impl Queue {
     ) -> Option<(ForeignToken, Session)> {
         let (issuer, row) = self.gates.copies.honoured(now, id)?;
         let now_s = self.clock.second(now).filter(|_| !self.is_seated(id))?;
-        let tell = match is_activity.then(|| self.needs_new_slot(now, issuer)) {
-            Some(true) => Some(self.gates.home(id)),
-            Some(false) => self.session_rules.idle_s.map(|_| Some(issuer)),
-            None => None,
-        };
-        match tell.map(|gate| self.gates.peers.get_mut(&gate?)) {
-            Some(Some(peer)) => drop(peer.active.insert(id)),
-            Some(None) => self.note_activity(now, id),
-            None => {}
+        if is_activity {
+            self.pass_on_activity(now, id, issuer);
         }
         let warned_s = now_s.saturating_add(self.session_rules.warning_s);
         let session = Session {
@@ -140,6 +133,20 @@ impl Queue {
             notice: row.ends_s.is_some_and(|ends_s| ends_s <= warned_s),
         };
         Some((token_of(&row, issuer), session))
+    }
+
+    /// Notes a request for the gate that needs to know: the seat's issuer if sessions can become
+    /// idle, or the gate at which the user of a lost issuer queues. That may be this one.
+    fn pass_on_activity(&mut self, now: Duration, id: u64, issuer: u32) {
+        let gate = match self.needs_new_slot(now, issuer) {
+            true => self.gates.home(id),
+            false if self.session_rules.idle_s.is_some() => Some(issuer),
+            false => return,
+        };
+        match gate.and_then(|gate| self.gates.peers.get_mut(&gate)) {
+            Some(peer) => drop(peer.active.insert(id)),
+            None => self.note_activity(now, id),
+        }
     }
 
     /// Whether an issuer is lost without an heir, so that its seats will expire.
@@ -214,7 +221,7 @@ impl Queue {
         let is_own_seat = !self.gates.peers.contains_key(&token.issuer) && token.start_s.is_some();
         // A seat that no copy lists may have ended, and its slot may be another user's.
         if is_own_seat && now < self.deadline && !self.gates.in_doubt() && self.take_awaited() {
-            self.seat_on_own_slot(now, at);
+            self.seat_on_counted_slot(at, self.clock.second(now).unwrap_or(0));
         }
         self.gates.is_urgent |= self.users[at].state == State::Waiting && token.start_s.is_some();
         self.update_open(now);
@@ -225,15 +232,8 @@ impl Queue {
     fn add_foreign(&mut self, now: Duration, token: ForeignToken) -> Option<u32> {
         let has_room = !self.stopping && self.users.len() < MAX_USERS;
         let now_s = self.clock.second(now).filter(|_| has_room)?;
-        let class = usize::from(token.class).min(self.waiting.len() - 1) as u8;
-        let mut entry = Entry::new(token.id, class, token.second.min(NONE - 1), now_s);
-        entry.start = token.start_s.map_or(NONE, |start| start.min(now_s));
-        let at = self.users.insert(entry);
-        self.claims.set_index(token.id, at);
         self.gates.taken_over.note(token.id, now_s);
-        self.enqueue(at, now_s);
-        self.events.push(Event::Adopted(self.user(at)));
-        Some(at)
+        Some(self.enqueue_foreign(token, now_s, now_s))
     }
 
     /// Turns a slot that waits for a user from before the restart into one in use.
@@ -242,13 +242,6 @@ impl Queue {
         self.seats.add(is_taken.into());
         self.open_own_slots();
         is_taken
-    }
-
-    /// Seats a waiting user on a slot that is counted as in use already.
-    fn seat_on_own_slot(&mut self, now: Duration, at: u32) {
-        self.dequeue(at);
-        self.clear_deadline(at);
-        self.start_session(at, self.clock.second(now).unwrap_or(0));
     }
 
     /// Takes over the slots and sessions of a gate that has stopped.
@@ -284,7 +277,7 @@ impl Queue {
             self.gates.unexplained -= 1;
         }
         self.users[at].start = self.users[at].start.min(row.start_s);
-        self.seat_on_own_slot(now, at);
+        self.seat_on_counted_slot(at, self.clock.second(now).unwrap_or(0));
         if mutation::on("inherit-unchecked") {
             return;
         }
@@ -350,13 +343,7 @@ impl Queue {
         self.stop();
         let users = self.users.indices().map(|at| self.users[at]);
         let waiting = users.filter(|user| user.state != State::Seated && !user.is_loan);
-        let waiting = waiting.map(|user| ForeignToken {
-            id: user.id,
-            issuer: self.gates.issuer,
-            class: user.class,
-            second: user.second,
-            start_s: (user.start != NONE).then_some(user.start),
-        });
+        let waiting = waiting.map(|user| ForeignToken::of(&user, self.gates.issuer));
         let waiting: Vec<_> = waiting.collect();
         for user in &waiting {
             self.hand_over(user.id);
