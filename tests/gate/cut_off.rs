@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use axum::http::Method;
 use bytes::Bytes;
 
-use crate::harness::eventually;
 use crate::site::{POOL, REGION, Site};
 use crate::user::{BROWSER, User};
 
@@ -67,11 +66,7 @@ async fn cut_off_gate_uses_its_lease_and_then_its_reserve() {
     assert_eq!(page.status, 503);
     assert_eq!(first.get("/", BROWSER).await.unwrap().status, 200);
     // The gate looks at its lease five times a second.
-    eventually("a page that says so", || async {
-        let state = third.clone().state().await;
-        (state == "unreachable").then_some(()).ok_or(state)
-    })
-    .await;
+    third.wait_for_state("unreachable").await;
 
     for id in 1..=3 {
         site.cluster.spawn(id);
@@ -82,11 +77,7 @@ async fn cut_off_gate_uses_its_lease_and_then_its_reserve() {
     third.get_in().await;
     assert_eq!(first.get("/", BROWSER).await.unwrap().status, 200);
     // The user who lost the slot can queue again.
-    eventually("the end of the session", || async {
-        let state = second.clone().state().await;
-        (state == "over").then_some(()).ok_or(state)
-    })
-    .await;
+    second.wait_for_state("over").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -52,7 +52,7 @@ impl Full {
         }
         site.cluster.run(&["pool", "open", POOL]);
         for user in &waiting {
-            wait_for_state(user, "waiting").await;
+            user.wait_for_state("waiting").await;
         }
         let round = 0;
         Self {
@@ -84,7 +84,7 @@ impl Full {
         }
     }
 
-    /// Checks that no page is refused while a gate is silent, and that places are known after 15 s.
+    /// Checks that users get all pages while a gate is silent, and see their place after 15 s.
     async fn outlast_silence(&mut self) {
         let end = Instant::now() + Duration::from_secs(15);
         while Instant::now() < end {
@@ -160,14 +160,6 @@ impl Full {
     }
 }
 
-async fn wait_for_state(user: &User, wanted: &str) {
-    eventually(wanted, || async {
-        let state = user.clone().state().await;
-        (state == wanted).then_some(()).ok_or(state)
-    })
-    .await;
-}
-
 async fn leave(user: &mut User) {
     let left = user.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
     assert!(left.await.unwrap().header("location").contains("left="));
@@ -216,7 +208,7 @@ async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
     full.site
         .cluster
         .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    wait_for_state(&last, "paused").await;
+    last.wait_for_state("paused").await;
     for _ in 0..3 {
         full.visit().await;
     }
@@ -438,7 +430,7 @@ async fn killed_gate_is_replaced_without_its_disk() {
     full.site.spawn_gate(0);
     full.site.wait_until_ready(0).await;
     for user in &full.waiting {
-        wait_for_state(user, "waiting").await;
+        user.wait_for_state("waiting").await;
     }
     full.check_unnoticed(6).await;
 }
@@ -490,7 +482,7 @@ async fn gates_of_the_last_release_are_upgraded_one_by_one() {
             assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
         }
         for user in &full.waiting {
-            wait_for_state(user, "waiting").await;
+            user.wait_for_state("waiting").await;
         }
     }
     for nth in 0..3 {

@@ -90,11 +90,7 @@ async fn upgrade(old: &Path) {
     site.wait_until_ready(0).await;
     assert_eq!(site.cluster.leases(POOL).await[0].lease_id, lease);
     assert_eq!(seated.get("/", BROWSER).await.unwrap().status, 200);
-    eventually("the ticket's place", || async {
-        let state = waiting.clone().state().await;
-        (state == "waiting").then_some(()).ok_or(state)
-    })
-    .await;
+    waiting.wait_for_state("waiting").await;
     site.cluster.run(&["pool", "capacity", POOL, "2"]);
     waiting.get_in().await;
 

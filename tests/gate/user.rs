@@ -77,6 +77,15 @@ impl User {
         }
     }
 
+    /// Polls with a copy of the cookie until the user is in a state.
+    pub async fn wait_for_state(&self, wanted: &str) {
+        eventually(wanted, || async {
+            let state = self.clone().state().await;
+            (state == wanted).then_some(()).ok_or(state)
+        })
+        .await;
+    }
+
     /// Sends the next requests to another port, with the same cookie.
     pub fn at(&mut self, port: u16) -> &mut Self {
         self.port = port;

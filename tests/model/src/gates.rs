@@ -52,8 +52,9 @@ struct Reader {
     answer: Option<(usize, Seats)>,
     /// The sender of the last answer, if the reader has applied it.
     applied: Option<usize>,
-    /// What the owner has sent last, and what it takes the reader to honour.
+    /// The users in the owner's last answer.
     sent: u8,
+    /// The seats that this reader may honour, as far as the owner knows.
     lent: Seats,
     /// Ticks for which the heir takes the reader to honour the first gate's seats.
     in_doubt: u8,
