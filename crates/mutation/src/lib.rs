@@ -158,7 +158,7 @@ const fn gate_bug(name: &'static str, effect: &'static str) -> Bug {
     Bug {
         name,
         effect,
-        other_test: Some("cargo test -p client --lib budget_holds"),
+        other_test: Some("cargo test -p client --lib happens_to_gates"),
     }
 }
 
