@@ -341,7 +341,7 @@ impl Queue {
         }
         self.claims.urgent |= token.start_s.is_some();
         self.enqueue_foreign(token, seen, now_s);
-        if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER && !self.gates.in_doubt() {
+        if token.start_s.is_some() && token.issuer == KEPT_BY_CLAIMER {
             self.resumed.note_returned(id);
         }
     }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::admission::ms;
 use super::slab::{NONE, State};
-use super::{Modes, Queue};
+use super::{MAX_USERS, Modes, Queue};
 use crate::tokens::{AHEAD_S, TOKEN_LIFE_S};
 
 /// Longest time for which slots are kept for users who have yet to come back, in seconds. A shorter idle limit applies
@@ -108,7 +108,7 @@ impl ResumedSessions {
 
     /// Notes that a user has come back with a seat. The next grant seats them.
     pub fn note_returned(&mut self, id: u64) {
-        if self.awaited > 0 {
+        if self.awaited > 0 && self.returned.len() < MAX_USERS as usize {
             self.returned.push(id);
         }
     }
@@ -182,7 +182,14 @@ impl Queue {
 
     /// Releases one kept slot for each user who has come back, and returns those users.
     pub(super) fn take_returned(&mut self) -> Vec<u32> {
-        let ids = std::mem::take(&mut self.resumed.returned);
+        // A seat that no copy lists may have ended, and its slot may be another user's.
+        if self.gates.in_doubt() {
+            return Vec::new();
+        }
+        let mut ids = std::mem::take(&mut self.resumed.returned);
+        // A user who has moved to another gate and back is listed twice.
+        let mut seen = BTreeSet::new();
+        ids.retain(|id| seen.insert(*id));
         let mut returned = Vec::new();
         for id in ids {
             let at = self.find(id);
@@ -203,6 +210,19 @@ impl Queue {
             }
             self.seat_on_counted_slot(at, now_s);
         }
+    }
+
+    /// Seats the users who have come back, without waiting for the next grant.
+    pub(super) fn seat_returned_now(&mut self, now: Duration) {
+        let is_due = !self.resumed.returned.is_empty() && now < self.deadline;
+        let Some(now_s) = self.clock.second(now).filter(|_| is_due) else {
+            return;
+        };
+        for at in self.take_returned() {
+            self.seats.add(1);
+            self.seat_on_counted_slot(at, now_s);
+        }
+        self.open_own_slots();
     }
 
     /// Seats a waiting user on a slot that is counted as in use already.

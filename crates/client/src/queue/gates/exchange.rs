@@ -129,6 +129,7 @@ impl Queue {
         let free = self.gates.readers.release(now, ended);
         self.seats.release_many(free);
         self.release_held(now);
+        self.seat_returned_now(now);
         self.call_waiting(now);
         Some(changes)
     }

@@ -219,9 +219,9 @@ impl Queue {
         }
         // The last process may have inherited the seat from a gate that is no longer listed.
         let is_own_seat = !self.gates.peers.contains_key(&token.issuer) && token.start_s.is_some();
-        // A seat that no copy lists may have ended, and its slot may be another user's.
-        if is_own_seat && now < self.deadline && !self.gates.in_doubt() && self.take_awaited() {
-            self.seat_on_counted_slot(at, self.clock.second(now).unwrap_or(0));
+        if is_own_seat {
+            self.resumed.note_returned(token.id);
+            self.seat_returned_now(now);
         }
         self.gates.is_urgent |= self.users[at].state == State::Waiting && token.start_s.is_some();
         self.update_open(now);

@@ -150,6 +150,24 @@ fn restarted_gate_seats_no_user_who_had_logged_out() {
 }
 
 #[test]
+fn seats_shown_right_after_all_gates_restart_count_once_the_gates_have_met() {
+    for reaches_cluster in [false, true] {
+        let mut region = full(None);
+        for at in 0..3 {
+            region.gates[at].reaches_cluster = reaches_cluster;
+            region.restart(at);
+        }
+        for user in 0..SLOTS {
+            region.request(user % 3, user);
+        }
+        // A gate holds a request with a seat for 1.5 s.
+        region.run(500);
+        assert!((0..SLOTS).all(|user| region.is_in(user % 3, user)));
+        region.check_unchanged(4);
+    }
+}
+
+#[test]
 fn heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach() {
     let mut region = full(None);
     region.cuts.extend([(1, 2), (2, 1)]);
