@@ -4,9 +4,6 @@
 
 use std::time::{Duration, Instant};
 
-use axum::http::Method;
-use bytes::Bytes;
-
 use crate::site::{POOL, REGION, Site};
 use crate::user::{BROWSER, User};
 
@@ -118,7 +115,7 @@ async fn users_stay_in_when_the_gate_restarts_and_all_data_is_lost() {
     assert_eq!(third.state().await, "waiting");
     // Until the gate serves alone, its reports give a free slot back to the cluster.
     tokio::time::sleep(Duration::from_millis(quota::limits::SILENT_MS + 3_000)).await;
-    leave(&mut first).await;
+    first.leave().await;
     third.get_in().await;
 
     for id in 1..=3 {
@@ -132,12 +129,7 @@ async fn users_stay_in_when_the_gate_restarts_and_all_data_is_lost() {
         assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
     }
     assert_eq!(fourth.state().await, "waiting");
-    leave(&mut second).await;
+    second.leave().await;
     fourth.get_in().await;
     assert_eq!(third.get("/", BROWSER).await.unwrap().status, 200);
-}
-
-async fn leave(user: &mut User) {
-    let left = user.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
-    left.await.unwrap();
 }

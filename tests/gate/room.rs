@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use axum::http::Method;
-use bytes::Bytes;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -12,11 +10,6 @@ use crate::portal::id;
 use crate::request_kinds::Kind;
 use crate::site::{POOL, Site};
 use crate::user::{APP, BROWSER, User};
-
-async fn leave(user: &mut User) {
-    let left = user.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
-    assert_eq!(left.await.unwrap().status, 303);
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn flood_without_cookies_keeps_no_user_out() {
@@ -91,7 +84,7 @@ async fn late_autosave_gets_the_next_free_slot_but_no_session() {
     assert!(site.portal.take_received().is_empty(), "over the budget");
     let ((status, _), ()) = tokio::join!(save(), async {
         sleep(Duration::from_millis(500)).await;
-        leave(&mut next).await;
+        next.leave().await;
     });
     assert_eq!((status, site.portal.take_received().len()), (200, 1));
     last.get_in().await;
@@ -109,7 +102,7 @@ async fn app_queues_and_enters_by_its_own_credential() {
         assert_eq!(app("/api?token=a").await, 429);
     }
     site.wait_for_metric("queue_users", 1).await;
-    leave(&mut first).await;
+    first.leave().await;
     site.wait_for_metric("queue_users", 0).await;
     assert_eq!(app("/api?token=b").await, 429);
     assert_eq!(app("/api?token=a").await, 200);
@@ -132,7 +125,7 @@ async fn observer_blocks_nothing_and_counts_without_a_cluster() {
     for user in &mut users {
         user.get_in().await;
     }
-    leave(&mut users[0]).await;
+    users[0].leave().await;
     for kind in crate::request_kinds::all() {
         assert_eq!(kind.send(port, "new", None).await.0, 200, "{}", kind.name);
     }

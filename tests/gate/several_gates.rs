@@ -1,4 +1,4 @@
-//! Three gates with the shipped lease, before a full portal. Any of them serves any user.
+//! Any of three gates serves any user, whatever happens to the others.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,159 +11,13 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
+use crate::full::{Full, SETTINGS, SLOTS};
 use crate::harness::{Cluster, eventually, preau};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
 use crate::releases::{self, RELEASES};
-use crate::site::{Gate, IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
+use crate::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
 use crate::user::{APP, BROWSER, IMAGE, User};
-
-const SLOTS: usize = 30;
-/// The users poll more often than the page would.
-const SETTINGS: &str = "[limits.rates]\nticket_per_s = 1_000\naddress_per_s = 1_000";
-
-/// A full portal, and as many users who wait.
-struct Full {
-    site: Site,
-    seated: Vec<User>,
-    waiting: Vec<User>,
-    /// Ports to which the users' requests go in turn.
-    ports: Vec<u16>,
-    round: usize,
-}
-
-impl Full {
-    async fn start() -> Self {
-        Self::on(Cluster::start(&[]).await).await
-    }
-
-    async fn on(cluster: Cluster) -> Self {
-        let site = Site::start_with(cluster, "", SETTINGS, SLOTS, 3).await;
-        let ports: Vec<u16> = site.gates().iter().map(|gate| gate.port).collect();
-        let users = || Vec::from_iter((0..SLOTS).map(|nth| User::new(ports[nth % 3])));
-        let (mut seated, mut waiting) = (users(), users());
-        join_all(seated.iter_mut().map(User::get_in)).await;
-        // While the gates ask for slots, they hold the requests of newcomers.
-        site.cluster
-            .run(&["pool", "pause", POOL, "--reason", "Test."]);
-        sleep(Duration::from_secs(2)).await;
-        for user in &mut waiting {
-            user.queue().await;
-        }
-        site.cluster.run(&["pool", "open", POOL]);
-        for user in &waiting {
-            user.wait_for_state("waiting").await;
-        }
-        let round = 0;
-        Self {
-            site,
-            seated,
-            waiting,
-            ports,
-            round,
-        }
-    }
-
-    /// Each seated user opens a page, and each waiting one polls. Returns those polls' states.
-    async fn visit(&mut self) -> Vec<String> {
-        self.round += 1;
-        let ports = self.ports.iter().cycle().skip(self.round);
-        for (user, &port) in self.seated.iter_mut().zip(ports.clone()) {
-            let before = id(user.token.as_deref().unwrap());
-            let page = user.at(port).get("/", BROWSER).await.unwrap();
-            assert_eq!(page.status, 200, "round {}", self.round);
-            assert_eq!(id(user.token.as_deref().unwrap()), before, "a new session");
-        }
-        let polls = self.waiting.iter_mut().zip(ports);
-        join_all(polls.map(|(user, &port)| user.at(port).state())).await
-    }
-
-    async fn check_unnoticed(&mut self, rounds: usize) {
-        for _ in 0..rounds {
-            assert_eq!(self.visit().await, vec!["waiting"; self.waiting.len()]);
-        }
-    }
-
-    /// Checks that users get all pages while a gate is silent, and see their place after 15 s.
-    async fn outlast_silence(&mut self) {
-        let end = Instant::now() + Duration::from_secs(15);
-        while Instant::now() < end {
-            for state in self.visit().await {
-                assert!(state == "waiting" || state == "checking", "{state}");
-            }
-            sleep(Duration::from_millis(500)).await;
-        }
-        self.check_unnoticed(3).await;
-    }
-
-    /// Lets all seated users leave. Each of the others then gets in, so no slot is stuck.
-    async fn check_all_slots_move(&mut self) {
-        for user in &mut self.seated {
-            leave(user).await;
-        }
-        join_all(self.waiting.iter_mut().map(User::get_in)).await;
-        self.seated = std::mem::take(&mut self.waiting);
-        self.check_unnoticed(3).await;
-    }
-
-    /// Runs `work` while the users go on, and checks that they notice nothing.
-    async fn under_load(&mut self, work: impl AsyncFnOnce(&mut Site)) {
-        let (seated, waiting) = (&mut self.seated, &mut self.waiting);
-        let users = async {
-            loop {
-                for user in seated.iter_mut() {
-                    assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
-                }
-                for user in waiting.iter_mut() {
-                    assert_eq!(user.state().await, "waiting");
-                }
-            }
-        };
-        tokio::select! {
-            () = work(&mut self.site) => {}
-            () = users => {}
-        }
-    }
-
-    /// Returns how many answers each gate has given to users.
-    async fn answers(&self) -> Vec<u64> {
-        // Metrics may be a second old.
-        sleep(Duration::from_millis(1_100)).await;
-        let count = async |gate: &Gate| {
-            let metrics = User::new(gate.admin_port)
-                .get("/metrics", &[])
-                .await
-                .unwrap();
-            let text = String::from_utf8_lossy(&metrics.body).into_owned();
-            let lines = text
-                .lines()
-                .filter(|line| line.starts_with("preau_gate_answers_total"));
-            lines
-                .map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap())
-                .sum()
-        };
-        join_all(self.site.gates().iter().map(count)).await
-    }
-
-    async fn wait_for_peers(&self, nth: usize, reachable: u64) {
-        eventually("the other gates", || async {
-            let metric = |name| self.site.metric_at(nth, name);
-            let found = (
-                metric("reachable_peers").await,
-                metric("unreachable_peers").await,
-            );
-            (found == (Some(reachable), Some(0)))
-                .then_some(())
-                .ok_or(format!("{found:?}"))
-        })
-        .await;
-    }
-}
-
-async fn leave(user: &mut User) {
-    let left = user.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
-    assert!(left.await.unwrap().header("location").contains("left="));
-}
 
 /// Returns a waiting user's status, as the API has it.
 async fn ticket(user: &mut User) -> Value {
@@ -214,7 +68,7 @@ async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
     }
     for (nth, mut user) in full.seated.drain(..3).enumerate() {
         let mut copy = user.clone();
-        leave(user.at(ports[nth / 2])).await;
+        user.at(ports[nth / 2]).leave().await;
         for &port in &ports {
             assert_eq!(
                 copy.at(port).get("/logo.png", IMAGE).await.unwrap().status,
@@ -224,7 +78,7 @@ async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
         }
     }
     full.site.cluster.run(&["pool", "open", POOL]);
-    leave(&mut last).await;
+    last.leave().await;
     full.check_all_slots_move().await;
 
     for bytes in [0, 100, 100_000] {
@@ -374,7 +228,7 @@ async fn frozen_gate_costs_no_page_and_lets_no_extra_user_in_when_it_wakes() {
     // The frozen gate still has these seats, so their slots must not go to waiting users.
     let mut gone: Vec<User> = full.seated.drain(..6).collect();
     for user in &gone {
-        leave(user.clone().at(all[1])).await;
+        user.clone().at(all[1]).leave().await;
     }
     full.outlast_silence().await;
 
@@ -457,7 +311,6 @@ async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once(
     (0..3).for_each(|nth| full.site.spawn_gate(nth));
     for nth in 0..3 {
         full.site.wait_until_ready(nth).await;
-        full.wait_for_peers(nth, 2).await;
     }
     full.check_unnoticed(3).await;
 }

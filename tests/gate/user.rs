@@ -169,6 +169,13 @@ impl User {
         .await
     }
 
+    /// Logs out, or gives up the place in the queue.
+    pub async fn leave(&mut self) {
+        let left = self.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
+        assert_eq!(left.await.unwrap().status, 303);
+        assert_eq!(self.token, None);
+    }
+
     /// Queues while all slots are taken.
     pub async fn queue(&mut self) {
         assert_eq!(self.get("/", BROWSER).await.unwrap().status, 303);

@@ -1,0 +1,233 @@
+//! Breaks real gates and their links before a full portal, and counts who is let through.
+//!
+//! In each round, users log out and go on showing their cookie at every gate. Each fault comes
+//! alone first. `PREAU_CHAOS_ROUNDS=40` adds rounds with three at once, by `PREAU_CHAOS_SEED`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rustix::process::Signal;
+use tokio::time::{Instant, sleep};
+
+use crate::full::{Full, SETTINGS, SLOTS};
+use crate::harness::Cluster;
+use crate::portal::id;
+use crate::relay::Relay;
+use crate::site::Site;
+use crate::user::{BROWSER, IMAGE, User};
+
+/// Users who log out in a round.
+const LOGOUTS: usize = 3;
+/// Length of a fault: until gates count as out of reach, or until they count as silent.
+const SHORT: Duration = Duration::from_secs(4);
+const LONG: Duration = Duration::from_secs(14);
+
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    /// No gate reaches this one, which still reaches them.
+    Unreachable(usize),
+    /// No gate reaches another.
+    Split,
+    /// No node answers.
+    NoCluster,
+    Frozen(usize),
+    /// The gate is killed, and starts again after the round.
+    Killed(usize),
+    /// The gate gets SIGTERM, and starts again after the round.
+    Stopped(usize),
+}
+
+impl Fault {
+    /// Returns the gate that doesn't run during the fault.
+    fn gate(self) -> Option<usize> {
+        match self {
+            Self::Frozen(nth) | Self::Killed(nth) | Self::Stopped(nth) => Some(nth),
+            Self::Unreachable(_) | Self::Split | Self::NoCluster => None,
+        }
+    }
+}
+
+const ROUNDS: [(&[Fault], Duration); 6] = [
+    (&[Fault::Unreachable(0)], SHORT),
+    (&[Fault::Split], SHORT),
+    (&[Fault::Frozen(1)], SHORT),
+    (&[Fault::Killed(2)], SHORT),
+    (&[Fault::Stopped(0)], SHORT),
+    (&[Fault::Split, Fault::NoCluster], LONG),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: breaks gates for two minutes"]
+async fn gates_in_chaos_let_no_more_users_through_than_there_are_slots() {
+    let number = |name| std::env::var(name).map_or(0, |text| text.parse().unwrap());
+    let mut random = fastrand::Rng::with_seed(number("PREAU_CHAOS_SEED"));
+    let mut chaos = Chaos::start().await;
+    for (faults, time) in ROUNDS {
+        chaos.round(faults, time).await;
+    }
+    for _ in 0..number("PREAU_CHAOS_ROUNDS") {
+        let (cut, at) = (random.usize(..3), random.usize(..3));
+        let link = random.choice([Fault::Split, Fault::Unreachable(cut)]);
+        let gate = random.choice([Fault::Frozen(at), Fault::Killed(at), Fault::Stopped(at)]);
+        let faults = [link, Some(Fault::NoCluster), gate].into_iter().flatten();
+        let faults = Vec::from_iter(faults.filter(|_| random.u8(..4) > 0));
+        let time = if random.bool() { SHORT } else { LONG };
+        chaos.round(&faults, time).await;
+    }
+}
+
+struct Chaos {
+    full: Full,
+    /// The way by which the other gates reach each gate.
+    relays: Vec<Relay>,
+    /// Users with the cookie that they had before their logout.
+    gone: Vec<User>,
+    /// Gates that are running.
+    up: BTreeSet<usize>,
+    /// Sessions that were let through in the last count.
+    last: BTreeSet<u64>,
+}
+
+impl Chaos {
+    async fn start() -> Self {
+        let mut site = Site::start_with(Cluster::start(&[]).await, "", SETTINGS, SLOTS, 3).await;
+        let mut relays = Vec::new();
+        for nth in 0..3 {
+            let relay = Relay::start(site.gate(nth).port).await;
+            let line = format!("advertise = '127.0.0.1:{}'\n", relay.port);
+            site.restart_with(nth, |config| line + &config).await;
+            relays.push(relay);
+        }
+        Self {
+            full: Full::at(site).await,
+            relays,
+            gone: Vec::new(),
+            up: BTreeSet::from([0, 1, 2]),
+            last: BTreeSet::new(),
+        }
+    }
+
+    async fn round(&mut self, faults: &[Fault], time: Duration) {
+        println!("{faults:?} for {time:?}");
+        // The copies have the sessions that began last.
+        sleep(Duration::from_millis(500)).await;
+        for &fault in faults {
+            self.inject(fault).await;
+        }
+        let (end, ports) = (Instant::now() + time, self.ports());
+        let leaving = Vec::from_iter(self.full.seated.drain(..LOGOUTS));
+        let logouts = leaving.iter().zip(ports.iter().cycle());
+        join_all(logouts.map(|(user, &port)| try_to_leave(user.clone(), port))).await;
+        self.gone = leaving;
+        while Instant::now() < end {
+            assert_eq!(self.count().await, 0, "pages of seated users were refused");
+        }
+        for &fault in faults {
+            self.repair(fault).await;
+        }
+        self.refill().await;
+    }
+
+    fn ports(&self) -> Vec<u16> {
+        Vec::from_iter(self.up.iter().map(|&nth| self.full.site.gate(nth).port))
+    }
+
+    async fn inject(&mut self, fault: Fault) {
+        let site = &mut self.full.site;
+        match fault {
+            Fault::Unreachable(nth) => self.relays[nth].set_cut(true),
+            Fault::Split => self.relays.iter().for_each(|relay| relay.set_cut(true)),
+            Fault::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::STOP)),
+            Fault::Frozen(nth) => site.signal_gate(nth, Signal::STOP),
+            Fault::Killed(nth) => site.kill_gate(nth),
+            Fault::Stopped(nth) => site.stop_gate(nth).await,
+        }
+        self.up.retain(|&nth| Some(nth) != fault.gate());
+    }
+
+    async fn repair(&mut self, fault: Fault) {
+        let site = &mut self.full.site;
+        match fault {
+            Fault::Unreachable(nth) => self.relays[nth].set_cut(false),
+            Fault::Split => self.relays.iter().for_each(|relay| relay.set_cut(false)),
+            Fault::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::CONT)),
+            Fault::Frozen(nth) => site.signal_gate(nth, Signal::CONT),
+            Fault::Killed(nth) | Fault::Stopped(nth) => {
+                site.spawn_gate(nth);
+                site.wait_until_ready(nth).await;
+            }
+        }
+        self.up.extend(fault.gate());
+    }
+
+    /// Lets every user try every gate, and checks the budget. Returns how many requests of seated
+    /// users were refused.
+    async fn count(&mut self) -> usize {
+        let ports = self.ports();
+        let Full {
+            seated, waiting, ..
+        } = &mut self.full;
+        let polls = waiting.iter_mut().zip(ports.iter().cycle());
+        join_all(polls.map(|(user, &port)| user.at(port).state())).await;
+        let users = seated.iter().chain(&*waiting).chain(&self.gone);
+        let tries = users.flat_map(|user| ports.iter().map(|&port| session(user.clone(), port)));
+        let sessions = join_all(tries).await;
+        let of_seated = &sessions[..seated.len() * ports.len()];
+        let refused = of_seated.iter().filter(|it| it.is_none()).count();
+        // A count takes time. Sessions that are in two of them were open at the same moment.
+        let last = std::mem::replace(&mut self.last, sessions.into_iter().flatten().collect());
+        let users = self.last.intersection(&last).count();
+        assert!(
+            users <= SLOTS,
+            "over budget: {users} users on {SLOTS} slots"
+        );
+        sleep(Duration::from_millis(200)).await;
+        refused
+    }
+
+    /// Waits until waiting users have the slots of those who have left, so that no slot is stuck.
+    async fn refill(&mut self) {
+        for nth in 0..3 {
+            self.full.wait_for_peers(nth, 2).await;
+        }
+        let (end, port) = (Instant::now() + Duration::from_secs(30), self.ports()[0]);
+        loop {
+            // A logout fails while the user's gate is out of reach.
+            join_all(self.gone.iter().map(|it| try_to_leave(it.clone(), port))).await;
+            assert_eq!(self.count().await, 0, "pages of seated users were refused");
+            let is_in = |user: &mut User| self.last.contains(&id(user.token.as_deref().unwrap()));
+            let entered = Vec::from_iter(self.full.waiting.extract_if(.., is_in));
+            self.full.seated.extend(entered);
+            if self.full.seated.len() >= SLOTS {
+                break;
+            }
+            let seated = self.full.seated.len();
+            assert!(Instant::now() < end, "slots are stuck: {seated} are in use");
+        }
+        assert_eq!(self.full.seated.len(), SLOTS, "over budget");
+        self.gone.clear();
+        let newcomers = (self.full.waiting.len()..SLOTS).map(|_| newcomer(port));
+        self.full.waiting.extend(join_all(newcomers).await);
+    }
+}
+
+async fn try_to_leave(mut user: User, port: u16) {
+    let method = axum::http::Method::POST;
+    let left = user
+        .at(port)
+        .send(method, "/preau/leave", BROWSER, Default::default());
+    left.await.unwrap();
+}
+
+/// Returns the id of a user's session if a gate lets them through to the portal.
+async fn session(mut user: User, port: u16) -> Option<u64> {
+    let answer = user.at(port).get("/logo.png", IMAGE).await.unwrap();
+    (answer.status == 200).then(|| id(user.token.as_deref().unwrap()))
+}
+
+async fn newcomer(port: u16) -> User {
+    let mut user = User::new(port);
+    user.queue().await;
+    user
+}
