@@ -14,6 +14,16 @@ pub fn settings(text: &str) -> Result<node::Config, String> {
     Ok(config::read(text, &Overrides::default())?.node)
 }
 
+/// Parses a plan file, and returns its table.
+///
+/// # Errors
+/// The message that `preau plan` prints.
+pub fn plan(text: &str) -> Result<String, String> {
+    let demands = crate::plan::demands::Demands::parse(text)?;
+    let demands = demands.ok_or("capacity: nothing given, expected a plan file")?;
+    Ok(demands.table(&demands.plan()))
+}
+
 /// Parses a budget file into the changes that create its pools.
 ///
 /// # Errors

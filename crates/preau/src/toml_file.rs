@@ -130,6 +130,11 @@ impl<'i> TomlTable<'i> {
         self.table.remove(field)
     }
 
+    /// Whether a field is there, and has not been taken.
+    pub fn has(&self, field: &str) -> bool {
+        self.table.contains_key(field)
+    }
+
     /// Takes a whole number in `range`.
     pub fn number(
         &mut self,

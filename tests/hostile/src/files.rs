@@ -15,6 +15,9 @@ pub fn settings(data: &[u8]) {
 
 pub fn budget(data: &[u8]) {
     let Some(text) = text(data) else { return };
+    if let Err(why) = preau::fuzzing::plan(text) {
+        said(&why);
+    }
     match preau::fuzzing::budget(text) {
         Ok(changes) => configure(changes),
         Err(why) => said(&why),

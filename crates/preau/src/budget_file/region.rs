@@ -48,7 +48,11 @@ impl Terms {
 
     /// Takes the terms from a region's table.
     pub fn take(table: &mut TomlTable<'_>) -> Result<Self, String> {
-        let nominal = table.required_number("nominal", 0..=MAX_SLOTS)?;
+        Self::take_with(table.required_number("nominal", 0..=MAX_SLOTS)?, table)
+    }
+
+    /// Takes the terms other than the nominal from a region's table.
+    pub fn take_with(nominal: u64, table: &mut TomlTable<'_>) -> Result<Self, String> {
         let ceiling = table.number("ceiling", 0..=MAX_SLOTS)?;
         if let Some(ceiling) = ceiling.filter(|&ceiling| ceiling < nominal) {
             let expected = format!("at least the nominal of {nominal}");

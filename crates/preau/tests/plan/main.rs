@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+#[path = "../common/mod.rs"]
 mod common;
+mod demands;
 
 use common::{Ran, preau, preau_with};
 use jiff::{SignedDuration, Timestamp};

@@ -1,5 +1,7 @@
 //! `preau plan`: how a budget file shares the slots, without a cluster.
 
+pub mod demands;
+
 use std::collections::BTreeMap;
 
 use api::v1;
@@ -12,6 +14,8 @@ use crate::budget_file::Budget;
 use crate::failure::Failure;
 use crate::output::time::{parse_moment, zoned_text};
 use crate::output::{Output, table, thousands};
+use crate::toml_file;
+use demands::Demands;
 
 /// How far `--at` may be in the future, in seconds.
 const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
@@ -32,12 +36,21 @@ Columns:
   SHORT     slots that it asks for and does not get
   CLOSED    classes that the calendar keeps out at that time
 
+A plan file has the demands itself, and no pool or calendar:
+  capacity = 120
+  [[region]]
+  name = \"normandie\"
+  demand = 1000        # slots that the region asks for
+  closed = 300         # the part of them for closed classes (default: 0)
+  held = 0             # slots that it holds now (optional)
+  nominal = 0          # and ceiling and weight, as in a budget file (all optional)
+
 Examples:
   preau plan -f budget.toml
   preau plan -f budget.toml --demand corse=40,bretagne=700
   preau plan -f budget.toml --at \"2027-04-06 09:00\" --demand normandie=1000,normandie/parents=300")]
 pub struct Args {
-    /// Budget file (TOML), as for `preau apply`; - reads stdin.
+    /// Budget file (TOML), as for `preau apply`, or a plan file; - reads stdin.
     #[arg(short, long, value_name = "FILE")]
     file: String,
     /// The pool. Needed only if there are several.
@@ -77,9 +90,28 @@ struct Granted {
     borrowed: u64,
 }
 
+enum File {
+    Budget(Budget),
+    Plan(Demands),
+}
+
 pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let budget = Budget::read(&args.file)?;
-    let state = configured(&budget, args.at).map_err(Failure::usage)?;
+    let parse = |text: &str| match Demands::parse(text)? {
+        Some(demands) => Ok(File::Plan(demands)),
+        None => Budget::parse(text).map(File::Budget),
+    };
+    let has_flags = args.pool.is_some() || args.at.is_some() || !args.demand.is_empty();
+    match toml_file::load(Some(&args.file), parse)? {
+        File::Budget(budget) => plan_budget(&budget, args, output),
+        File::Plan(_) if has_flags => Err(Failure::usage(
+            "--pool, --at and --demand: a plan file given, expected a budget file",
+        )),
+        File::Plan(demands) => output.show(&demands.plan(), |plan| demands.table(plan)),
+    }
+}
+
+fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failure> {
+    let state = configured(budget, args.at).map_err(Failure::usage)?;
     let pool = find_pool(&state, args.pool.as_deref()).map_err(Failure::usage)?;
     let mut demands = BTreeMap::new();
     for (of, slots) in &args.demand {
