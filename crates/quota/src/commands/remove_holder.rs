@@ -55,8 +55,14 @@ impl State {
             leases: 0,
             slots: 0,
         };
+        // Other gates may honour seats on slots that were reclaimed, and no heir gets those.
+        let mut gates = leases.iter().filter_map(|&index| self.leases[index].gate());
+        let is_shared = gates.any(|gate| !gate.readers.is_empty());
         for index in leases {
             let lease = &self.leases[index];
+            if is_shared && lease.is_reclaimed() {
+                continue;
+            }
             if lease.phase == Phase::Live || remove.is_stopped && lease.phase == Phase::Closing {
                 removed.leases += 1;
                 removed.slots += lease.slots;

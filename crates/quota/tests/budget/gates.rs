@@ -2,7 +2,7 @@
 
 use quota::{
     Batch, Change, Command, GateReport, LeaseId, Outcome, QueueReport, RemoveHolder, Renew,
-    RenewGate, SetPool, State, issuer,
+    RenewGate, Rules, SetPool, State, issuer,
 };
 
 use crate::common::*;
@@ -73,6 +73,16 @@ impl Region {
             .unwrap();
     }
 
+    fn declare_stopped(&mut self, nth: usize) {
+        let remove = RemoveHolder {
+            request_id: "remove".into(),
+            holder: NAMES[nth].into(),
+            pool: None,
+            is_stopped: true,
+        };
+        self.run(Command::RemoveHolder(remove)).unwrap();
+    }
+
     /// Returns the slots and the heir of each listed gate.
     fn gates(&self) -> Vec<(u64, Option<usize>)> {
         let directory = self.state.directory(self.leases[2]).unwrap();
@@ -119,13 +129,7 @@ fn only_the_heir_takes_the_slots_over_and_only_once() {
 fn slots_pass_on_if_the_heir_stops_too_and_are_free_after_the_last_gate() {
     let mut region = Region::new();
     region.stop(0);
-    let remove = RemoveHolder {
-        request_id: "remove".into(),
-        holder: "b".into(),
-        pool: None,
-        is_stopped: true,
-    };
-    region.run(Command::RemoveHolder(remove)).unwrap();
+    region.declare_stopped(1);
     assert_eq!(region.gates(), [(10, Some(2)), (20, Some(2)), (30, None)]);
     region.stop(2);
     assert_eq!(region.held(), 0);
@@ -144,4 +148,32 @@ fn slots_count_for_as_long_as_their_heir_renews() {
         region.renew(2, 30, &[]).unwrap();
     }
     assert_eq!(region.gates(), [(10, Some(2)), (30, None)]);
+}
+
+#[test]
+fn reclaimed_slots_of_a_stopped_gate_count_until_they_expire() {
+    let mut region = Region::new();
+    let rules = Rules {
+        reclaim_after_s: Some(1),
+        ..Rules::default()
+    };
+    let pool = || "ent".to_owned();
+    let changes = vec![
+        Change::SetRules {
+            pool: pool(),
+            rules,
+        },
+        Change::SetCapacity {
+            pool: pool(),
+            capacity: 30,
+        },
+    ];
+    region.run(configure("less", changes)).unwrap();
+    for _ in 0..3 {
+        region.now_ms += 1_000;
+        region.renew(0, 10, &[]).unwrap();
+    }
+    assert!(region.gates()[0].0 < 10, "nothing was reclaimed");
+    region.declare_stopped(0);
+    assert_eq!(region.held(), 60);
 }
