@@ -1,6 +1,7 @@
 //! A portal that knows nothing of the gate. It records which users reach it.
 
 use std::collections::{BTreeSet, HashMap};
+use std::future::pending;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,6 +20,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::keys::KeyFile;
 use client::tokens::{Scope, Token};
+use futures_util::stream;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -40,6 +42,8 @@ pub const PIECE: usize = 64 << 10;
 const PAUSE: Duration = Duration::from_millis(100);
 /// Time that the last server of a slow portal works for each request. It answers one after the other.
 const WORK: Duration = Duration::from_millis(80);
+
+type Part = std::io::Result<Bytes>;
 
 /// A portal in the test's own process.
 pub struct Portal {
@@ -101,6 +105,11 @@ impl Portal {
             .route("/headers", get(headers))
             .route(UNGATED, get(headers).post(upload))
             .route("/download", get(download))
+            .route("/never", get(pending::<()>))
+            .route(
+                "/events",
+                get(async || Body::from_stream(stream::pending::<Part>())),
+            )
             .route(
                 "/upload",
                 post(upload).layer(axum::extract::DefaultBodyLimit::disable()),

@@ -141,3 +141,20 @@ async fn observer_blocks_nothing_and_counts_without_a_cluster() {
         site.wait_for_metric(name, count).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a session is idle"]
+async fn request_in_progress_keeps_its_session_from_becoming_idle() {
+    let site = Site::with_defaults(100, "idle_s = 22", "").await;
+    let mut users = [(); 3].map(|()| User::new(site.gate(0).port));
+    let mut connections = Vec::new();
+    // No answer yet, an answer whose body goes on, and one that is complete.
+    for (user, path) in users.iter_mut().zip(["/never", "/events", "/"]) {
+        user.get_in().await;
+        connections.push(user.begin(path, "Accept: */*").await);
+    }
+    sleep(Duration::from_secs(25)).await;
+    for (user, state) in users.iter_mut().zip(["seated", "seated", "over"]) {
+        assert_eq!(user.state().await, state);
+    }
+}

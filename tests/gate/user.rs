@@ -215,14 +215,20 @@ impl User {
         self.send_raw(&address, "Accept: text/html").await
     }
 
-    async fn send_raw(&self, target: &str, headers: &str) -> String {
+    /// Sends a request, and leaves its answer to the caller.
+    pub async fn begin(&self, target: &str, headers: &str) -> TcpStream {
         let token = self.token.as_deref().unwrap_or_default();
         let request = format!(
             "GET {target} HTTP/1.1\r\nHost: 127.0.0.1\r\n{headers}\r\nCookie: {COOKIE_NAME}={token}\r\n\r\n"
         );
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port)).await.unwrap();
+        stream.write_all(request.as_bytes()).await.unwrap();
+        stream
+    }
+
+    async fn send_raw(&self, target: &str, headers: &str) -> String {
         let head = async {
-            let mut stream = TcpStream::connect(("127.0.0.1", self.port)).await.unwrap();
-            stream.write_all(request.as_bytes()).await.unwrap();
+            let mut stream = self.begin(target, headers).await;
             let mut head = Vec::new();
             while !head.ends_with(b"\r\n\r\n") {
                 head.push(stream.read_u8().await.unwrap());

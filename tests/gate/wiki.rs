@@ -1,10 +1,10 @@
-//! Debian's DokuWiki behind nginx and a gate, in Chromium. The steps are in `tests/browser`.
+//! Debian's DokuWiki behind nginx and gates, in Chromium. The steps are in `tests/browser`.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::browser::{Server, browser_scripts, nginx, run_script};
-use crate::harness::{eventually, free_port};
+use crate::harness::{Cluster, eventually, free_port};
 use crate::site::{Site, run};
 use crate::user::User;
 
@@ -17,16 +17,22 @@ const RULES: &str = r#"rules = [
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts DokuWiki and Chromium"]
 async fn pupil_never_notices_the_gate_before_a_wiki_with_room() {
-    write_essay(50, "room").await;
+    write_essay(50, "room", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts DokuWiki and Chromium"]
 async fn pupil_loses_no_work_in_a_full_wiki() {
-    write_essay(1, "full").await;
+    write_essay(1, "full", 1).await;
 }
 
-async fn write_essay(capacity: usize, case: &str) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts DokuWiki and Chromium"]
+async fn pupil_loses_no_work_in_a_full_wiki_behind_three_gates() {
+    write_essay(1, "full", 3).await;
+}
+
+async fn write_essay(capacity: usize, case: &str, gates: usize) {
     if !Path::new(DOKUWIKI).exists() {
         assert!(
             std::env::var_os("CI").is_none(),
@@ -37,7 +43,8 @@ async fn write_essay(capacity: usize, case: &str) {
     let Some(scripts) = browser_scripts().await else {
         return;
     };
-    let mut site = Site::with_defaults(capacity, "idle_s = 8", RULES).await;
+    let (cluster, pool) = (Cluster::start(&[]).await, "[pool.session]\nidle_s = 8");
+    let mut site = Site::start_with(cluster, pool, RULES, capacity, gates).await;
     let dir = site.cluster.file("wiki");
     site.portal.port = free_port();
     let _wiki = start_wiki(&dir, site.portal.port).await;

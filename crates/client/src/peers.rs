@@ -28,6 +28,8 @@ pub struct Peer {
     pub address: String,
     /// Whether it answered the last pull.
     pub is_reachable: bool,
+    /// Whether it is about to stop.
+    pub is_retiring: bool,
 }
 
 /// A pull that is on its way.
@@ -48,12 +50,19 @@ impl<'a> Peers<'a> {
     pub fn list(self) -> Vec<Peer> {
         let inner = self.0.lock();
         let peers = inner.queue.gates.peers();
-        let peers = peers.map(|(issuer, address, is_reachable)| Peer {
+        let peers = peers.map(|(issuer, peer)| Peer {
             issuer,
-            address: address.to_owned(),
-            is_reachable,
+            address: peer.address.clone(),
+            is_reachable: peer.is_reachable(),
+            is_retiring: peer.is_retiring,
         });
         peers.collect()
+    }
+
+    /// Whether this gate is the only one that is running.
+    pub fn is_alone(self) -> bool {
+        let gates = &self.0.lock().queue.gates;
+        gates.peers().next().is_none()
     }
 
     /// Makes the next pull from a gate; `None` if it is no longer listed. Only one may be pending.

@@ -3,5 +3,6 @@
 pub use crate::address::{TrustedProxies, truncated};
 pub use crate::config::{IdentityConfig, RateLimits};
 pub use crate::rate_limits::{AddressLimiter, RateLimiter};
+pub use crate::region::{Message, Response};
 pub use crate::request::identity::{Identity, IdentityError, Person};
 pub use crate::request::{Cookies, MAX_PATH_BYTES, local_path, plain_path};

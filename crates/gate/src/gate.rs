@@ -16,12 +16,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
 use crate::config::{Config, ConfigError};
+use crate::endpoints::Endpoints;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
-use crate::proxy::{self, HealthAddress, Upstream};
+use crate::proxy::{HealthAddress, Proxy, Upstream};
 use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
-use crate::routes::{self, admin, ext_authz};
+use crate::routes::{admin, ext_authz};
 use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError};
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
@@ -122,15 +123,13 @@ impl Gate {
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
 
-        let mut router = routes::router(&room, config.limits.body_bytes);
-        if let Some(upstream) = upstream {
-            router = router.merge(proxy::router(&room, upstream, health_address.is_none()));
-        }
+        let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
+        let endpoints = Endpoints::new(&room, config.limits.body_bytes, proxy);
         let limits = server_limits(&config);
         let tls = https.clone().map(Certificate::acceptor).transpose()?;
         tasks.spawn(
             "the server",
-            server::serve(public, tls, limits, router, stop.clone()),
+            server::serve(public, tls, limits, endpoints, stop.clone()),
         );
         let monitored = admin::Monitored {
             room: Arc::clone(&room),
@@ -157,6 +156,12 @@ impl Gate {
             let pulls = Arc::clone(&room.region).keep_copies();
             let pulls = stop.clone().run_until_cancelled_owned(pulls);
             tasks.spawn("the task for other gates", pulls.map(|_| ()));
+            let polls = Arc::clone(&room.region).pass_on_polls();
+            let polls = stop.clone().run_until_cancelled_owned(polls);
+            tasks.spawn(
+                "the task for polls of other gates' users",
+                polls.map(|_| ()),
+            );
         }
         if config.observe {
             tracing::warn!("the gate only observes, and lets every request through");

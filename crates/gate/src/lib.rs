@@ -42,6 +42,7 @@
 mod address;
 mod admission;
 mod config;
+mod endpoints;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;

@@ -78,11 +78,14 @@ impl WaitingRoom {
         user: &mut User,
         wanted: &PortalRequest,
     ) -> Reply {
-        let (wanted, explains) = (Cow::Borrowed(wanted), entry != EntryPoint::Auth);
-        let mut reply = self
-            .region
-            .ask(user, Question::Decide { wanted, explains })
-            .await;
+        let mut reply = match self.admission.pass_seated(user, wanted) {
+            Some(decision) => Reply::from(decision),
+            None => {
+                let (wanted, explains) = (Cow::Borrowed(wanted), entry != EntryPoint::Auth);
+                // Boxed, so that the requests of seated users don't carry its large state.
+                Box::pin(self.region.ask(user, Question::Decide { wanted, explains })).await
+            }
+        };
         if reply.answer.is_in() {
             self.record_as(entry, reply.basis.name(&reply.answer), &reply.answer, user);
         }

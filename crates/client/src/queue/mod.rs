@@ -41,6 +41,8 @@ use slab::{BySecond, Entry, NONE, Slab, State};
 use tally::Tally;
 
 pub use claims::ForeignToken;
+#[doc(hidden)]
+pub use gates::ReplayGate;
 pub use modes::Modes;
 pub use renewal::Report;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};

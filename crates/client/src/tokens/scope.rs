@@ -171,8 +171,12 @@ impl Scope {
 /// Returns the user's id in a ticket or seat. This verifies no signature: use it for tokens that a
 /// front-end has just accepted.
 pub fn unverified_id(text: &str) -> Option<u64> {
-    let bytes = decode(text).ok()?;
-    (bytes.len() >= TICKET_BYTES + SIGNATURE_BYTES).then(|| read_u64(&bytes, 23))
+    // Every request pays for this. The characters 28 to 44 are the bytes 21 to 33.
+    let mut bytes = [0; 12];
+    let lengths = (TICKET_BYTES + SIGNATURE_BYTES) / 3 * 4..=MAX_TOKEN_CHARS;
+    let part = text.get(28..44).filter(|_| lengths.contains(&text.len()))?;
+    URL_SAFE_NO_PAD.decode_slice(part, &mut bytes).ok()?;
+    Some(read_u64(&bytes, 2))
 }
 
 fn decode(text: &str) -> Result<Vec<u8>, TokenError> {

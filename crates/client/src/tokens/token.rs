@@ -36,8 +36,11 @@ impl Kind {
     /// Returns the kind that a text claims to be, by its first byte; `None` if it can't be a token. This verifies no
     /// signature.
     pub fn of(text: &str) -> Option<Self> {
-        let first = URL_SAFE_NO_PAD.decode(text.get(..4)?).ok()?;
-        match *first.first()? {
+        let mut first = [0; 3];
+        URL_SAFE_NO_PAD
+            .decode_slice(text.get(..4)?, &mut first)
+            .ok()?;
+        match first[0] {
             TICKET => Some(Self::Ticket),
             SEAT => Some(Self::Seat),
             INVITATION => Some(Self::Invitation),

@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
+use client::{FrontEnd, QueueAnswer};
 
 use serde::{Deserialize, Serialize};
 
 use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
-use super::{Activity, Admission, Answer, Found};
+use super::{Activity, Admission, Answer, Asks, Found};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
@@ -83,6 +83,34 @@ impl From<Answer> for Decision {
 }
 
 impl Admission {
+    /// Lets a request pass if its seat alone decides, as it does for most. This never waits, and
+    /// gives the same decision as [`Admission::decide`].
+    pub fn pass_seated(&self, user: &User, wanted: &PortalRequest) -> Option<Decision> {
+        let (front_end, token) = (self.front_end.get()?, user.tokens.first()?);
+        let is_plain = matches!(wanted.action, None | Some(Action::Background))
+            && user.credential.is_none()
+            && Kind::of(token) == Some(Kind::Seat);
+        let id = unverified_id(token).filter(|&id| is_plain && front_end.is_seated(id))?;
+        // The gate renews the token that it remembers for a person.
+        let is_theirs = |person| self.places.get(person).is_some_and(|it| it.1 == *token);
+        if !user.person.as_ref().is_none_or(is_theirs) {
+            return None;
+        }
+        let class = self.class(front_end, user);
+        let asks = Asks {
+            front_end,
+            activity: activity(wanted),
+            class: class.as_deref(),
+        };
+        let seat = asks.poll(token).ok();
+        let seat = seat.filter(|answer| matches!(answer, QueueAnswer::Seated { .. }))?;
+        let answer = self.statuses.for_queue_answer(seat, Some(token));
+        self.remember_new(front_end, user, &answer);
+        let device = user.device;
+        self.hints.set(Hint::Seat { device }, id);
+        Some(answer.into())
+    }
+
     /// Decides about a request to the portal. This may take a few seconds if few slots are free.
     pub async fn decide(&self, user: &mut User, wanted: &PortalRequest) -> Decision {
         if let Some(observer) = &self.observer {

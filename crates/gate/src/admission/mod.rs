@@ -108,6 +108,16 @@ struct Asks<'a> {
     class: Option<&'a str>,
 }
 
+impl Asks<'_> {
+    fn poll(self, token: &str) -> Result<QueueAnswer, TokenError> {
+        match (self.activity, self.class) {
+            (Activity::User, Some(class)) => self.front_end.poll_as(token, class),
+            (Activity::User, None) => self.front_end.poll(token),
+            (Activity::Background, _) => self.front_end.peek(token),
+        }
+    }
+}
+
 /// Result of looking for a user's place.
 enum Found {
     /// A place in the queue or a session, and its token.
@@ -400,16 +410,6 @@ impl Admission {
         {
             return Some(self.statuses.rate_limited(wait).into());
         }
-        let Asks {
-            front_end,
-            activity,
-            class,
-        } = asks;
-        let poll = || match (activity, class) {
-            (Activity::User, Some(class)) => front_end.poll_as(token, class),
-            (Activity::User, None) => front_end.poll(token),
-            (Activity::Background, _) => front_end.peek(token),
-        };
         // A user with a seat gets a slot before everyone in the queue, as soon as the coordinator has confirmed the
         // seat.
         let is_pending = |answer: &_| {
@@ -419,7 +419,7 @@ impl Admission {
                     Ok(QueueAnswer::Checking | QueueAnswer::Waiting { .. })
                 )
         };
-        let status = match retry_while(is_pending, poll).await {
+        let status = match retry_while(is_pending, || asks.poll(token)).await {
             // No slot is free yet, for example because the lease of a gate that has died hasn't expired. The user keeps
             // the seat, and the session continues later.
             Ok(QueueAnswer::Waiting { place, .. }) if is_seat => self.statuses.seat_on_hold(place),

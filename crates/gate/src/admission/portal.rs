@@ -3,17 +3,14 @@
 use std::time::Duration;
 
 use super::Admission;
-use crate::request::User;
 
 impl Admission {
     /// Counts the portal's answer to a user who opened a page. Of each user, it counts at most one per second, so that no
-    /// user speaks for all others. Users who have no token yet count as one.
-    pub fn count_page(&self, user: &User, is_slow: bool) {
+    /// user speaks for all others. Users without the `id` of a session count as one.
+    pub fn count_page(&self, id: Option<u64>, is_slow: bool) {
         let Some(front_end) = self.front_end.get() else {
             return;
         };
-        let mut tokens = user.tokens.iter();
-        let id = tokens.find_map(|token| front_end.id(token).ok());
         if self.pages.acquire(id, self.started.elapsed()).is_ok() {
             front_end.count_portal_answer(is_slow);
         }

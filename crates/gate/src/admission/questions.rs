@@ -32,6 +32,20 @@ pub enum Question<'a> {
     Leave,
 }
 
+impl Question<'_> {
+    /// Returns a copy of the question if it is one that waiting users repeat.
+    pub fn as_poll(&self) -> Option<Question<'static>> {
+        match self {
+            Self::Check(activity) => Some(Question::Check(*activity)),
+            Self::Arrive => Some(Question::Arrive),
+            Self::Rejoin { form_path } => Some(Question::Rejoin {
+                form_path: form_path.clone(),
+            }),
+            Self::Decide { .. } | Self::Explain(_) | Self::Enter | Self::Leave => None,
+        }
+    }
+}
+
 /// The reply to a [`Question`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Reply {
@@ -78,7 +92,7 @@ impl Admission {
         let before = place(user);
         let mut reply = match question {
             Question::Decide { wanted, .. } => Reply::from(self.decide(user, wanted).await),
-            // Boxed, so that the requests of seated users don't carry its large state.
+            // Boxed, so that other requests don't carry its large state.
             question => Box::pin(self.reply_with_status(user, question)).await,
         };
         if let Question::Explain(wanted)

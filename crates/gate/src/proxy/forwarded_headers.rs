@@ -35,17 +35,17 @@ impl ForwardedHeaders {
         let host = headers.get(HOST).cloned().or(authority);
         if let Some(peer) = peer {
             append(headers, X_FORWARDED_FOR, &peer.to_string());
-            let node = match peer.is_ipv6() {
+            let node = || match peer.is_ipv6() {
                 true => format!("for=\"[{peer}]\""),
                 false => format!("for={peer}"),
             };
             if !is_trusted {
                 let host = host.as_ref().and_then(quotable);
                 let host = host.map_or(String::new(), |host| format!(";host=\"{host}\""));
-                let entry = format!("{node}{host};proto={}", self.scheme);
+                let entry = format!("{}{host};proto={}", node(), self.scheme);
                 append(headers, FORWARDED, &entry);
             } else if headers.contains_key(FORWARDED) {
-                append(headers, FORWARDED, &node);
+                append(headers, FORWARDED, &node());
             }
         }
         if let Some(host) = host {

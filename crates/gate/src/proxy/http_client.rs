@@ -37,6 +37,7 @@ pub fn http_client(setting: &'static str) -> Result<HttpClient, ConfigError> {
         .enable_http1()
         .wrap_connector(connector);
     Ok(Client::builder(TokioExecutor::new())
+        .http1_writev(false)
         .pool_idle_timeout(IDLE_TIMEOUT)
         .pool_timer(TokioTimer::new())
         .build(connector))

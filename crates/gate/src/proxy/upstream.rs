@@ -1,5 +1,6 @@
 //! Passes requests on to the portal.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -16,7 +17,6 @@ use crate::address::TrustedProxies;
 use crate::config::{Config, ConfigError};
 
 /// The portal behind the gate.
-#[derive(Clone)]
 pub struct Upstream {
     proxy: ReverseProxy<HttpsConnector<HttpConnector>>,
     forwarded_headers: ForwardedHeaders,
@@ -62,47 +62,37 @@ impl Upstream {
         }))
     }
 
-    /// Returns the portal's answer, or 504 if it takes too long.
-    pub async fn send(&self, request: Request<Body>) -> Response {
-        self.send_and_watch(request, Duration::MAX, drop).await
-    }
-
-    /// Like [`Upstream::send`]. Calls `count` once it is known whether the answer is slow: the portal can't be reached, is
-    /// overloaded, or takes longer than `slow_after`.
-    pub async fn send_and_watch(
+    /// Returns the portal's answer, or 504 if it takes too long. Calls `count` once it is known
+    /// whether the answer is slow: the portal can't be reached, is overloaded, or takes longer than
+    /// `slow_after`.
+    pub async fn send(
         &self,
         request: Request<Body>,
-        slow_after: Duration,
+        slow_after: Option<Duration>,
         count: impl FnOnce(bool),
     ) -> Response {
         let (mut parts, body) = request.into_parts();
         self.forwarded_headers.set(&mut parts);
         let timer = UpstreamTimer::start();
-        let answer = self.answer(Request::from_parts(parts, timer.observe(body)), &timer);
-        tokio::pin!(answer);
-        tokio::select! {
-            response = &mut answer => {
-                count(is_overload(response.status()));
-                response
+        let request = Request::from_parts(parts, timer.observe(body));
+        let mut answer = pin!(self.proxy.proxy_request(request));
+        let mut count = Some(count);
+        let limits = slow_after.filter(|&limit| limit < self.timeout);
+        for limit in limits.into_iter().chain([self.timeout]) {
+            let response = tokio::select! {
+                biased;
+                Ok(response) = &mut answer => Some(response),
+                () = timer.expired(limit) => None,
+            };
+            if let Some(count) = count.take() {
+                count(response.as_ref().is_none_or(|it| is_overload(it.status())));
             }
-            () = timer.expired(slow_after), if slow_after < self.timeout => {
-                count(true);
-                answer.await
-            }
-        }
-    }
-
-    async fn answer(&self, request: Request<Body>, timer: &UpstreamTimer) -> Response {
-        tokio::select! {
-            answer = self.proxy.proxy_request(request) => match answer {
-                Ok(response) => response.into_response(),
-                Err(never) => match never {},
-            },
-            () = timer.expired(self.timeout) => {
-                tracing::warn!(timeout = ?self.timeout, "the portal doesn't answer in time");
-                (StatusCode::GATEWAY_TIMEOUT, "Gateway Timeout").into_response()
+            if let Some(response) = response {
+                return response;
             }
         }
+        tracing::warn!(timeout = ?self.timeout, "the portal doesn't answer in time");
+        (StatusCode::GATEWAY_TIMEOUT, "Gateway Timeout").into_response()
     }
 }
 
@@ -161,7 +151,7 @@ mod tests {
     }
 
     async fn answer(portal: &Upstream, request: Request<Body>) -> (u16, String) {
-        let (head, body) = portal.send(request).await.into_parts();
+        let (head, body) = portal.send(request, None, drop).await.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
         let text = String::from_utf8(body.to_vec()).unwrap();
         (head.status.as_u16(), text)
@@ -173,7 +163,7 @@ mod tests {
         let is_slow = async |path: &str| {
             let request = Request::get(path).body(Body::empty()).unwrap();
             let mut counted = None;
-            let answer = portal.send_and_watch(request, TIMEOUT / 4, |slow| counted = Some(slow));
+            let answer = portal.send(request, Some(TIMEOUT / 4), |slow| counted = Some(slow));
             drop(answer.await);
             counted
         };

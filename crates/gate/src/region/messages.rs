@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use client::FrontEnd;
 use client::peers::{Changes, Pull};
 use client::queue::ForeignToken;
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::Region;
@@ -19,7 +20,9 @@ pub enum Message<'a> {
     Pull(Cow<'a, Pull>),
     /// Asks about a user of the gate.
     Ask {
+        /// The user, as the sender has read them from the request.
         user: Cow<'a, User>,
+        /// What the request is for.
         question: Cow<'a, Question<'a>>,
         /// The token that the sender remembers for the user's person or credential.
         remembered: Option<String>,
@@ -36,25 +39,37 @@ pub enum Message<'a> {
     Vouch(Cow<'a, User>, Cow<'a, PortalRequest>),
     /// Passes on waiting users, because the sender retires.
     TakeOver(Cow<'a, [ForeignToken]>),
+    /// Several messages of the other kinds.
+    Batch(Vec<Message<'a>>),
 }
 
 /// The reply to a [`Message`].
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
+    /// The answer to a pull.
     Changes(Changes),
     /// With the token that the user has afterwards.
     Reply(Reply, Option<String>),
+    /// The place that the gate has.
     Standing(Standing),
+    /// It is so, or it is done.
     Yes,
+    /// It is not so, or the gate has nothing to tell.
     No,
+    /// The responses to a batch, in its order.
+    Batch(Vec<Response>),
 }
 
 impl Region {
     /// Answers the text of a message; `None` if it is unreadable.
     pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Vec<u8>> {
-        let response = self
-            .respond(front_end, serde_json::from_slice(text).ok()?)
-            .await;
+        let response = match serde_json::from_slice(text).ok()? {
+            Message::Batch(messages) => {
+                let responses = messages.into_iter().map(|it| self.respond(front_end, it));
+                Response::Batch(join_all(Vec::from_iter(responses)).await)
+            }
+            message => self.respond(front_end, message).await,
+        };
         serde_json::to_vec(&response).ok()
     }
 
@@ -104,6 +119,7 @@ impl Region {
                 peers.take_over(&users);
                 Response::Yes
             }
+            Message::Batch(_) => Response::No,
         }
     }
 }

@@ -5,6 +5,7 @@
 //! keep the budget are in [`client::peers`].
 
 mod address;
+mod batches;
 mod messages;
 mod pulls;
 mod routing;
@@ -25,10 +26,11 @@ use crate::admission::{Admission, Question, Reply};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
-use messages::{Message, Response};
+use batches::Batches;
 use transport::Transport;
 
 pub use address::own_url;
+pub use messages::{Message, Response};
 pub use transport::{PEER_PATH, allowed_bytes};
 
 /// Interval at which the gate looks at the list of gates.
@@ -48,6 +50,7 @@ pub struct Region {
     admission: Arc<Admission>,
     /// `None` if the gate has no keys in common with others.
     transport: Option<Transport>,
+    batches: Batches,
     /// Limits the calls that users without a ticket or seat can cause.
     strangers: AddressLimiter,
     is_warm: AtomicBool,
@@ -64,6 +67,7 @@ impl Region {
             admission,
             is_warm: transport.is_none().into(),
             transport,
+            batches: Batches::default(),
             strangers: AddressLimiter::new(&config.limits.rates),
             is_retiring: false.into(),
             started: Instant::now(),
@@ -90,7 +94,8 @@ impl Region {
         while !self.is_warm() && self.admission.front_end().is_none() && self.is_starting() {
             sleep(LOOK_EVERY).await;
         }
-        let front_end = self.admission.front_end().filter(|_| self.is_shared());
+        let front_end = self.admission.front_end();
+        let front_end = front_end.filter(|it| self.is_shared() && !it.peers().is_alone());
         match front_end.filter(|front_end| !self.needs_no_call(front_end, user, &question)) {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,

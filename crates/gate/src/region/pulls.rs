@@ -74,7 +74,7 @@ impl Region {
         };
         peers.pulled(&pending, changes.as_ref().ok());
         match (&changes, peer.is_reachable) {
-            (Err(why), true) => tracing::warn!(
+            (Err(why), true) if !peer.is_retiring => tracing::warn!(
                 address = peer.address,
                 why,
                 "can't reach another gate of the region; if it is running, check its `listen`, \

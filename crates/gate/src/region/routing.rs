@@ -59,7 +59,7 @@ impl Region {
         let has_lost_place = owner.is_some() && !reply.answer.is_known_here();
         let may_have_other = reply.is_new_place || has_lost_place;
         if user.person.is_some() && may_have_other && !matches!(question, Question::Leave) {
-            return self.keep_one_place(front_end, user, question, reply).await;
+            return Box::pin(self.keep_one_place(front_end, user, question, reply)).await;
         }
         if let (Question::Decide { wanted, .. }, Answer::Invitation(_)) = (question, &reply.answer)
             && user.tokens.is_empty()
@@ -134,18 +134,13 @@ impl Region {
     ) -> Reply {
         let response = match gate {
             Some(gate) => {
-                let ask = Message::Ask {
-                    user: Cow::Borrowed(user),
-                    question: Cow::Borrowed(question),
-                    remembered: self.admission.remembered(user),
-                    is_final,
-                };
-                self.call(front_end, gate, &ask).await
+                self.pass_on(front_end, (gate, is_final), user, question)
+                    .await
             }
             None => None,
         };
         let Some(Response::Reply(reply, token)) = response else {
-            return self.admission.reply(user, question).await;
+            return Box::pin(self.admission.reply(user, question)).await;
         };
         let is_in = reply.answer.is_in() && matches!(reply.basis, Basis::Session);
         if let Some(token) = token.filter(|token| is_in && Kind::of(token) == Some(Kind::Seat)) {
@@ -154,6 +149,41 @@ impl Region {
             user.set_token(token);
         }
         reply
+    }
+
+    async fn pass_on(
+        &self,
+        front_end: &FrontEnd,
+        (gate, is_final): (u32, bool),
+        user: &User,
+        question: &Question<'_>,
+    ) -> Option<Response> {
+        let remembered = self.admission.remembered(user);
+        // A gate holds a request only for a seat, or for a slot that may be moments away.
+        let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
+        let has_seat = user.tokens.iter().chain(&remembered).any(is_seat);
+        match question.as_poll().filter(|_| !has_seat) {
+            Some(poll) => {
+                let (user, question) = (Cow::Owned(user.clone()), Cow::Owned(poll));
+                let ask = Message::Ask {
+                    user,
+                    question,
+                    remembered,
+                    is_final,
+                };
+                self.call_in_batch(front_end, gate, ask).await
+            }
+            None => {
+                let (user, question) = (Cow::Borrowed(user), Cow::Borrowed(question));
+                let ask = Message::Ask {
+                    user,
+                    question,
+                    remembered,
+                    is_final,
+                };
+                self.call(front_end, gate, &ask).await
+            }
+        }
     }
 
     /// Returns the places of a user's person or credential with their gates, the best first.

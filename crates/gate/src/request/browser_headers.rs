@@ -2,8 +2,14 @@
 
 use axum::http::Uri;
 use axum::http::header::{
-    ACCEPT, ACCEPT_LANGUAGE, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderValue, ORIGIN, REFERER,
+    ACCEPT, ACCEPT_LANGUAGE, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderName, HeaderValue,
+    ORIGIN, REFERER,
 };
+
+// A name that is looked up as text is parsed again for every request.
+pub static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+static FETCH_DEST: HeaderName = HeaderName::from_static("sec-fetch-dest");
+static FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
 /// Values of `Sec-Fetch-Dest` for parts of a page.
 const PAGE_ASSETS: [&str; 8] = [
@@ -12,12 +18,12 @@ const PAGE_ASSETS: [&str; 8] = [
 
 /// Returns the languages that a user's browser asks for.
 pub fn accepted_languages(headers: &HeaderMap) -> &str {
-    text(headers, ACCEPT_LANGUAGE.as_str()).unwrap_or_default()
+    text(headers, &ACCEPT_LANGUAGE).unwrap_or_default()
 }
 
 /// Whether a page of another site made this request. Such a page must not press the buttons of the gate's own page.
 pub fn is_cross_origin(headers: &HeaderMap) -> bool {
-    if let Some(site) = headers.get("sec-fetch-site") {
+    if let Some(site) = headers.get(&FETCH_SITE) {
         return site != "same-origin" && site != "none";
     }
     let Some(origin) = headers.get(ORIGIN) else {
@@ -39,7 +45,7 @@ pub fn is_cross_origin(headers: &HeaderMap) -> bool {
 /// Whether a browser asks for part of a page, such as an image. A cache may keep the answer, so that a cookie in it
 /// would reach other users.
 pub fn is_page_asset(headers: &HeaderMap) -> bool {
-    let dest = headers.get("sec-fetch-dest");
+    let dest = headers.get(&FETCH_DEST);
     dest.is_some_and(|dest| PAGE_ASSETS.iter().any(|asset| dest == asset))
 }
 
@@ -51,7 +57,7 @@ pub fn is_cross_site_form(headers: &HeaderMap) -> bool {
 
 /// Whether a page of another site made this request. Over plain HTTP, only `Origin` tells.
 pub fn is_cross_site(headers: &HeaderMap) -> bool {
-    match headers.get("sec-fetch-site") {
+    match headers.get(&FETCH_SITE) {
         Some(site) => site == "cross-site",
         None => is_cross_origin(headers),
     }
@@ -59,7 +65,7 @@ pub fn is_cross_site(headers: &HeaderMap) -> bool {
 
 /// Whether the browser says that one of the portal's own pages made this request.
 pub fn is_same_origin(headers: &HeaderMap) -> bool {
-    match headers.get("sec-fetch-site") {
+    match headers.get(&FETCH_SITE) {
         Some(site) => site == "same-origin",
         None => headers.contains_key(ORIGIN) && !is_cross_origin(headers),
     }
@@ -67,7 +73,7 @@ pub fn is_same_origin(headers: &HeaderMap) -> bool {
 
 /// Whether a page asks for something without any credentials, such as a manifest or a preflight.
 pub fn is_anonymous_part(headers: &HeaderMap) -> bool {
-    let is_part = match text(headers, "sec-fetch-dest") {
+    let is_part = match text(headers, &FETCH_DEST) {
         Some(dest) => !matches!(dest, "document" | "frame" | "iframe"),
         None => headers.contains_key(ORIGIN) || headers.contains_key(REFERER),
     };
@@ -76,14 +82,14 @@ pub fn is_anonymous_part(headers: &HeaderMap) -> bool {
 
 /// Whether a browser opens a page, and not a script or part of a page.
 pub fn is_navigation(headers: &HeaderMap) -> bool {
-    match text(headers, "sec-fetch-mode") {
+    match text(headers, &FETCH_MODE) {
         Some(mode) => mode.contains("navigate"),
-        None => text(headers, ACCEPT.as_str()).is_some_and(|types| types.contains("text/html")),
+        None => text(headers, &ACCEPT).is_some_and(|types| types.contains("text/html")),
     }
 }
 
 /// Returns the value of a header, if it is ASCII.
-pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 

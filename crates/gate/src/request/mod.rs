@@ -13,7 +13,7 @@ use std::net::{IpAddr, SocketAddr};
 use axum::extract::connect_info::ConnectInfo;
 use axum::http::header::{HOST, USER_AGENT};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method};
+use axum::http::{HeaderMap, HeaderName, Method};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 
 pub use browser_headers::{accepted_languages, is_cross_origin};
@@ -25,12 +25,14 @@ pub use user::User;
 
 use crate::address::TrustedProxies;
 use crate::config::{ClassRule, Config, Credential, Rule};
-use browser_headers::{is_cross_site_form, is_page_asset, text};
+use browser_headers::{FETCH_SITE, is_cross_site_form, is_page_asset, text};
 use cookies::cookie_values;
 use identity::{IdentityError, LimitedIdentity};
 
 /// Header in which an app sends its token with requests to the portal.
-const TOKEN_HEADER: &str = "x-preau-ticket";
+static TOKEN_HEADER: HeaderName = HeaderName::from_static("x-preau-ticket");
+static FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+static FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
 /// Reads requests.
 #[derive(Debug)]
@@ -77,11 +79,11 @@ impl RequestReader {
     /// Returns the user who makes a request.
     pub fn user(&self, peer: Option<SocketAddr>, headers: &HeaderMap) -> User {
         let address = peer.map(|peer| {
-            let forwarded_for = headers.get_all("x-forwarded-for").into_iter();
+            let forwarded_for = headers.get_all(&FORWARDED_FOR).into_iter();
             self.trusted_proxies.client(peer.ip(), forwarded_for)
         });
         // Users who forge this header lose nothing but their own place.
-        let over_https = match text(headers, "x-forwarded-proto") {
+        let over_https = match text(headers, &FORWARDED_PROTO) {
             Some(schemes) => !is_plain_http(schemes),
             None => self.over_https,
         };
@@ -93,7 +95,7 @@ impl RequestReader {
             .and_then(|identity| identity.person(address, headers).ok()?);
         // Older browsers refuse or misread `SameSite=None`. They don't send this header, and no
         // browser sends it to a host from which it would refuse a `Secure` cookie.
-        let is_recent = headers.contains_key("sec-fetch-site");
+        let is_recent = headers.contains_key(&FETCH_SITE);
         let may_hide_cookie = tokens.is_empty() && is_cross_site_form(headers);
         User {
             address,
@@ -165,11 +167,11 @@ impl RequestReader {
             return None;
         }
         let headers = &parts.headers;
-        let method = text(headers, names.method).and_then(|method| method.parse().ok());
+        let method = text(headers, &names.method).and_then(|method| method.parse().ok());
         Some(Target {
             method: method.unwrap_or(Method::GET),
-            host: text(headers, names.host).unwrap_or_else(|| host(headers)),
-            uri: headers.get(names.uri)?.as_bytes(),
+            host: text(headers, &names.host).unwrap_or_else(|| host(headers)),
+            uri: headers.get(&names.uri)?.as_bytes(),
         })
     }
 }
@@ -178,11 +180,11 @@ impl RequestReader {
 #[derive(Debug)]
 pub struct TargetHeaders {
     /// Header with the method.
-    pub method: &'static str,
+    pub method: HeaderName,
     /// Header with the host.
-    pub host: &'static str,
+    pub host: HeaderName,
     /// Header with the path and the query.
-    pub uri: &'static str,
+    pub uri: HeaderName,
 }
 
 /// Hashes a user's address and browser. The gates of a region must get the same value.
@@ -193,7 +195,7 @@ fn device(address: Option<IpAddr>, headers: &HeaderMap) -> u64 {
 
 /// Returns the host that a request names.
 pub fn host(headers: &HeaderMap) -> &str {
-    text(headers, HOST.as_str()).unwrap_or_default()
+    text(headers, &HOST).unwrap_or_default()
 }
 
 /// Reads `X-Forwarded-Proto`. In a list, the first proxy's entry is the user's own scheme.
@@ -209,7 +211,7 @@ pub fn peer(parts: &Parts) -> Option<SocketAddr> {
 }
 
 fn header_token(headers: &HeaderMap) -> Option<String> {
-    let token = headers.get(TOKEN_HEADER)?.to_str().ok()?;
+    let token = headers.get(&TOKEN_HEADER)?.to_str().ok()?;
     is_token(token).then(|| token.to_owned())
 }
 

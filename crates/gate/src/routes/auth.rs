@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, request};
+use axum::http::{HeaderName, StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get};
 
@@ -19,35 +19,42 @@ use crate::responses::no_store;
 use crate::server::discard_body;
 use crate::waiting_room::WaitingRoom;
 
-const ORIGINAL: TargetHeaders = TargetHeaders {
-    method: "x-original-method",
-    host: "host",
-    uri: "x-original-uri",
+/// Path at which nginx and HAProxy ask.
+pub const PATH: &str = "/preau/auth";
+
+static ORIGINAL: TargetHeaders = TargetHeaders {
+    method: HeaderName::from_static("x-original-method"),
+    host: HeaderName::from_static("host"),
+    uri: HeaderName::from_static("x-original-uri"),
 };
-const FORWARDED: TargetHeaders = TargetHeaders {
-    method: "x-forwarded-method",
-    host: "x-forwarded-host",
-    uri: "x-forwarded-uri",
+static FORWARDED: TargetHeaders = TargetHeaders {
+    method: HeaderName::from_static("x-forwarded-method"),
+    host: HeaderName::from_static("x-forwarded-host"),
+    uri: HeaderName::from_static("x-forwarded-uri"),
 };
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
-        .route("/preau/auth", get(auth))
+        .route(PATH, get(auth))
         .route("/preau/wait", any(wait))
         .route("/preau/forward", any(forward))
 }
 
-/// Answers 204 if the request may pass, else 401.
 async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    check(&room, &parts).await
+}
+
+/// Answers 204 if the request may pass, else 401.
+pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
     let (reader, headers) = (&room.requests, &parts.headers);
-    let target = reader.forwarded_target(&parts, &ORIGINAL);
-    let (mut user, wanted) = reader.portal_request(peer(&parts), target.as_ref(), headers);
+    let target = reader.forwarded_target(parts, &ORIGINAL);
+    let (mut user, wanted) = reader.portal_request(peer(parts), target.as_ref(), headers);
     let answer = room
         .decide(EntryPoint::Auth, &mut user, &wanted)
         .await
         .answer;
     if answer.is_in() {
-        return let_through(&room, StatusCode::NO_CONTENT, &answer, &user);
+        return let_through(room, StatusCode::NO_CONTENT, &answer, &user);
     }
     room.record(EntryPoint::Auth, &answer, &user);
     no_store(StatusCode::UNAUTHORIZED.into_response())
@@ -56,7 +63,7 @@ async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
 /// Answers a user who isn't in.
 async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
     let Some((mut user, wanted, parts)) = read(&room, request, &ORIGINAL).await else {
-        return missing(ORIGINAL.uri);
+        return missing(&ORIGINAL.uri);
     };
     let reply = room
         .region
@@ -68,7 +75,7 @@ async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Respons
 /// Answers 200 if the request may pass. Otherwise, the answer is for the user.
 async fn forward(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
     let Some((mut user, wanted, parts)) = read(&room, request, &FORWARDED).await else {
-        return missing(FORWARDED.uri);
+        return missing(&FORWARDED.uri);
     };
     let entry = EntryPoint::Forward;
     let reply = room.decide(entry, &mut user, &wanted).await;
@@ -100,7 +107,7 @@ async fn read(
     Some((user, wanted, parts))
 }
 
-fn missing(header: &str) -> Response {
+fn missing(header: &HeaderName) -> Response {
     let why = format!(
         "{header}: missing, or the sender isn't in trusted_proxies; expected the path of the user's request\n"
     );

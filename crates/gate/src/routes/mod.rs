@@ -2,7 +2,7 @@
 
 pub mod admin;
 pub mod api;
-mod auth;
+pub mod auth;
 mod browser;
 pub mod ext_authz;
 mod openapi;

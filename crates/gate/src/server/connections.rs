@@ -192,7 +192,7 @@ impl ActiveRequest {
     /// Ends the request once the whole answer is sent. If the answer switches to another protocol, the connection is
     /// never idle again.
     pub fn end_after(self, response: Response) -> Response {
-        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        if response.status() == StatusCode::SWITCHING_PROTOCOLS || !self.0.may_close {
             return response;
         }
         response.map(|body| Body::new(ObservedBody::new(body, AnswerBody(self))))

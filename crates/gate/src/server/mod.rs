@@ -15,10 +15,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::connect_info::ConnectInfo;
 use axum::http::Request;
+use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -29,7 +29,6 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tower::ServiceExt as _;
 
 use crate::address::TrustedProxies;
 use connections::{Connections, IdleTracker};
@@ -65,17 +64,23 @@ pub struct ServerLimits {
     pub trusted_proxies: TrustedProxies,
 }
 
+/// Answers the requests of a server.
+pub trait Handler: Send + Sync + 'static {
+    /// Answers a request. Its extensions have the peer's address, as [`ConnectInfo`].
+    fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
+}
+
 /// Serves until `stop`, and then lets the requests in progress end.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
     limits: ServerLimits,
-    router: Router,
+    handler: impl Handler,
     stop: CancellationToken,
 ) {
     let connections = Connections::new(limits.connections);
     let tasks = TaskTracker::new();
-    let http = http(&limits);
+    let (http, handler) = (http(&limits), Arc::new(handler));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
@@ -95,7 +100,7 @@ pub async fn serve(
         let _ = stream.set_nodelay(true);
         let connection = Connection {
             http: http.clone(),
-            router: router.clone(),
+            handler: Arc::clone(&handler),
             peer,
             stall_timeout: limits.stall_timeout,
             idle: permit.track_idle(&stop),
@@ -124,6 +129,8 @@ pub async fn serve(
 fn http(limits: &ServerLimits) -> http1::Builder {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
+        // Copying a small answer costs less than `writev`.
+        .writev(false)
         .header_read_timeout(limits.header_timeout)
         .max_buf_size(limits.header_bytes.max(8 << 10))
         .max_header_size(limits.header_bytes);
@@ -131,15 +138,15 @@ fn http(limits: &ServerLimits) -> http1::Builder {
 }
 
 /// One connection, with everything that is necessary to serve it.
-struct Connection {
+struct Connection<H> {
     http: http1::Builder,
-    router: Router,
+    handler: Arc<H>,
     peer: SocketAddr,
     stall_timeout: Duration,
     idle: Arc<IdleTracker>,
 }
 
-impl Connection {
+impl<H: Handler> Connection<H> {
     async fn serve(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
         let close = self.idle.close();
         let service = service_fn(move |request: Request<Incoming>| {
@@ -147,14 +154,11 @@ impl Connection {
                 true => Body::empty(),
                 false => Body::new(with_stall_timeout(body, self.stall_timeout)),
             };
-            let (mut request, router) = (request.map(body), self.router.clone());
+            let (mut request, handler) = (request.map(body), Arc::clone(&self.handler));
             request.extensions_mut().insert(ConnectInfo(self.peer));
             let active = self.idle.begin_request();
             async move {
-                let response = match router.oneshot(request).await {
-                    Ok(response) => response,
-                    Err(never) => match never {},
-                };
+                let response = handler.answer(request).await;
                 Ok::<_, Infallible>(active.end_after(response))
             }
         });

@@ -1,5 +1,6 @@
 use std::time::Instant;
 
+use axum::Router;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};

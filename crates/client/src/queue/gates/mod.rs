@@ -13,6 +13,7 @@ mod exchange;
 mod messages;
 mod peers;
 mod readers;
+mod replay;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ use readers::{Reader, Readers};
 use takeover::TakenOver;
 
 pub use messages::{Changes, Pull};
+pub use replay::ReplayGate;
 pub use takeover::Owner;
 
 /// A front-end's view of the other gates of its region. It is empty unless it is a gate.
@@ -114,10 +116,10 @@ impl Gates {
         self.readers.in_doubt(self.now)
     }
 
-    /// Returns the gates that are running, with their address and whether they answer.
-    pub fn peers(&self) -> impl Iterator<Item = (u32, &str, bool)> {
+    /// Returns the gates that are running.
+    pub fn peers(&self) -> impl Iterator<Item = (u32, &Peer)> {
         let running = self.peers.iter().filter(|(_, peer)| !peer.has_stopped);
-        running.map(|(&issuer, peer)| (issuer, peer.address.as_str(), peer.is_reachable()))
+        running.map(|(&issuer, peer)| (issuer, peer))
     }
 
     /// Returns what the next renewal adds, if the front-end is a gate.

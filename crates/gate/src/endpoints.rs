@@ -1,0 +1,59 @@
+//! Passes each request on to the gate's own endpoints or to the portal.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::{Method, Request};
+use axum::response::Response;
+use tower::ServiceExt as _;
+
+use crate::proxy::Proxy;
+use crate::routes::{self, auth};
+use crate::server::Handler;
+use crate::waiting_room::WaitingRoom;
+
+/// Everything that a gate serves at its `listen` address.
+pub struct Endpoints {
+    room: Arc<WaitingRoom>,
+    router: Router,
+    proxy: Option<Arc<Proxy>>,
+}
+
+impl Endpoints {
+    /// The gate's own endpoints accept bodies of at most `body_bytes`.
+    pub fn new(room: &Arc<WaitingRoom>, body_bytes: usize, proxy: Option<Proxy>) -> Self {
+        let (mut router, proxy) = (routes::router(room, body_bytes), proxy.map(Arc::new));
+        if let Some(proxy) = proxy.clone() {
+            let rest = Router::new().fallback(async move |request| proxy.pass(request).await);
+            router = router.merge(rest);
+        }
+        let room = Arc::clone(room);
+        Self {
+            room,
+            router,
+            proxy,
+        }
+    }
+}
+
+impl Handler for Endpoints {
+    /// Every request of every user takes one of the first two ways, so they skip the router.
+    async fn answer(&self, request: Request<Body>) -> Response {
+        let path = request.uri().path();
+        match &self.proxy {
+            _ if path == auth::PATH && request.method() == Method::GET => {
+                auth::check(&self.room, &request.into_parts().0).await
+            }
+            Some(proxy) if !path.starts_with("/preau/") => Box::pin(proxy.pass(request)).await,
+            _ => self.router.answer(request).await,
+        }
+    }
+}
+
+impl Handler for Router {
+    async fn answer(&self, request: Request<Body>) -> Response {
+        let Ok(response) = Box::pin(self.clone().oneshot(request)).await;
+        response
+    }
+}
