@@ -54,13 +54,14 @@ impl PolicyKind {
         }
     }
 
-    fn build(self, scenario: &Scenario, seed: u64) -> Box<dyn Policy> {
+    fn build(self, morning: &Morning) -> Box<dyn Policy> {
+        let seed = morning.seed;
         match self {
             Self::NoLimit => Box::new(NoLimit::new(seed)),
             Self::Static => Box::new(Static::new(seed)),
             Self::StaticFifo => Box::new(Central::new(Sharing::Fixed, Order::Fifo, seed)),
             Self::Random => Box::new(Central::new(Sharing::Shared, Order::Random, seed)),
-            Self::Preau => Box::new(Preau::new(scenario, seed)),
+            Self::Preau => Box::new(Preau::new(&morning.scenario, seed, morning.gates)),
             Self::Ideal => Box::new(Central::new(Sharing::Shared, Order::Fifo, seed)),
         }
     }
@@ -72,6 +73,7 @@ pub struct Morning {
     scenario: Scenario,
     seed: u64,
     users: Users,
+    gates: Option<u8>,
 }
 
 impl Morning {
@@ -82,6 +84,7 @@ impl Morning {
             scenario,
             seed,
             users,
+            gates: None,
         }
     }
 
@@ -92,17 +95,23 @@ impl Morning {
             scenario,
             seed,
             users,
+            gates: None,
         }
+    }
+
+    /// Gives each region from 1 to 64 gates that act for each other, in place of the scenario's
+    /// front-ends. Only [`PolicyKind::Preau`] has either.
+    #[must_use]
+    pub fn with_gates(self, gates: u8) -> Self {
+        let gates = Some(gates.clamp(1, quota::limits::MAX_GATES as u8));
+        Self { gates, ..self }
     }
 
     /// Replays a script. Returns each admission as (the user's position in order of arrival, time of the
     /// admission in milliseconds of the replay).
     pub fn admissions(&self, policy: PolicyKind) -> Vec<(u32, u32)> {
         let mut run = Run::new(&self.scenario, self.seed, &self.users);
-        run.execute(
-            policy.build(&self.scenario, self.seed).as_mut(),
-            &mut |_, _| {},
-        );
+        run.execute(policy.build(self).as_mut(), &mut |_, _| {});
         run.admissions
     }
 
@@ -130,8 +139,7 @@ impl Morning {
     /// total.
     pub fn replay(&self, policy: PolicyKind, progress: &mut dyn FnMut(u64, u64)) -> Results {
         let mut run = Run::new(&self.scenario, self.seed, &self.users);
-        let policy_results =
-            run.execute(policy.build(&self.scenario, self.seed).as_mut(), progress);
+        let policy_results = run.execute(policy.build(self).as_mut(), progress);
         Results::of(policy, &self.scenario, &run, policy_results)
     }
 }

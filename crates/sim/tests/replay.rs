@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use sim::{Morning, PolicyKind, Results, Scenario};
+use sim::{Fault, Morning, PolicyKind, Results, Scenario};
 
 fn file(name: &str) -> PathBuf {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/scenarios");
@@ -385,6 +385,27 @@ fn preau_stays_within_budget_after_a_capacity_cut() {
         is_about(real.wait_p90_s, ideal.wait_p90_s, 0.05),
         "{real:?} {ideal:?}"
     );
+}
+
+#[test]
+fn gates_lose_no_session_in_a_cut_or_if_one_of_them_dies() {
+    let load = |name| Scenario::load(&file(name)).unwrap();
+    let killed = |freed_after_s| Fault::FrontEndsKilled {
+        at: load("2021-04-06.toml").arrivals.opens,
+        region: "hauts-de-france".into(),
+        count: 1,
+        freed_after_s,
+    };
+    let cut = load("nodes-lost.toml").fault.remove(0);
+    for (fault, least_used) in [(cut, 0.9), (killed(Some(10.0)), 0.95), (killed(None), 0.2)] {
+        // One region, because each of its gates pulls ten times a second.
+        let mut scenario = load("parents.toml").scaled(0.004).unwrap();
+        scenario.fault = vec![fault];
+        let run = replay(&Morning::new(scenario, 1).with_gates(3), PolicyKind::Preau);
+        assert_eq!((run.lost, run.max_over_budget), (0, 0), "{run:?}");
+        assert!(run.seated + run.gave_up >= run.users - 10, "{run:?}");
+        assert!(run.utilisation_while_waiting > least_used, "{run:?}");
+    }
 }
 
 #[test]

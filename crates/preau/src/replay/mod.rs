@@ -48,6 +48,9 @@ pub struct Args {
     /// Multiply the scenario's users, capacity and front-ends by this.
     #[arg(long, default_value_t = 1.0, value_name = "X")]
     scale: f64,
+    /// Give each region this many gates, in place of the scenario's front-ends.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
+    gates: Option<u8>,
     /// Write a report with plots to this file.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
@@ -65,7 +68,10 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
         write(path, "")?;
     }
     let started = Instant::now();
-    let morning = Morning::new(scenario, args.seed);
+    let mut morning = Morning::new(scenario, args.seed);
+    if let Some(gates) = args.gates {
+        morning = morning.with_gates(gates);
+    }
     let preparation = started.elapsed();
     let runs: Vec<Results> = policies
         .into_iter()

@@ -1,8 +1,8 @@
 //! The coordinator: the real state machine behind a network that delays and loses messages.
 
 use quota::{
-    Batch, Change, Class, Command, Configure, Forecast, Mode, Outcome, Reply, Rules, SetPool,
-    SetRegion, State,
+    Batch, Change, Class, Command, Configure, Directory, Forecast, Mode, Outcome, Reply, Rules,
+    SetPool, SetRegion, State,
 };
 
 use crate::random::{Draw, exponential, rng};
@@ -77,6 +77,14 @@ impl Coordinator {
     /// Slots that the state machine counts as held.
     pub fn held(&self) -> u64 {
         self.state.pool(POOL).map_or(0, |pool| pool.held)
+    }
+
+    /// Returns the gates of the region, if a command is the renewal of one of them.
+    pub fn directory(&self, command: &Command) -> Option<Directory> {
+        match command {
+            Command::RenewGate(renewal) => self.state.directory(renewal.renew.lease),
+            _ => None,
+        }
     }
 
     pub fn apply(&mut self, now: Ms, command: Command) -> Option<Outcome> {

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use client::queue::{Event, Queue, Settings};
+use client::queue::{Event, Queue, ReplayGate, Settings};
 use quota::limits::SILENT_MS;
 use quota::{
-    Call, Command, LeaseId, Outcome, QueueGrant, Refusal, RemoveHolder, Renew, Reply, Take,
+    Call, Command, Directory, LeaseId, Outcome, QueueGrant, Refusal, RemoveHolder, Renew,
+    RenewGate, Reply, Take,
 };
 
 use crate::preau::coordinator::POOL;
@@ -30,8 +31,8 @@ pub struct FrontEnd {
     pub reported: Ms,
     /// The request that is waiting for an answer.
     pub pending: Option<PendingRequest>,
-    /// Answers on their way, with the request's sequence number.
-    pub answers: Vec<(u64, Outcome)>,
+    /// Answers on their way, with the request's sequence number. A gate also gets its directory.
+    pub answers: Vec<(u64, Outcome, Option<Directory>)>,
     /// When the last request that was answered was first sent.
     heard: Ms,
     /// When the lease's slots may no longer be used.
@@ -95,6 +96,11 @@ impl FrontEnd {
         }
     }
 
+    /// Returns its queue in the role of a gate.
+    pub const fn gate(&mut self) -> ReplayGate<'_> {
+        ReplayGate(&mut self.queue)
+    }
+
     /// Fingerprint that marks the front-end's tokens.
     pub fn issuer(&self) -> u32 {
         quota::issuer(&self.name, EPOCH)
@@ -125,13 +131,17 @@ impl FrontEnd {
             }),
             Some(lease) => {
                 let report = self.queue.report(queue_time(now));
-                Command::Renew(Renew {
+                let renew = Renew {
                     lease,
                     seq: self.seq,
                     kept: report.kept,
                     wanted: report.wanted,
                     queue: Some(report.queue),
-                })
+                };
+                match self.gate().report() {
+                    Some(gate) => Command::RenewGate(Box::new(RenewGate { renew, gate })),
+                    None => Command::Renew(renew),
+                }
             }
         };
         self.pending.insert(PendingRequest {
@@ -146,7 +156,7 @@ impl FrontEnd {
         let Some(index) = self.answers.iter().position(|answer| is_it(answer.0)) else {
             return false;
         };
-        let (seq, outcome) = self.answers.swap_remove(index);
+        let (seq, outcome, directory) = self.answers.swap_remove(index);
         let Some(pending) = self.pending.take_if(|pending| pending.seq == seq) else {
             return false;
         };
@@ -157,8 +167,8 @@ impl FrontEnd {
                 self.lease = Some(grant.lease);
                 true
             }
-            Ok(Reply::QueueGrant(granted)) => {
-                self.apply_grant(now, pending.sent, &granted);
+            Ok(Reply::QueueGrant(mut granted)) => {
+                self.apply_grant(now, pending.sent, &mut granted, directory);
                 false
             }
             Ok(_) => false,
@@ -178,10 +188,20 @@ impl FrontEnd {
         }
     }
 
-    fn apply_grant(&mut self, now: Ms, sent: Ms, granted: &QueueGrant) {
+    fn apply_grant(
+        &mut self,
+        now: Ms,
+        sent: Ms,
+        granted: &mut QueueGrant,
+        directory: Option<Directory>,
+    ) {
         let ttl = u128::from(granted.grant.ttl_ms);
         let good_ppm = 1_000_000 - u128::from(granted.grant.drift_ppm);
         self.deadline = sent + (ttl * good_ppm / 1_000_000) as Ms;
+        if let Some(directory) = directory {
+            let times = (queue_time(now), queue_time(self.deadline));
+            self.gate().listed(times, granted, directory);
+        }
         self.queue
             .granted(queue_time(now), queue_time(self.deadline), granted);
         // If the cluster has reclaimed slots, the real client may use them until its previous grant ends. This one stops at

@@ -3,6 +3,7 @@
 mod coordinator;
 mod estimates;
 mod front_end;
+mod gates;
 mod policy;
 mod portals;
 
@@ -59,6 +60,12 @@ pub struct Preau {
     max_over: u64,
     /// How the limit of each region moved.
     swings: Vec<Swing>,
+    /// Whether the front-ends are gates that act for each other.
+    has_gates: bool,
+    /// Users of killed gates whom no other gate has taken over yet, with their tokens.
+    orphans: BTreeMap<u32, ForeignToken>,
+    /// Those who were taken over, and are in by a copy while they queue for a new slot.
+    on_copies: Vec<u32>,
 }
 
 /// A timer of this policy. It is packed into 32 bits with the front-end and the request's sequence number.
@@ -80,6 +87,8 @@ enum Tick {
     Second,
     /// The supervisor of a killed front-end says that it has stopped.
     Remove,
+    /// The gates of each region pull from each other.
+    Pull,
 }
 const NUMBER_BITS: u32 = 14;
 const INDEX_BITS: u32 = 14;
@@ -97,20 +106,24 @@ fn unpacked(of: u32) -> (Tick, usize, u32) {
         4 => Tick::LeaseExpires,
         5 => Tick::Admit,
         6 => Tick::Second,
-        _ => Tick::Remove,
+        7 => Tick::Remove,
+        _ => Tick::Pull,
     };
     let front_end = (of >> NUMBER_BITS) as usize & ((1 << INDEX_BITS) - 1);
     (tick, front_end, of & ((1 << NUMBER_BITS) - 1))
 }
 
 impl Preau {
-    pub fn new(scenario: &Scenario, seed: u64) -> Self {
+    /// With `gates`, each region has that many gates in place of the scenario's front-ends.
+    pub fn new(scenario: &Scenario, seed: u64, gates: Option<u8>) -> Self {
+        let same = |gates: u8| vec![gates.into(); scenario.region.len()];
+        let counts = gates.map_or_else(|| counts(scenario), same);
         let classes = scenario.classes();
         let priorities: Vec<ClassPriority> = classes.iter().map(|class| class.priority).collect();
         let mut random = rng(seed, Draw::FrontEnd, 0);
         let mut front_ends = Vec::new();
         let mut of_region = Vec::new();
-        for (at, (region, count)) in scenario.region.iter().zip(counts(scenario)).enumerate() {
+        for (at, (region, count)) in scenario.region.iter().zip(counts).enumerate() {
             let begin = front_ends.len();
             for i in 1..=count {
                 let name = format!("{}-{i}", region.name);
@@ -127,7 +140,14 @@ impl Preau {
             }
             of_region.push(begin..front_ends.len());
         }
+        for front_end in front_ends.iter_mut().filter(|_| gates.is_some()) {
+            let address = format!("http://gate-{}", front_end.issuer());
+            front_end.gate().start(address);
+        }
         Self {
+            has_gates: gates.is_some(),
+            orphans: BTreeMap::new(),
+            on_copies: Vec::new(),
             coordinator: Coordinator::new(scenario, seed),
             running: of_region.iter().map(Range::len).collect(),
             cut_off: vec![false; of_region.len()],
@@ -201,6 +221,10 @@ impl Preau {
 
     /// Removes a user from the queue, or ends their session.
     fn leave(&mut self, run: &mut Run<'_>, user: u32) {
+        if let Some(token) = self.orphans.remove(&user) {
+            self.shown.remove(&token.id);
+            self.front_end_of[user as usize] = self.choose(run, user) as u16;
+        }
         let index = std::mem::replace(&mut self.front_end_of[user as usize], NOWHERE);
         if index == NOWHERE || !self.front_ends[usize::from(index)].is_running {
             return;
@@ -227,6 +251,10 @@ impl Preau {
                 Event::Adopted(adopted) => {
                     if let Some(user) = self.shown.remove(&adopted.id) {
                         self.front_ends[index].register_user(adopted.index, user);
+                        if self.orphans.remove(&user).is_some() {
+                            self.front_end_of[user as usize] = index as u16;
+                            self.on_copies.push(user);
+                        }
                     }
                 }
                 Event::Notice(..) | Event::Abandoned(_) | Event::Moved(_) => {}
@@ -251,6 +279,11 @@ impl Preau {
     fn called(&mut self, run: &mut Run<'_>, index: usize, called: User) {
         let front_end = &mut self.front_ends[index];
         let user = front_end.users[called.index as usize];
+        if self.has_gates && run.stage(user) == Stage::Seated {
+            // The user was in by a copy until now.
+            front_end.queue.poll(queue_time(run.now), called.id);
+            return;
+        }
         if run.stage(user) != Stage::Waiting {
             // The user has left without a message, so the front-end keeps the slot for them.
             self.admitted_absent.insert(user, run.now);
@@ -273,6 +306,9 @@ impl Preau {
         let now_s = Coordinator::cluster_s(run.now);
         for user in self.estimates.sample() {
             let front_end = self.front_end_of[user as usize];
+            if self.orphans.contains_key(&user) {
+                continue;
+            }
             if run.stage(user) == Stage::Waiting && front_end != NOWHERE {
                 let queue = &mut self.front_ends[usize::from(front_end)].queue;
                 let state = queue.peek(queue_time(run.now), self.queue_id_of[user as usize]);
@@ -332,12 +368,11 @@ impl Preau {
             return;
         }
         let seq = pending.seq;
-        let Some(mut outcome) = self
-            .coordinator
-            .apply(run.now, pending.call.command.clone())
-        else {
+        let command = &pending.call.command;
+        let Some(mut outcome) = self.coordinator.apply(run.now, command.clone()) else {
             return;
         };
+        let directory = self.coordinator.directory(command);
         let (region, known_s) = (
             &run.scenario.region[front_end.region].name,
             front_end.queue.forecast_s(),
@@ -345,7 +380,9 @@ impl Preau {
         self.coordinator
             .add_forecast(run.now, region, known_s, &mut outcome);
         if let Some(comes) = self.coordinator.send(run, answer_bytes(&outcome)) {
-            self.front_ends[index].answers.push((seq, outcome));
+            self.front_ends[index]
+                .answers
+                .push((seq, outcome, directory));
             run.set_timer(comes, packed(Tick::Answer, index, seq));
         }
     }
@@ -397,12 +434,13 @@ impl Preau {
                 let start_s = match run.stage(user) {
                     Stage::Waiting => None,
                     Stage::Seated => {
-                        self.interrupted.insert(user, run.interrupt(user));
+                        if !self.has_gates {
+                            self.interrupted.insert(user, run.interrupt(user));
+                        }
                         Some(Coordinator::cluster_s(run.now))
                     }
                     Stage::Away | Stage::GaveUp => continue,
                 };
-                let chosen = self.choose(run, user);
                 let id = self.queue_id_of[user as usize];
                 let shown = ForeignToken {
                     id,
@@ -411,11 +449,16 @@ impl Preau {
                     second: Coordinator::cluster_s(run.since(user)),
                     start_s,
                 };
+                self.shown.insert(id, user);
+                if self.has_gates {
+                    self.orphans.insert(user, shown);
+                    continue;
+                }
+                let chosen = self.choose(run, user);
                 self.front_ends[chosen]
                     .queue
                     .claim(queue_time(run.now), shown);
                 self.front_end_of[user as usize] = chosen as u16;
-                self.shown.insert(id, user);
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use super::estimates::EstimateMeter;
 use super::front_end::queue_time;
+use super::gates::PULL_MS;
 use super::{BEFORE_MS, NOWHERE, POLL_S, Preau, Tick, number_of, packed, unpacked};
 use crate::run::{Policy, PolicyResults, Run, Stage};
 use crate::scenario::Fault;
@@ -21,6 +22,9 @@ impl Policy for Preau {
             run.set_timer(begins + front_end.phase, packed(Tick::Report, index, 0));
         }
         run.set_timer(1_000, packed(Tick::Second, 0, 0));
+        if self.has_gates {
+            run.set_timer(PULL_MS, packed(Tick::Pull, 0, 0));
+        }
     }
 
     fn arrive(&mut self, run: &mut Run<'_>, user: u32) {
@@ -101,10 +105,16 @@ impl Policy for Preau {
                 let outcome = self.coordinator.apply(run.now, removal);
                 debug_assert!(matches!(outcome, Some(Ok(_))), "{outcome:?}");
             }
+            Tick::Pull => {
+                self.exchange(run);
+                run.set_timer(run.now + PULL_MS, packed(Tick::Pull, 0, 0));
+            }
             Tick::Second => {
                 self.check_budget(run);
                 if (run.now / 1_000).is_multiple_of(POLL_S) {
                     self.poll_estimates(run);
+                    self.serve_orphans(run);
+                    self.check_copies(run);
                 }
                 self.watch_portals(run);
                 run.set_timer(run.now + 1_000, packed(Tick::Second, 0, 0));
