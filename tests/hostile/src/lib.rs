@@ -16,6 +16,7 @@ mod directory;
 mod files;
 mod front_end;
 mod gate;
+mod gates;
 mod log;
 mod messages;
 mod snapshot;
@@ -60,6 +61,7 @@ targets! {
     commands in commands, 60 changes: "Commands to the state machine, in any order.";
     front_end in front_end, 600 changes: "A front-end that gets arbitrary answers.";
     headers in gate, 600 changes: "Headers and redirect targets of requests to a gate.";
+    gates in gates, 600 changes: "Messages between gates, as they are once their seal is open.";
     identity in gate, 600 changes: "Identity tokens of a login service, and its published keys.";
     directory in directory, 60 changes: "A damaged or fabricated data directory.";
 }
