@@ -51,6 +51,8 @@ Examples:
   target/dist/preau-bench recover restart --entries 100000
   target/dist/preau-bench recover failover --kills 5
   target/dist/preau-bench gate --users 10000
+  target/dist/preau-bench gate-speed --runs 5
+  target/dist/preau-bench region --seats 55000 --users 100000
   target/dist/preau-bench builds --build old=/tmp/old/preau --build new=target/dist/preau
   target/dist/preau-bench strangers --runs 1 --idle 10000"
 )]
@@ -75,6 +77,10 @@ enum What {
     Recover(recover::Args),
     /// Measure a gate with 100,000 waiting users, behind nginx and under a flood of requests.
     Gate(gate::Args),
+    /// Compare a seated user's requests at a gate with the same requests at nginx.
+    GateSpeed(environment::Args),
+    /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
+    Region(gate::region::Args),
     /// Compare new leases of two builds of Préau, such as one from before a change and one from after
     /// it.
     Builds(compare::builds::Args),
@@ -128,6 +134,8 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::Scale(args) => scale::run(args).await,
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
+        What::GateSpeed(args) => gate::speed::run(args).await,
+        What::Region(args) => gate::region::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,
         What::Strangers(args) => strangers::run(args).await,
         What::StandIn(args) => stand_in::serve(args).await,

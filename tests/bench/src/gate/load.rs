@@ -3,19 +3,16 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use preau::test_support::Failure;
 use rustix::process::setpriority_process;
 use rustix::thread::gettid;
-use serde::Deserialize;
 use tokio::task::JoinSet;
 
 use super::alarm::Alarm;
 use super::arrivals::{Arrivals, Gaps};
-use super::http::{Answer, Connection, Request, expect};
+use super::http::{Connection, Request, expect};
 use crate::figures::{Figures, Latencies};
 use crate::load::{PAUSE, micros};
 
@@ -23,88 +20,45 @@ use crate::load::{PAUSE, micros};
 const LAST: i32 = 19;
 
 /// User with a ticket or a seat.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct User {
     pub from: u32,
     pub token: String,
+    /// Pause that the gate asked for when the user arrived, in seconds.
+    pub ask_in_s: u32,
 }
 
-/// State of a user, as the API reports it.
-#[derive(Debug, Deserialize)]
-struct UserState {
-    state: String,
-    token: Option<String>,
-}
-
-/// Has a user arrive, or asks again for one who has arrived. Returns whether the user is admitted.
-pub async fn arrive(connection: &mut Connection, user: &mut User) -> Result<bool, String> {
-    let from = user.from;
-    if user.token.is_empty() {
-        let (method, path) = ("POST", "/preau/v1/arrive");
+impl User {
+    /// Sends a request with the user's cookie, and returns the body of the answer.
+    pub async fn get(
+        &mut self,
+        connection: &mut Connection,
+        path: &str,
+        status: u16,
+    ) -> Result<Vec<u8>, String> {
+        let cookie = format!("{}={}", super::COOKIE, self.token);
         let request = Request {
-            method,
+            method: "GET",
             path,
-            from,
-            header: None,
+            from: self.from,
+            header: Some(("Cookie", &cookie)),
         };
-        let answer = parse_state(expect(connection.send(request).await, &[200])?)?;
-        user.token = answer.token.unwrap_or_default();
+        let answer = expect(connection.send(request).await, &[status])?;
+        if let Some(token) = answer.cookie {
+            self.token = token;
+        }
+        Ok(answer.body)
     }
-    let shown = format!("Bearer {}", user.token);
-    let (method, path) = ("GET", "/preau/v1/ticket");
-    let request = Request {
-        method,
-        path,
-        from,
-        header: Some(("Authorization", &shown)),
-    };
-    let answer = parse_state(expect(connection.send(request).await, &[200])?)?;
-    if let Some(token) = answer.token {
-        user.token = token;
-    }
-    match answer.state.as_str() {
-        "seated" => Ok(true),
-        "waiting" => Ok(false),
-        other => Err(format!("unexpected state after an arrival: {other}")),
-    }
-}
 
-fn parse_state(answer: Answer) -> Result<UserState, String> {
-    serde_json::from_slice(&answer.body).map_err(|error| error.to_string())
-}
-
-/// Has `count` users arrive, one after the other on each connection. Fails if the gate admits one
-/// of them.
-pub async fn queue(address: &str, count: usize, connections: usize) -> Result<Vec<User>, Failure> {
-    let next = Arc::new(AtomicUsize::new(0));
-    let mut tasks = JoinSet::new();
-    for _ in 0..connections {
-        let (next, mut connection) = (Arc::clone(&next), Connection::new(address));
-        tasks.spawn(async move {
-            let mut users = Vec::new();
-            loop {
-                let number = next.fetch_add(1, Ordering::Relaxed);
-                if number >= count {
-                    return Ok(users);
-                }
-                let mut user = User {
-                    from: home(number),
-                    token: String::new(),
-                };
-                if arrive(&mut connection, &mut user).await? {
-                    return Err("the gate admitted a user who should wait".to_owned());
-                }
-                users.push(user);
-            }
-        });
+    /// Polls as the waiting page does. Fails unless the answer shows the user's place.
+    pub async fn poll(&mut self, connection: &mut Connection) -> Result<(), String> {
+        let body = self.get(connection, "/preau/turn", 200).await?;
+        if body.starts_with(br#"{"state":"waiting""#) {
+            return Ok(());
+        }
+        let said: String = String::from_utf8_lossy(&body).chars().take(20).collect();
+        Err(format!("unexpected answer to a waiting user: {said}"))
     }
-    let mut users = Vec::with_capacity(count);
-    while let Some(ended) = tasks.join_next().await {
-        let some =
-            ended.map_err(|e| Failure::operation(format!("an arrival's task failed: {e}")))?;
-        users.extend(some.map_err(|why| Failure::operation(format!("an arrival failed: {why}")))?);
-    }
-    Ok(users)
 }
 
 /// Returns the address of a user in 10.0.0.0/8.
@@ -129,6 +83,11 @@ pub trait Requester: Send + 'static {
         &mut self,
         connection: &mut Connection,
     ) -> impl Future<Output = Result<(), String>> + Send;
+
+    /// Whether it has sent all its requests.
+    fn is_done(&self) -> bool {
+        false
+    }
 }
 
 /// Priority of a load thread if there are too few processors.
@@ -141,15 +100,15 @@ pub enum Priority {
 }
 
 /// Has each requester send requests for `time`, over its own connection. All of them run on a separate
-/// thread.
+/// thread. The connections go to the addresses in turn.
 pub async fn work<A: Requester>(
-    address: &str,
+    addresses: &[String],
     requesters: Vec<A>,
     rate: Rate,
     time: Duration,
     priority: Priority,
 ) -> Result<(Vec<A>, Figures), Failure> {
-    let (address, (sender, done)) = (address.to_owned(), tokio::sync::oneshot::channel());
+    let (addresses, (sender, done)) = (addresses.to_owned(), tokio::sync::oneshot::channel());
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -162,7 +121,7 @@ pub async fn work<A: Requester>(
             .enable_all()
             .build();
         let ended = match runtime {
-            Ok(runtime) => runtime.block_on(all(&address, requesters, rate, time)),
+            Ok(runtime) => runtime.block_on(all(&addresses, requesters, rate, time)),
             Err(error) => Err(Failure::operation(format!("can't start the load: {error}"))),
         };
         // If the run was cancelled, there is no receiver any more.
@@ -173,7 +132,7 @@ pub async fn work<A: Requester>(
 }
 
 async fn all<A: Requester>(
-    address: &str,
+    addresses: &[String],
     requesters: Vec<A>,
     rate: Rate,
     time: Duration,
@@ -182,12 +141,13 @@ async fn all<A: Requester>(
         .map_err(|error| Failure::operation(format!("can't time the load: {error}")))?;
     let began = Instant::now();
     let mut tasks = JoinSet::new();
-    for (mut requester, mut pace) in requesters.into_iter().zip(paces) {
+    let paced = requesters.into_iter().zip(paces);
+    for ((mut requester, mut pace), address) in paced.zip(addresses.iter().cycle()) {
         let mut connection = Connection::new(address);
         tasks.spawn(async move {
             let (mut latencies, mut errors) = (Latencies::default(), BTreeMap::new());
             let mut due = pace.after(began);
-            while due.duration_since(began) < time {
+            while due.duration_since(began) < time && !requester.is_done() {
                 let asked = async {
                     let sent = pace.wait(due).await?;
                     requester.send_request(&mut connection).await?;
@@ -290,28 +250,10 @@ impl Requester for Waiting {
     async fn send_request(&mut self, connection: &mut Connection) -> Result<(), String> {
         let at = self.next % self.users.len().max(1);
         self.next += 1;
-        let Some(user) = self.users.get_mut(at) else {
-            return Err("there are no waiting users".into());
-        };
-        let cookie = format!("{}={}", super::COOKIE, user.token);
-        let request = Request {
-            method: "GET",
-            path: "/preau/turn",
-            from: user.from,
-            header: Some(("Cookie", &cookie)),
-        };
-        let answer = expect(connection.send(request).await, &[200])?;
-        if !answer.body.starts_with(br#"{"state":"waiting""#) {
-            let said: String = String::from_utf8_lossy(&answer.body)
-                .chars()
-                .take(40)
-                .collect();
-            return Err(format!("unexpected answer to a waiting user: {said}"));
-        }
-        if let Some(token) = answer.cookie {
-            user.token = token;
-        }
-        Ok(())
+        let user = self.users.get_mut(at);
+        user.ok_or("there are no waiting users")?
+            .poll(connection)
+            .await
     }
 }
 
@@ -325,18 +267,8 @@ pub struct Seated {
 
 impl Requester for Seated {
     async fn send_request(&mut self, connection: &mut Connection) -> Result<(), String> {
-        let cookie = format!("{}={}", super::COOKIE, self.user.token);
-        let request = Request {
-            method: "GET",
-            path: self.path,
-            from: self.user.from,
-            header: Some(("Cookie", &cookie)),
-        };
-        let answer = expect(connection.send(request).await, &[self.status])?;
-        if let Some(token) = answer.cookie {
-            self.user.token = token;
-        }
-        Ok(())
+        let asked = self.user.get(connection, self.path, self.status);
+        asked.await.map(drop)
     }
 }
 
@@ -380,7 +312,7 @@ mod tests {
     fn every_waiting_user_belongs_to_one_requester() {
         let user = |number| User {
             from: home(number),
-            token: String::new(),
+            ..User::default()
         };
         let shared = Waiting::share((0..10).map(user).collect(), 3);
         let mut all: Vec<u32> = shared

@@ -3,10 +3,14 @@
 
 mod alarm;
 mod arrivals;
+mod crowd;
+mod gates;
 mod http;
 mod load;
+pub mod region;
 mod report;
 mod servers;
+pub mod speed;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,8 +19,8 @@ use preau::test_support::Failure;
 use serde::Serialize;
 
 use self::arrivals::Arrivals;
-use self::http::{Connection, failed};
-use self::load::{FloodClient, Priority, Rate, Seated, User, Waiting, arrive, home, queue, work};
+use self::crowd::{queue, seat};
+use self::load::{FloodClient, Priority, Rate, Seated, User, Waiting, work};
 use self::servers::Servers;
 use crate::environment::{Environment, progress};
 use crate::figures::Figures;
@@ -31,8 +35,6 @@ const REGION: &str = "region";
 const COOKIE: &str = "preau-bench";
 /// Time to live of the gate's lease, in seconds.
 const TTL_S: u64 = 60;
-/// Timeout for admitting the first users.
-const SEATED_WITHIN: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Connections for arrivals and polls.
 const CONNECTIONS: usize = 64;
@@ -133,15 +135,15 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         .await?;
     let addresses = cluster.children.addresses();
     let mut servers = Servers::start(&environment.preau, dir.path(), &addresses).await?;
-    let pid = servers.pid()?;
+    let pid = servers.gates.pid(0)?;
 
     let mut crowd = Crowd {
-        seated: seat(&servers.gate, args.seats).await?,
+        seated: seat(&servers.gates.addresses, args.seats).await?,
         waiting: Vec::new(),
     };
     let before = usage(pid)?.resident;
     let began = Instant::now();
-    let users = queue(&servers.gate, args.users as usize, CONNECTIONS).await?;
+    let users = queue(&servers.gates.addresses, args.users as usize).await?;
     let arrivals_per_second = f64::from(args.users) / began.elapsed().as_secs_f64();
     tokio::time::sleep(CALM).await;
     let with_all = usage(pid)?.resident;
@@ -165,7 +167,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             }
         }
         runs.push(run);
-        servers.processes.check()?;
+        servers.gates.processes.check()?;
         cluster.children.check()?;
         bar.inc(1);
     }
@@ -188,37 +190,6 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 struct Crowd {
     seated: Vec<User>,
     waiting: Vec<Waiting>,
-}
-
-/// Has users arrive, and waits until all of them are admitted.
-async fn seat(gate: &str, seats: u32) -> Result<Vec<User>, Failure> {
-    // No waiting user has these addresses.
-    let from = |number: u32| home(0x00FF_0000 + number as usize);
-    let mut connection = Connection::new(gate);
-    let mut users: Vec<User> = (0..seats)
-        .map(|number| User {
-            from: from(number),
-            token: String::new(),
-        })
-        .collect();
-    let end = Instant::now() + SEATED_WITHIN;
-    loop {
-        let mut all = true;
-        for user in &mut users {
-            all &= arrive(&mut connection, user)
-                .await
-                .map_err(failed("an arrival failed"))?;
-        }
-        if all {
-            return Ok(users);
-        }
-        if Instant::now() > end {
-            return Err(Failure::operation(format!(
-                "the gate has not admitted all {seats} users after {SEATED_WITHIN:.0?}"
-            )));
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
 }
 
 /// Everything that one run needs.
@@ -247,7 +218,7 @@ impl Load<'_> {
         let cpu = usage(self.pid)?.cpu_s;
         let waiting = std::mem::take(&mut self.crowd.waiting);
         let (waiting, polls) = work(
-            &self.servers.gate,
+            &self.servers.gates.addresses,
             waiting,
             Rate::Full,
             time,
@@ -297,7 +268,7 @@ impl Load<'_> {
                 forged: forged.clone(),
             })
             .collect();
-        let (gate, pid) = (self.servers.gate.as_str(), self.pid);
+        let (gate, pid) = (&self.servers.gates.addresses, self.pid);
         let flood = async {
             let both = || Ok::<_, Failure>([usage(pid)?.cpu_s, usage(std::process::id())?.cpu_s]);
             tokio::time::sleep(CALM).await;
@@ -341,9 +312,10 @@ impl Load<'_> {
         let waiting = std::mem::take(&mut self.crowd.waiting);
         let polls = self.arrivals(self.args.polls, Kind::Waiting);
         let requests = self.arrivals(self.args.requests, Kind::Seated);
+        let (gates, address) = (&self.servers.gates.addresses, [address.to_owned()]);
         let (polls, seated) = tokio::try_join!(
-            work(&self.servers.gate, waiting, polls, time, Priority::Lowest),
-            work(address, seated, requests, time, Priority::Normal),
+            work(gates, waiting, polls, time, Priority::Lowest),
+            work(&address, seated, requests, time, Priority::Normal),
         )?;
         self.crowd.waiting = polls.0;
         self.crowd.seated = seated.0.into_iter().map(|seated| seated.user).collect();

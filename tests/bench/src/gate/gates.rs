@@ -1,0 +1,164 @@
+//! The gates of a region, and nginx, as processes.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use preau::test_support::{Failure, Processes, free};
+
+use super::http::{Connection, Request, failed};
+use super::{LOOK_EVERY, POOL, REGION};
+use crate::process::usage;
+
+const START_WITHIN: Duration = Duration::from_secs(30);
+
+/// Running gates, and the servers beside them. Idle connections stay open for the whole run.
+#[derive(Default)]
+pub struct Gates {
+    pub processes: Processes,
+    /// Address of each gate.
+    pub addresses: Vec<String>,
+    admins: Vec<String>,
+}
+
+impl Gates {
+    /// Starts `count` gates in `dir`, and waits until they have their leases and know each other.
+    pub async fn start(
+        (preau, dir): (&Path, &Path),
+        nodes: &[String],
+        count: usize,
+        settings: &str,
+    ) -> Result<Self, Failure> {
+        let keys = dir.join("keys");
+        let key = client::keys::new_key(1).map_err(|e| Failure::operation(e.to_string()))?;
+        write(&keys, &key)?;
+        let mut gates = Self::default();
+        for nth in 0..count {
+            let ([listen, admin], name) = (free::<2>()?, name(nth));
+            let file = dir.join(&name).with_extension("toml");
+            let config = format!(
+                "pool = {POOL:?}\nregion = {REGION:?}\nname = {name:?}\nnodes = {nodes:?}\n\
+                 listen = '{listen}'\nadmin = '{admin}'\nkeys = {keys:?}\n\
+                 poll_timeout_s = 3600\n{settings}\n[limits]\nheader_s = 600\n"
+            );
+            write(&file, &config)?;
+            let mut command = Command::new(preau);
+            command.args(["gate", "--log-filter", "warn", "--config"]);
+            command.arg(&file);
+            let log = file.with_extension("log");
+            gates.processes.start(name, command, log)?;
+            gates.addresses.push(listen.to_string());
+            gates.admins.push(admin.to_string());
+        }
+        for admin in &gates.admins.clone() {
+            gates.wait_for(admin, "/readyz", |_| true).await?;
+            let is_met = |text: &str| metric(text, "preau_gate_reachable_peers") == Some(count - 1);
+            gates.wait_for(admin, "/metrics", is_met).await?;
+        }
+        Ok(gates)
+    }
+
+    /// Starts an nginx with these main directives and this `http` block, which serves `address`.
+    pub async fn add_nginx(
+        &mut self,
+        dir: &Path,
+        address: &str,
+        (main, http): (&str, &str),
+    ) -> Result<(), Failure> {
+        let name = format!("nginx-{}", address.replace([':', '.'], "-"));
+        let (base, file) = (dir.join(&name), dir.join(&name).with_extension("conf"));
+        let base = base.display();
+        let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+        let paths = temporary.map(|kind| format!("{kind}_temp_path {base}-{kind};\n"));
+        let config = format!(
+            "daemon off;\n{main}\npid {base}.pid;\nevents {{ worker_connections 4096; }}\n\
+             http {{\naccess_log off;\n{KEEP_ALIVE}\n{}{http}}}\n",
+            paths.concat()
+        );
+        write(&file, &config)?;
+        let mut command = Command::new("nginx");
+        command.args(["-e", "stderr", "-c"]).arg(&file);
+        let log = file.with_extension("log");
+        self.processes.start(name, command, log)?;
+        self.wait_for(address, "/let", |_| true).await
+    }
+
+    /// Waits until a server answers with success, and with a body that `is_right`.
+    async fn wait_for(
+        &mut self,
+        address: &str,
+        path: &str,
+        is_right: impl Fn(&str) -> bool,
+    ) -> Result<(), Failure> {
+        let (end, mut connection) = (Instant::now() + START_WITHIN, Connection::new(address));
+        loop {
+            let answer = connection.send(get(path)).await.ok();
+            let answer = answer.filter(|answer| answer.status < 300);
+            if answer.is_some_and(|answer| is_right(&String::from_utf8_lossy(&answer.body))) {
+                return Ok(());
+            }
+            self.processes.check()?;
+            if Instant::now() > end {
+                let why = format!("{address}{path} is not ready after {START_WITHIN:.0?}");
+                return Err(Failure::operation(why));
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// Returns a metric of a gate.
+    pub async fn metric(&self, nth: usize, name: &str) -> Result<usize, Failure> {
+        let answer = Connection::new(&self.admins[nth])
+            .send(get("/metrics"))
+            .await;
+        let text = answer.map_err(failed("can't read a gate's metrics"))?.body;
+        let value = metric(&String::from_utf8_lossy(&text), name);
+        value.ok_or_else(|| Failure::operation(format!("the gate has no metric {name}")))
+    }
+
+    /// Returns the process ID of a gate.
+    pub fn pid(&self, nth: usize) -> Result<u32, Failure> {
+        let pid = self.processes.pid(&name(nth));
+        pid.ok_or_else(|| Failure::operation("the gate is not running"))
+    }
+
+    /// Returns the processor time of all gates in seconds, and their memory in bytes.
+    pub fn usage(&self) -> Result<(f64, u64), Failure> {
+        (0..self.addresses.len()).try_fold((0.0, 0), |(cpu_s, bytes), nth| {
+            let usage = usage(self.pid(nth)?)?;
+            Ok((cpu_s + usage.cpu_s, bytes + usage.resident))
+        })
+    }
+
+    /// Kills the last gate.
+    pub async fn kill_last(&mut self) -> Result<(), Failure> {
+        self.addresses.pop();
+        self.processes.kill(&name(self.addresses.len())).await
+    }
+}
+
+/// Directives by which nginx keeps its connections, to clients or in an `upstream`.
+pub const KEEP_ALIVE: &str = "keepalive_timeout 600; keepalive_requests 1000000000;";
+
+const fn get(path: &str) -> Request<'_> {
+    Request {
+        method: "GET",
+        path,
+        from: 0,
+        header: None,
+    }
+}
+
+fn metric(text: &str, name: &str) -> Option<usize> {
+    let line = text.lines().find(|line| line.starts_with(name))?;
+    line.rsplit(' ').next()?.parse().ok()
+}
+
+fn name(nth: usize) -> String {
+    format!("gate-{nth}")
+}
+
+fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    let written = std::fs::write(path, text);
+    written.map_err(|error| Failure::operation(format!("{}: {error}", path.display())))
+}
