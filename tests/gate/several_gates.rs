@@ -271,8 +271,19 @@ async fn last_gate_to_stop_keeps_all_slots_for_its_next_start() {
     );
     full.site.spawn_gate(2);
     full.site.wait_until_ready(2).await;
-    full.ports = vec![full.ports[2]];
-    full.check_unnoticed(2).await;
+    for user in full.seated.iter_mut().take(SLOTS / 3) {
+        let page = user.at(full.ports[2]).get("/", BROWSER).await;
+        assert_eq!(page.unwrap().status, 200);
+    }
+    // The other users come back later, with the seats of gates that no longer exist.
+    for nth in 0..2 {
+        full.site.spawn_gate(nth);
+        full.site.wait_until_ready(nth).await;
+    }
+    for nth in 0..3 {
+        full.wait_for_peers(nth, 2).await;
+    }
+    full.check_unnoticed(3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -108,6 +108,11 @@ impl<'a> Peers<'a> {
         self.0.lock().queue.knows(id)
     }
 
+    /// Whether this gate has restarted, and keeps slots for users who have yet to show their seat.
+    pub fn awaits_seats(self) -> bool {
+        self.0.lock().queue.awaits_seats()
+    }
+
     /// Returns whether a user of this very gate is in, and their arrival second.
     pub fn standing(self, id: u64) -> Option<(bool, u32)> {
         let queue = &self.0.lock().queue;

@@ -257,6 +257,8 @@ impl Gate {
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");
             }
+        } else {
+            tracing::info!("the slots stay in the lease file; start this gate before the others");
         }
     }
 }

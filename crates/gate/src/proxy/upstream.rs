@@ -62,9 +62,8 @@ impl Upstream {
         }))
     }
 
-    /// Returns the portal's answer, or 504 if it takes too long. Calls `count` once it is known
-    /// whether the answer is slow: the portal can't be reached, is overloaded, or takes longer than
-    /// `slow_after`.
+    /// Returns the portal's answer, or 504 if it takes too long. Tells `count` whether the answer
+    /// is slow: the portal is out of reach, has too much load, or takes longer than `slow_after`.
     pub async fn send(
         &self,
         request: Request<Body>,

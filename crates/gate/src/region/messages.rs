@@ -22,7 +22,7 @@ pub enum Message<'a> {
     Ask {
         /// The user, as the sender has read them from the request.
         user: Cow<'a, User>,
-        /// What the request is for.
+        /// The question about them.
         question: Cow<'a, Question<'a>>,
         /// The token that the sender remembers for the user's person or credential.
         remembered: Option<String>,
@@ -31,6 +31,8 @@ pub enum Message<'a> {
     },
     /// Asks whether the gate has taken over the user with this id, or has a copy of their seat.
     Knows(u64),
+    /// Asks whether the gate keeps slots for users from before its restart.
+    AwaitsSeats,
     /// Asks for the place of a user's person or credential at the gate.
     Standing(Cow<'a, User>),
     /// Says that a person has a better place than the one with this id.
@@ -52,9 +54,9 @@ pub enum Response {
     Reply(Reply, Option<String>),
     /// The place that the gate has.
     Standing(Standing),
-    /// It is so, or it is done.
+    /// The gate agrees, or has done it.
     Yes,
-    /// It is not so, or the gate has nothing to tell.
+    /// The gate disagrees, or has nothing to tell.
     No,
     /// The responses to a batch, in its order.
     Batch(Vec<Response>),
@@ -105,6 +107,7 @@ impl Region {
                 Response::Reply(reply, token)
             }
             Message::Knows(id) => yes_if(peers.knows(id) || front_end.is_seated(id)),
+            Message::AwaitsSeats => yes_if(peers.awaits_seats()),
             Message::Standing(user) => admission
                 .standing(front_end, &user)
                 .map_or(Response::No, Response::Standing),

@@ -77,7 +77,7 @@ impl Region {
     pub(super) async fn find_owner(&self, front_end: &FrontEnd, user: &User) -> Option<Target> {
         let (peers, remembered) = (front_end.peers(), self.admission.remembered(user));
         let mut tokens = user.tokens.iter().chain(&remembered);
-        let (id, owner) = tokens.find_map(|token| peers.owner(token))?;
+        let (token, (id, owner)) = tokens.find_map(|token| Some((token, peers.owner(token)?)))?;
         let gate = match owner {
             Owner::Here => None,
             Owner::Copy(gate) | Owner::Gate(gate) => {
@@ -85,11 +85,27 @@ impl Region {
                 return Some(Target { gate, is_final });
             }
             Owner::Lost | Owner::Moved => {
-                let found = self.first_to_agree(front_end, &Message::Knows(id)).await;
-                found.or_else(|| peers.home(id).filter(|_| owner == Owner::Lost))
+                match self.first_to_agree(front_end, &Message::Knows(id)).await {
+                    None if owner == Owner::Lost => self.find_adopter(front_end, token, id).await,
+                    found => found,
+                }
             }
         };
         Some(Target::surely(gate))
+    }
+
+    /// Returns the gate that takes over a user of a lost gate. A seat goes to a gate that has
+    /// restarted, because its earlier process may have inherited the seat's slot.
+    async fn find_adopter(&self, front_end: &FrontEnd, token: &str, id: u64) -> Option<u32> {
+        let peers = front_end.peers();
+        if Kind::of(token) != Some(Kind::Seat) {
+            return peers.home(id);
+        }
+        if peers.awaits_seats() {
+            return None;
+        }
+        let restarted = self.first_to_agree(front_end, &Message::AwaitsSeats).await;
+        restarted.or_else(|| peers.home(id))
     }
 
     /// Returns the gate for a user without a ticket or seat. All gates choose the same one, so that

@@ -109,6 +109,11 @@ impl Queue {
         self.find(id).is_some() || self.gates.taken_over.contains(id) && !self.gates.is_retiring
     }
 
+    /// Whether this gate keeps slots for users from before its restart.
+    pub(crate) fn awaits_seats(&self) -> bool {
+        self.resumed.awaited() > 0 && !self.gates.is_retiring
+    }
+
     /// Whether a user is in, here or at a gate whose seats this one honours.
     pub(crate) fn is_let_in(&self, now: Duration, id: u64) -> bool {
         self.is_seated(id) || self.gates.copies.honoured(now, id).is_some()
