@@ -186,7 +186,9 @@ impl Problem {
                     thousands(*free_in_s)
                 ),
                 match (restarted, holder == quota::LOST_CLUSTER) {
-                    (true, _) => "It runs again, so wait. A lease file avoids this. See its leases",
+                    (true, _) => {
+                        "It runs again. Wait, or stop it and declare it stopped. See its leases"
+                    }
                     (_, true) => "Once every front-end is back or has stopped, free the slots",
                     _ => "Only if it has stopped, free the slots",
                 },
