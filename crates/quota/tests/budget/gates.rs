@@ -171,9 +171,9 @@ fn reclaimed_slots_of_a_stopped_gate_count_until_they_expire() {
     region.run(configure("less", changes)).unwrap();
     for _ in 0..3 {
         region.now_ms += 1_000;
-        region.renew(0, 10, &[]).unwrap();
+        region.renew(1, 20, &[]).unwrap();
     }
-    assert!(region.gates()[0].0 < 10, "nothing was reclaimed");
-    region.declare_stopped(0);
+    assert!(region.gates()[1].0 < 20, "nothing was reclaimed");
+    region.declare_stopped(1);
     assert_eq!(region.held(), 60);
 }
