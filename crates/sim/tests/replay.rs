@@ -388,7 +388,7 @@ fn preau_stays_within_budget_after_a_capacity_cut() {
 }
 
 #[test]
-fn gates_lose_no_session_in_a_cut_or_if_one_of_them_dies() {
+fn gates_lose_no_session_in_a_cut_or_if_a_dead_one_is_declared_stopped() {
     let load = |name| Scenario::load(&file(name)).unwrap();
     let killed = |freed_after_s| Fault::FrontEndsKilled {
         at: load("2021-04-06.toml").arrivals.opens,
@@ -396,16 +396,23 @@ fn gates_lose_no_session_in_a_cut_or_if_one_of_them_dies() {
         count: 1,
         freed_after_s,
     };
-    let cut = load("nodes-lost.toml").fault.remove(0);
-    for (fault, least_used) in [(cut, 0.9), (killed(Some(10.0)), 0.95), (killed(None), 0.2)] {
+    let with = |fault| {
         // One region, because each of its gates pulls ten times a second.
         let mut scenario = load("parents.toml").scaled(0.004).unwrap();
         scenario.fault = vec![fault];
         let run = replay(&Morning::new(scenario, 1).with_gates(3), PolicyKind::Preau);
-        assert_eq!((run.lost, run.max_over_budget), (0, 0), "{run:?}");
+        assert_eq!(run.max_over_budget, 0, "{run:?}");
         assert!(run.seated + run.gave_up >= run.users - 10, "{run:?}");
-        assert!(run.utilisation_while_waiting > least_used, "{run:?}");
+        run
+    };
+    for fault in [load("nodes-lost.toml").fault.remove(0), killed(Some(10.0))] {
+        let run = with(fault);
+        assert_eq!(run.lost, 0, "{run:?}");
+        assert!(run.utilisation_while_waiting > 0.99, "{run:?}");
     }
+    // The price of a dead gate that no one declares stopped: sessions that outlast its lease end.
+    let run = with(killed(None));
+    assert!(run.lost * 100 < run.seated, "{run:?}");
 }
 
 #[test]

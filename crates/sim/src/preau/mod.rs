@@ -62,9 +62,9 @@ pub struct Preau {
     swings: Vec<Swing>,
     /// Whether the front-ends are gates that act for each other.
     has_gates: bool,
-    /// Users of killed gates whom no other gate has taken over yet, with their tokens.
+    /// Users who still belong to a killed gate, with their tokens.
     orphans: BTreeMap<u32, ForeignToken>,
-    /// Those who were taken over, and are in by a copy while they queue for a new slot.
+    /// Users of a killed gate who are in by a copy while they queue for a new slot.
     on_copies: Vec<u32>,
 }
 
