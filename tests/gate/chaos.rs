@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use client::queue::BACK_WITHIN_S;
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
@@ -126,7 +127,13 @@ impl Chaos {
         for &fault in faults {
             self.repair(fault).await;
         }
-        self.refill().await;
+        // A restarted gate may keep the slot of a session that ended just before the kill.
+        let is_resumed = faults
+            .iter()
+            .any(|it| matches!(it, Fault::Killed(_) | Fault::Stopped(_)));
+        let kept_s = if is_resumed { BACK_WITHIN_S } else { 0 };
+        self.refill(Duration::from_secs(30 + u64::from(kept_s)))
+            .await;
     }
 
     fn ports(&self) -> Vec<u16> {
@@ -187,11 +194,11 @@ impl Chaos {
     }
 
     /// Waits until waiting users have the slots of those who have left, so that no slot is stuck.
-    async fn refill(&mut self) {
+    async fn refill(&mut self, within: Duration) {
         for nth in 0..3 {
             self.full.wait_for_peers(nth, 2).await;
         }
-        let (end, port) = (Instant::now() + Duration::from_secs(30), self.ports()[0]);
+        let (end, port) = (Instant::now() + within, self.ports()[0]);
         loop {
             // A logout fails while the user's gate is out of reach.
             join_all(self.gone.iter().map(|it| try_to_leave(it.clone(), port))).await;

@@ -32,6 +32,7 @@ impl Queue {
             honours: gates.copies.issuers(now),
             active: first(&peer.active),
             left: first(&peer.left),
+            ended: first(&peer.ended),
             taken: first(&peer.taken),
             own_from: peer.own_from,
         })
@@ -58,6 +59,7 @@ impl Queue {
         for (ids, told) in [
             (&mut peer.active, &pull.active),
             (&mut peer.left, &pull.left),
+            (&mut peer.ended, &pull.ended),
             (&mut peer.taken, &pull.taken),
         ] {
             for id in told {
@@ -137,6 +139,9 @@ impl Queue {
     fn take_news(&mut self, now: Duration, pull: &Pull) {
         for &id in pull.taken.iter().take(MAX_ROWS) {
             self.give_up(now, id);
+        }
+        for &id in pull.ended.iter().take(MAX_ROWS) {
+            self.await_no_longer(now, id);
         }
         for &id in pull.left.iter().take(MAX_ROWS) {
             self.gates.copies.remove(id);

@@ -30,6 +30,7 @@ pub struct Peer {
     /// Ids for the next pull.
     pub active: BTreeSet<u64>,
     pub left: BTreeSet<u64>,
+    pub ended: BTreeSet<u64>,
     pub taken: BTreeSet<u64>,
     /// After a restart: the next of this gate's own seats to fetch from it.
     pub own_from: Option<u64>,

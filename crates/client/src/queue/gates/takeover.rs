@@ -177,14 +177,28 @@ impl Queue {
 
     /// Ends a session of another gate, and tells all gates. Returns whether there was one.
     pub(in crate::queue) fn leave_copies(&mut self, now: Duration, id: u64) -> bool {
-        let is_honoured = self.gates.copies.honoured(now, id).is_some();
-        if is_honoured {
-            self.gates.copies.remove(id);
-            for peer in self.gates.peers.values_mut() {
-                peer.left.insert(id);
-            }
+        let Some((issuer, _)) = self.gates.copies.honoured(now, id) else {
+            return false;
+        };
+        self.gates.copies.remove(id);
+        for (&gate, peer) in &mut self.gates.peers {
+            peer.left.insert(id);
+            peer.ended.extend((gate == issuer).then_some(id));
         }
-        is_honoured
+        true
+    }
+
+    /// Stops keeping a slot for a user from before the restart, who has logged out meanwhile.
+    pub(super) fn await_no_longer(&mut self, now: Duration, id: u64) {
+        let is_unseated = !self.is_seated(id) && self.resumed.may_include(id);
+        if is_unseated && self.take_awaited() {
+            // A gate that has yet to hear of the logout may still honour the seat.
+            self.gates.unexplained += 1;
+            self.resumed.note_left(id, 0);
+            self.gates
+                .taken_over
+                .note(id, self.clock.second(now).unwrap_or(0));
+        }
     }
 
     /// Answers a user of another front-end without the cluster; `None` if it takes a claim.

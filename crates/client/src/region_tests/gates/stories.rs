@@ -150,6 +150,19 @@ fn restarted_gate_seats_no_user_who_had_logged_out() {
 }
 
 #[test]
+fn logout_while_a_gate_is_dead_frees_the_slot_when_it_restarts() {
+    let mut region = full(None);
+    let has_user = |&at: &usize| region.gates[at].shared.lock().queue.is_seated(region.id(0));
+    let dead = region.serving().into_iter().find(has_user).unwrap();
+    region.gates[dead].runs = false;
+    region.leave((dead + 1) % 3, 0);
+    region.run(1_000);
+    region.restart(dead);
+    assert_eq!(region.visit(1..2 * SLOTS, 8).last(), Some(&SLOTS));
+    assert!(!region.is_in(dead, 0));
+}
+
+#[test]
 fn seats_shown_right_after_all_gates_restart_count_once_the_gates_have_met() {
     for reaches_cluster in [false, true] {
         let mut region = full(None);
