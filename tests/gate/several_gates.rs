@@ -308,7 +308,11 @@ async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once(
         full.site.cluster.kill(id);
     }
     for nth in 0..3 {
-        full.site.kill_gate(nth);
+        // The first gate has yet to notice the outage, and must not begin to hand over.
+        match nth {
+            0 => full.site.stop_gate(nth).await,
+            _ => full.site.kill_gate(nth),
+        }
         full.site.spawn_gate(nth);
         full.site.wait_until_ready(nth).await;
         for other in 0..3 {

@@ -139,6 +139,12 @@ impl<'a> Peers<'a> {
         self.0.lock().queue.readers().next().is_some()
     }
 
+    /// Returns a check for whether a node has answered a renewal that went out after this call.
+    pub fn fresh_answer(self) -> impl Fn() -> bool {
+        let since = clock::now();
+        move || self.0.lock().queue.gates.confirm_since(since)
+    }
+
     /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
     pub fn is_inheriting(self) -> bool {
         let gates = &self.0.lock().queue.gates;

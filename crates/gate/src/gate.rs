@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::FrontEnd;
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
 use futures_util::FutureExt as _;
@@ -239,15 +238,16 @@ impl Gate {
     /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
     /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
-        // Only the cluster can move slots.
-        let may_move = |it: &&FrontEnd| self.lease_file.is_none() || it.status().lease.connected;
-        let front_end = self.room.admission.front_end();
-        if let Some(front_end) = front_end {
-            self.room.region.finish_inheriting(front_end).await;
+        let (region, mut retiring) = (&self.room.region, self.room.admission.front_end());
+        if let Some(front_end) = retiring {
+            // Only the cluster can move slots, and a lease that may have moved can't be resumed.
+            let may_move = async {
+                self.lease_file.is_none()
+                    || !front_end.peers().is_alone() && region.reaches_cluster(front_end).await
+            };
+            let ((), may_move) = tokio::join!(region.finish_inheriting(front_end), may_move);
+            retiring = retiring.filter(|it| may_move && it.peers().has_heir());
         }
-        let retiring = front_end
-            .filter(|it| it.peers().has_heir())
-            .filter(may_move);
         if let Some(front_end) = retiring {
             self.room.region.retire(front_end).await;
         }

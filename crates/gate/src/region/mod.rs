@@ -162,6 +162,18 @@ impl Region {
         }
     }
 
+    /// Whether a node answers now. The lease's status notices an outage only after seconds.
+    pub async fn reaches_cluster(&self, front_end: &FrontEnd) -> bool {
+        let (end, has_answered) = (
+            Instant::now() + RETIRE_WITHIN,
+            front_end.peers().fresh_answer(),
+        );
+        while !has_answered() && front_end.status().lease.connected && Instant::now() < end {
+            sleep(LOOK_EVERY).await;
+        }
+        has_answered()
+    }
+
     /// Calls a gate that is within reach, and gives up as soon as it no longer is.
     async fn call(&self, front_end: &FrontEnd, to: u32, message: &Message<'_>) -> Option<Response> {
         let peers = front_end.peers();

@@ -95,6 +95,12 @@ impl Gates {
         self.is_urgent || self.awaits_return()
     }
 
+    /// Whether a node has answered a renewal from this time or later. If not, one goes out early.
+    pub fn confirm_since(&mut self, since: Duration) -> bool {
+        self.is_urgent |= self.listed_at < since;
+        self.listed_at >= since
+    }
+
     /// Whether a gate that retires has yet to return its lease. This one may be its heir.
     pub fn awaits_return(&self) -> bool {
         let mut peers = self.peers.values();
