@@ -20,7 +20,7 @@ pub struct Pull {
     pub(crate) active: Vec<u64>,
     /// Seated users who logged out while their gate was out of reach.
     pub(crate) left: Vec<u64>,
-    /// Those of them whose seat is the recipient's.
+    /// Users in `left` whose seat is the recipient's.
     pub(crate) ended: Vec<u64>,
     /// Users whom the sender took over while the recipient was out of reach.
     pub(crate) taken: Vec<u64>,
