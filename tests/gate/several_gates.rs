@@ -261,16 +261,7 @@ async fn frozen_gate_costs_no_page_and_lets_no_extra_user_in_when_it_wakes() {
 async fn last_gate_to_stop_keeps_all_slots_for_its_next_start() {
     let mut full = Full::start().await;
     full.check_unnoticed(3).await;
-    for nth in 0..3 {
-        full.site.stop_gate(nth).await;
-    }
-    let leases = full.site.cluster.leases(POOL).await;
-    assert_eq!(
-        Vec::from_iter(leases.iter().map(|it| it.slots)),
-        [SLOTS as u64]
-    );
-    full.site.spawn_gate(2);
-    full.site.wait_until_ready(2).await;
+    stop_all_and_start_the_last(&mut full.site).await;
     for user in full.seated.iter_mut().take(SLOTS / 3) {
         let page = user.at(full.ports[2]).get("/", BROWSER).await;
         assert_eq!(page.unwrap().status, 200);
@@ -284,6 +275,24 @@ async fn last_gate_to_stop_keeps_all_slots_for_its_next_start() {
         full.wait_for_peers(nth, 2).await;
     }
     full.check_unnoticed(3).await;
+
+    // The last gate also serves all users by itself.
+    stop_all_and_start_the_last(&mut full.site).await;
+    full.ports = vec![full.ports[2]];
+    full.check_unnoticed(2).await;
+}
+
+async fn stop_all_and_start_the_last(site: &mut Site) {
+    for nth in 0..3 {
+        site.stop_gate(nth).await;
+    }
+    let leases = site.cluster.leases(POOL).await;
+    assert_eq!(
+        Vec::from_iter(leases.iter().map(|it| it.slots)),
+        [SLOTS as u64]
+    );
+    site.spawn_gate(2);
+    site.wait_until_ready(2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

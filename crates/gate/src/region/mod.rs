@@ -94,8 +94,7 @@ impl Region {
         while !self.is_warm() && self.admission.front_end().is_none() && self.is_starting() {
             sleep(LOOK_EVERY).await;
         }
-        let front_end = self.admission.front_end();
-        let front_end = front_end.filter(|it| self.is_shared() && !it.peers().is_alone());
+        let front_end = self.admission.front_end().filter(|_| self.is_shared());
         match front_end.filter(|front_end| !self.needs_no_call(front_end, user, &question)) {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
