@@ -1,5 +1,6 @@
 //! Reads TOML files. Each error names the line, the field, the value given and what was expected.
 
+use std::collections::HashSet;
 use std::io::Read as _;
 use std::ops::RangeInclusive;
 
@@ -310,6 +311,26 @@ impl<'i> TomlTable<'i> {
         Ok(tables
             .filter_map(|(value, number)| self.child(&format!("{field} {number}"), value))
             .collect())
+    }
+
+    /// Takes an array of tables, each of which describes a `what` with a different name.
+    pub fn named_tables<T>(
+        &mut self,
+        (field, max): (&'static str, usize),
+        what: &str,
+        take: impl Fn(&mut TomlTable<'i>) -> Result<T, String>,
+        name: impl Fn(&T) -> &str,
+    ) -> Result<Vec<T>, String> {
+        let (mut names, mut all) = (HashSet::new(), Vec::new());
+        for mut table in self.tables(field, max)? {
+            let one = take(&mut table)?;
+            if !names.insert(name(&one).to_owned()) {
+                return Err(table.duplicate(name(&one), what));
+            }
+            table.finish()?;
+            all.push(one);
+        }
+        Ok(all)
     }
 
     fn child(&self, name: &str, value: Spanned<DeValue<'i>>) -> Option<TomlTable<'i>> {

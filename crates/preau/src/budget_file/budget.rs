@@ -1,7 +1,5 @@
 //! A whole budget file.
 
-use std::collections::HashSet;
-
 use api::v1::AccessEntry;
 use api::v1::change::Change;
 use quota::limits::{MAX_ACCESS, MAX_POOLS};
@@ -31,26 +29,9 @@ impl Budget {
     /// The first field that is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut file = TomlTable::parse(text)?;
-        let mut names = HashSet::new();
-        let mut pools = Vec::new();
-        for mut table in file.tables("pool", MAX_POOLS)? {
-            let pool = Pool::take(&mut table)?;
-            if !names.insert(pool.name.clone()) {
-                return Err(table.duplicate(&pool.name, "pool"));
-            }
-            table.finish()?;
-            pools.push(pool);
-        }
-        let mut names = HashSet::new();
-        let mut access = Vec::new();
-        for mut table in file.tables("access", MAX_ACCESS)? {
-            let entry = access::take(&mut table)?;
-            if !names.insert(entry.name.clone()) {
-                return Err(table.duplicate(&entry.name, "caller"));
-            }
-            table.finish()?;
-            access.push(entry);
-        }
+        let pools = file.named_tables(("pool", MAX_POOLS), "pool", Pool::take, |it| &it.name)?;
+        let tables = ("access", MAX_ACCESS);
+        let access = file.named_tables(tables, "caller", access::take, |it| &it.name)?;
         file.finish()?;
         Ok(Self { pools, access })
     }

@@ -1,7 +1,5 @@
 //! A pool in a budget file.
 
-use std::collections::HashSet;
-
 use api::v1;
 use api::v1::change::Change;
 use jiff::Timestamp;
@@ -47,15 +45,12 @@ impl Pool {
             calendar: Vec::new(),
             name,
         };
-        let mut names = HashSet::new();
-        for mut table in table.tables("region", MAX_REGIONS_PER_POOL)? {
-            let region = Region::take(&pool.name, &mut table)?;
-            if !names.insert(region.name.clone()) {
-                return Err(table.duplicate(&region.name, "region of a pool"));
-            }
-            table.finish()?;
-            pool.regions.push(region);
-        }
+        pool.regions = table.named_tables(
+            ("region", MAX_REGIONS_PER_POOL),
+            "region of a pool",
+            |table| Region::take(&pool.name, table),
+            |region| &region.name,
+        )?;
         pool.calendar = calendar::take(table, &pool.regions, &pool.rules)?;
         pool.check_capacity(table)?;
         Ok(pool)

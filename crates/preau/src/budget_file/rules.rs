@@ -1,7 +1,5 @@
 //! The rules for a pool's queue and sessions, in budget files and flags.
 
-use std::collections::HashSet;
-
 use api::v1;
 use api::v1::ClassPriority;
 use quota::limits::{
@@ -79,23 +77,19 @@ pub fn take(table: &mut TomlTable<'_>) -> Result<v1::Rules, String> {
 }
 
 fn take_classes(table: &mut TomlTable<'_>) -> Result<Vec<v1::Class>, String> {
-    let mut names = HashSet::new();
-    let mut classes = Vec::new();
-    for mut class in table.tables("class", MAX_CLASSES)? {
+    let take = |class: &mut TomlTable<'_>| {
         let name = class.required_name()?;
         let weight = class.number("weight", 1..=MAX_WEIGHT.into())?.unwrap_or(1);
         let priority = class.parsed("priority", PRIORITY_EXPECTED, parse_priority)?;
-        if !names.insert(name.clone()) {
-            return Err(class.duplicate(&name, "class of a pool"));
-        }
-        class.finish()?;
-        classes.push(v1::Class {
+        Ok(v1::Class {
             name,
             weight: u32::try_from(weight).ok(),
             priority: priority.unwrap_or(ClassPriority::Normal).into(),
-        });
-    }
-    Ok(classes)
+        })
+    };
+    table.named_tables(("class", MAX_CLASSES), "class of a pool", take, |it| {
+        &it.name
+    })
 }
 
 fn take_session(table: &mut TomlTable<'_>) -> Result<v1::SessionRules, String> {

@@ -1,7 +1,5 @@
 //! The plan file: one capacity, and regions with their demands.
 
-use std::collections::HashSet;
-
 use quota::limits::{MAX_REGIONS_PER_POOL, MAX_SLOTS};
 use quota::{RegionRequest, share};
 use serde::Serialize;
@@ -9,6 +7,16 @@ use serde::Serialize;
 use crate::budget_file::Terms;
 use crate::output::{row, table, thousands};
 use crate::toml_file::TomlTable;
+
+/// Columns that the table of every plan begins with.
+pub const HEADINGS: [&str; 6] = [
+    "REGION",
+    ">DEMAND",
+    ">NOMINAL",
+    ">GRANTED",
+    ">BORROWED",
+    ">SHORT",
+];
 
 /// The plan file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,16 +59,8 @@ impl Demands {
             return Ok(None);
         }
         let capacity = file.required_number("capacity", 0..=MAX_SLOTS)?;
-        let mut names = HashSet::new();
-        let mut regions = Vec::new();
-        for mut table in file.tables("region", MAX_REGIONS_PER_POOL)? {
-            let region = Region::take(&mut table)?;
-            if !names.insert(region.name.clone()) {
-                return Err(table.duplicate(&region.name, "region"));
-            }
-            table.finish()?;
-            regions.push(region);
-        }
+        let tables = ("region", MAX_REGIONS_PER_POOL);
+        let regions = file.named_tables(tables, "region", Region::take, |it| &it.name)?;
         let nominals: u64 = regions.iter().map(|region| region.terms.nominal).sum();
         if nominals > capacity {
             let largest = regions.iter().max_by_key(|r| r.terms.nominal);
@@ -99,14 +99,7 @@ impl Demands {
     /// Formats a plan for people.
     pub fn table(&self, plan: &Plan) -> String {
         let with_held = self.regions.iter().any(|region| region.held.is_some());
-        let mut headings = vec![
-            "REGION",
-            ">DEMAND",
-            ">NOMINAL",
-            ">GRANTED",
-            ">BORROWED",
-            ">SHORT",
-        ];
+        let mut headings = HEADINGS.to_vec();
         if with_held {
             headings.extend([">HELD", ">TO GIVE BACK"]);
         }

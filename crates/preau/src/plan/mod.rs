@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::output::time::{parse_moment, zoned_text};
 use crate::output::{Output, table, thousands};
 use crate::toml_file;
-use demands::Demands;
+use demands::{Demands, HEADINGS};
 
 /// How far `--at` may be in the future, in seconds.
 const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
@@ -266,14 +266,7 @@ impl Plan {
     /// Formats a plan for people.
     fn table(&self) -> String {
         let any_closed = self.regions.iter().any(|region| !region.closed.is_empty());
-        let mut headings = vec![
-            "REGION",
-            ">DEMAND",
-            ">NOMINAL",
-            ">GRANTED",
-            ">BORROWED",
-            ">SHORT",
-        ];
+        let mut headings = HEADINGS.to_vec();
         if any_closed {
             headings.push("CLOSED");
         }
