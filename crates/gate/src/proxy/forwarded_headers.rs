@@ -5,11 +5,7 @@ use axum::http::header::{CONNECTION, FORWARDED, HOST, HeaderMap, HeaderName, Hea
 use axum::http::request::Parts;
 
 use crate::address::TrustedProxies;
-use crate::request::peer;
-
-const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
-const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+use crate::request::{X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, peer};
 
 /// Writes the headers that tell the portal where a request comes from.
 #[derive(Debug, Clone)]

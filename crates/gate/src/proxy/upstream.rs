@@ -75,23 +75,20 @@ impl Upstream {
         let timer = UpstreamTimer::start();
         let request = Request::from_parts(parts, timer.observe(body));
         let mut answer = pin!(self.proxy.proxy_request(request));
-        let mut count = Some(count);
-        let limits = slow_after.filter(|&limit| limit < self.timeout);
-        for limit in limits.into_iter().chain([self.timeout]) {
-            let response = tokio::select! {
-                biased;
-                Ok(response) = &mut answer => Some(response),
-                () = timer.expired(limit) => None,
-            };
-            if let Some(count) = count.take() {
-                count(response.as_ref().is_none_or(|it| is_overload(it.status())));
-            }
-            if let Some(response) = response {
-                return response;
-            }
+        let limit = slow_after.map_or(self.timeout, |limit| limit.min(self.timeout));
+        let mut response = timer.within(limit, answer.as_mut()).await;
+        count(match &response {
+            Some(Ok(response)) => is_overload(response.status()),
+            _ => true,
+        });
+        if response.is_none() && limit < self.timeout {
+            response = timer.within(self.timeout, answer).await;
         }
-        tracing::warn!(timeout = ?self.timeout, "the portal doesn't answer in time");
-        (StatusCode::GATEWAY_TIMEOUT, "Gateway Timeout").into_response()
+        let Some(Ok(response)) = response else {
+            tracing::warn!(timeout = ?self.timeout, "the portal doesn't answer in time");
+            return (StatusCode::GATEWAY_TIMEOUT, "Gateway Timeout").into_response();
+        };
+        response
     }
 }
 

@@ -46,6 +46,15 @@ impl UpstreamTimer {
         }
     }
 
+    /// Returns the portal's answer; `None` if the timer [expires](Self::expired) before it.
+    pub async fn within<T>(&self, timeout: Duration, answer: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            answer = answer => Some(answer),
+            () = self.expired(timeout) => None,
+        }
+    }
+
     fn waiting_since(&self) -> Option<Instant> {
         let since = self.waiting_since.lock();
         *since.unwrap_or_else(PoisonError::into_inner)

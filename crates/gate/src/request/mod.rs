@@ -31,8 +31,12 @@ use identity::{IdentityError, LimitedIdentity};
 
 /// Header in which an app sends its token with requests to the portal.
 static TOKEN_HEADER: HeaderName = HeaderName::from_static("x-preau-ticket");
-static FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-static FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+/// Header with the addresses that a request has come by.
+pub const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+/// Header with the host that the user has named.
+pub const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
+/// Header with the user's scheme.
+pub const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
 /// Reads requests.
 #[derive(Debug)]
@@ -79,11 +83,11 @@ impl RequestReader {
     /// Returns the user who makes a request.
     pub fn user(&self, peer: Option<SocketAddr>, headers: &HeaderMap) -> User {
         let address = peer.map(|peer| {
-            let forwarded_for = headers.get_all(&FORWARDED_FOR).into_iter();
+            let forwarded_for = headers.get_all(X_FORWARDED_FOR).into_iter();
             self.trusted_proxies.client(peer.ip(), forwarded_for)
         });
         // Users who forge this header lose nothing but their own place.
-        let over_https = match text(headers, &FORWARDED_PROTO) {
+        let over_https = match text(headers, &X_FORWARDED_PROTO) {
             Some(schemes) => !is_plain_http(schemes),
             None => self.over_https,
         };

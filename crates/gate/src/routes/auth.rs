@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
+use axum::http::header::HOST;
 use axum::http::{HeaderName, StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get};
 
 use crate::admission::{Answer, Question};
 use crate::metrics::EntryPoint;
-use crate::request::{PortalRequest, TargetHeaders, User, peer};
+use crate::request::{PortalRequest, TargetHeaders, User, X_FORWARDED_HOST, peer};
 use crate::responses::no_store;
 use crate::server::discard_body;
 use crate::waiting_room::WaitingRoom;
@@ -24,12 +25,12 @@ pub const PATH: &str = "/preau/auth";
 
 static ORIGINAL: TargetHeaders = TargetHeaders {
     method: HeaderName::from_static("x-original-method"),
-    host: HeaderName::from_static("host"),
+    host: HOST,
     uri: HeaderName::from_static("x-original-uri"),
 };
 static FORWARDED: TargetHeaders = TargetHeaders {
     method: HeaderName::from_static("x-forwarded-method"),
-    host: HeaderName::from_static("x-forwarded-host"),
+    host: X_FORWARDED_HOST,
     uri: HeaderName::from_static("x-forwarded-uri"),
 };
 
