@@ -16,7 +16,7 @@ use crate::harness::Cluster;
 use crate::portal::id;
 use crate::relay::Relay;
 use crate::site::Site;
-use crate::user::{BROWSER, IMAGE, User};
+use crate::user::{IMAGE, User};
 
 /// Users who log out in a round.
 const LOGOUTS: usize = 3;
@@ -220,11 +220,7 @@ impl Chaos {
 }
 
 async fn try_to_leave(mut user: User, port: u16) {
-    let method = axum::http::Method::POST;
-    let left = user
-        .at(port)
-        .send(method, "/preau/leave", BROWSER, Default::default());
-    left.await.unwrap();
+    user.at(port).try_to_leave().await;
 }
 
 /// Returns the id of a user's session if a gate lets them through to the portal.

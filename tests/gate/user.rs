@@ -169,10 +169,17 @@ impl User {
         .await
     }
 
-    /// Logs out, or gives up the place in the queue.
-    pub async fn leave(&mut self) {
+    /// Presses the button that logs out, or gives up the place in the queue.
+    pub async fn try_to_leave(&mut self) -> Answer {
         let left = self.send(Method::POST, "/preau/leave", BROWSER, Bytes::new());
-        assert_eq!(left.await.unwrap().status, 303);
+        left.await.unwrap()
+    }
+
+    /// Like [`User::try_to_leave`], and checks that it has worked.
+    pub async fn leave(&mut self) {
+        let left = self.try_to_leave().await;
+        assert_eq!(left.status, 303);
+        assert!(left.header("location").contains("left="));
         assert_eq!(self.token, None);
     }
 

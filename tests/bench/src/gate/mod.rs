@@ -13,6 +13,7 @@ mod servers;
 pub mod speed;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use preau::test_support::Failure;
@@ -128,11 +129,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     );
     report.busy_before_percent.push(busy_percent().await);
     let dir = environment.dir()?;
-    let mut cluster = Cluster::start(&environment.preau, dir.path(), &[]).await?;
-    let slots = std::iter::once((REGION.to_owned(), args.seats.into()));
-    cluster
-        .configure(pool(POOL, slots, TTL_S).collect())
-        .await?;
+    let mut cluster = start_cluster(&environment, dir.path(), args.seats, TTL_S).await?;
     let addresses = cluster.children.addresses();
     let mut servers = Servers::start(&environment.preau, dir.path(), &addresses).await?;
     let pid = servers.gates.pid(0)?;
@@ -184,6 +181,21 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     report.keep(&measured)?;
     report::fill(&mut report, &measured, args);
     report.finish(&environment.out)
+}
+
+/// Starts a cluster whose only region has all of `slots`.
+async fn start_cluster(
+    environment: &Environment,
+    dir: &Path,
+    slots: u32,
+    ttl_s: u64,
+) -> Result<Cluster, Failure> {
+    let mut cluster = Cluster::start(&environment.preau, dir, &[]).await?;
+    let regions = std::iter::once((REGION.to_owned(), slots.into()));
+    cluster
+        .configure(pool(POOL, regions, ttl_s).collect())
+        .await?;
+    Ok(cluster)
 }
 
 /// Users at the gate.
@@ -252,7 +264,7 @@ impl Load<'_> {
     async fn direct(&mut self) -> Result<Figures, Failure> {
         let time = Duration::from_secs(self.args.flood_seconds.into());
         tokio::time::sleep(CALM).await;
-        let gate = self.servers.gate.as_str();
+        let gate = self.servers.gates.addresses[0].as_str();
         self.measure_requests(gate, ("/preau/auth", 204), time)
             .await
     }

@@ -12,12 +12,11 @@ use super::crowd::{queue, seat};
 use super::gates::Gates;
 use super::http::Connection;
 use super::load::{Priority, Rate, Requester, User, Waiting, work};
-use super::{CALM, CONNECTIONS, POOL, REGION};
+use super::{CALM, CONNECTIONS, start_cluster};
 use crate::environment::{Environment, Paths};
 use crate::figures::Figures;
 use crate::machine::busy_percent;
 use crate::report::{Report, Table};
-use crate::targets::cluster::{Cluster, pool};
 
 /// Longest pause between two polls with the default `poll_timeout_s`, in seconds.
 const MAX_PAUSE_S: u32 = 60;
@@ -81,10 +80,8 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     );
     report.busy_before_percent.push(busy_percent().await);
     let dir = environment.dir()?;
-    let mut cluster = Cluster::start(&environment.preau, dir.path(), &[]).await?;
-    let slots = std::iter::once((REGION.to_owned(), args.seats.into()));
-    let changes = pool(POOL, slots, DEFAULT_TTL_MS / 1_000);
-    cluster.configure(changes.collect()).await?;
+    let ttl_s = DEFAULT_TTL_MS / 1_000;
+    let cluster = start_cluster(&environment, dir.path(), args.seats, ttl_s).await?;
     let nodes = cluster.children.addresses();
     let mut gates = Gates::start((&environment.preau, dir.path()), &nodes, 3, "").await?;
     let measured = measure(args, &mut gates).await?;

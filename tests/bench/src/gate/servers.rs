@@ -15,7 +15,6 @@ const VERSION: &str = "nginx version: ";
 /// The gate and nginx, with their addresses.
 pub struct Servers {
     pub gates: Gates,
-    pub gate: String,
     /// Address of nginx. For `/gated` it asks the gate, and for `/let` a server that accepts
     /// everything.
     pub nginx: String,
@@ -26,11 +25,13 @@ impl Servers {
     pub async fn start(preau: &Path, dir: &Path, nodes: &[String]) -> Result<Self, Failure> {
         let mut gates = Gates::start((preau, dir), nodes, 1, "").await?;
         let [nginx, empty] = free::<2>()?.map(|address| address.to_string());
-        let gate = gates.addresses[0].clone();
         // One worker is enough, because next to the load the gate has one core at best.
-        let (main, http) = ("master_process off;", conf(&gate, &nginx, &empty));
+        let (main, http) = (
+            "master_process off;",
+            conf(&gates.addresses[0], &nginx, &empty),
+        );
         gates.add_nginx(dir, &nginx, (main, &http)).await?;
-        Ok(Self { gates, gate, nginx })
+        Ok(Self { gates, nginx })
     }
 }
 

@@ -10,12 +10,11 @@ use quota::limits::DEFAULT_TTL_MS;
 use super::crowd::seat;
 use super::gates::{Gates, KEEP_ALIVE};
 use super::http::{Connection, failed};
-use super::{CALM, CONNECTIONS, COOKIE, POOL, REGION, servers};
+use super::{CALM, CONNECTIONS, COOKIE, servers, start_cluster};
 use crate::environment::{Args, Environment};
 use crate::figures::Spread;
 use crate::machine::busy_percent;
 use crate::report::{Goal, Report, Table};
-use crate::targets::cluster::{Cluster, pool};
 
 const PAGE_BYTES: usize = 2_048;
 const AUTH: &str = "/preau/auth";
@@ -37,10 +36,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let environment = Environment::new(&args.paths, vec![servers::version()?])?;
     let mut report = Report::new("gate-speed", "A gate beside nginx", &environment.machine);
     let dir = environment.dir()?;
-    let mut cluster = Cluster::start(&environment.preau, dir.path(), &[]).await?;
-    let slots = std::iter::once((REGION.to_owned(), 1_000));
-    let changes = pool(POOL, slots, DEFAULT_TTL_MS / 1_000);
-    cluster.configure(changes.collect()).await?;
+    let cluster = start_cluster(&environment, dir.path(), 1_000, DEFAULT_TTL_MS / 1_000).await?;
     let [portal, nginx] = free::<2>()?.map(|address| address.to_string());
     let (nodes, upstream) = (
         cluster.children.addresses(),

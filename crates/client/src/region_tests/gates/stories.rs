@@ -44,6 +44,12 @@ impl Gates {
         (SLOTS..2 * SLOTS).map(place).collect()
     }
 
+    /// Returns the gate on whose slot a user is.
+    fn gate_of(&self, user: usize) -> usize {
+        let has_user = |&at: &usize| self.gates[at].shared.lock().queue.is_seated(self.id(user));
+        self.serving().into_iter().find(has_user).unwrap()
+    }
+
     fn held(&self) -> u64 {
         let held = |at: usize| self.gates[at].shared.lock().queue.gates.held();
         self.serving().into_iter().map(held).sum()
@@ -152,8 +158,7 @@ fn restarted_gate_seats_no_user_who_had_logged_out() {
 #[test]
 fn logout_while_a_gate_is_dead_frees_the_slot_when_it_restarts() {
     let mut region = full(None);
-    let has_user = |&at: &usize| region.gates[at].shared.lock().queue.is_seated(region.id(0));
-    let dead = region.serving().into_iter().find(has_user).unwrap();
+    let dead = region.gate_of(0);
     region.gates[dead].runs = false;
     region.leave((dead + 1) % 3, 0);
     region.run(1_000);
@@ -186,8 +191,7 @@ fn heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach() {
     region.cuts.extend([(1, 2), (2, 1)]);
     region.retire(0);
     region.check_unchanged(4);
-    let has_user = |&at: &usize| region.gates[at].shared.lock().queue.is_seated(region.id(0));
-    let heir = region.serving().into_iter().find(has_user).unwrap();
+    let heir = region.gate_of(0);
     region.leave(heir, 0);
     assert_eq!(region.visit(SLOTS..2 * SLOTS, 20), [0; 20]);
     region.cuts.clear();
