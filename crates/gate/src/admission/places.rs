@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use client::tokens::TOKEN_LIFE_S;
 
@@ -39,6 +39,8 @@ struct Place {
     id: u64,
     token: Box<str>,
     seen_at: Instant,
+    /// When the gate first remembered this place for the person.
+    since: SystemTime,
 }
 
 impl Default for PersonPlaces {
@@ -63,6 +65,11 @@ impl PersonPlaces {
         Some((place.id, place.token.to_string()))
     }
 
+    /// Returns when the gate first remembered the place that a person has now.
+    pub fn since(&self, person: &Person) -> Option<SystemTime> {
+        Some(self.lock().places.get(&self.key(person))?.since)
+    }
+
     /// Whether a place belongs to another person.
     pub fn is_taken(&self, person: &Person, id: u64) -> bool {
         self.lock().is_taken(self.key(person), id)
@@ -79,7 +86,9 @@ impl PersonPlaces {
         if inner.places.len() >= MAX_PEOPLE && !inner.places.contains_key(&key) {
             return;
         }
+        let known = inner.places.get(&key).filter(|place| place.id == id);
         let place = Place {
+            since: known.map_or_else(SystemTime::now, |place| place.since),
             id,
             token: token.into(),
             seen_at: now,

@@ -1,6 +1,7 @@
 //! The questions about a user that a gate answers: for its own endpoints, and for other gates.
 
 use std::borrow::Cow;
+use std::time::SystemTime;
 
 use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
@@ -68,6 +69,9 @@ pub struct Reply {
 pub struct Standing {
     waits: bool,
     second: u32,
+    /// Within a second, the place that other devices may be using already wins. Gates whose clocks
+    /// differ still agree on the order.
+    since: Option<SystemTime>,
     /// Id of the place.
     pub id: u64,
 }
@@ -182,15 +186,20 @@ impl Admission {
         let id = unverified_id(&token.filter(|token| Kind::of(token) != Some(Kind::Invitation))?)?;
         let (is_in, second) = front_end.peers().standing(id)?;
         let waits = !is_in;
-        Some(Standing { waits, second, id })
+        let since = user.person.as_ref().and_then(|who| self.places.since(who));
+        Some(Standing {
+            waits,
+            second,
+            since,
+            id,
+        })
     }
 
     /// Gives up a person's place, because they have a better one at another gate.
-    pub fn give_up_place(&self, front_end: &FrontEnd, person: &Person, id: u64) {
+    pub async fn give_up_place(&self, front_end: &FrontEnd, person: &Person, id: u64) {
         if let Some((_, token)) = self.places.get(person).filter(|place| place.0 == id) {
-            // This fails only if the place is gone already.
-            let _ = front_end.leave(&token);
             self.places.remove(person);
+            self.give_up(front_end, &token).await;
         }
     }
 }

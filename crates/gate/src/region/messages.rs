@@ -112,7 +112,7 @@ impl Region {
                 .standing(front_end, &user)
                 .map_or(Response::No, Response::Standing),
             Message::GiveUp(person, id) => {
-                admission.give_up_place(front_end, &person, id);
+                admission.give_up_place(front_end, &person, id).await;
                 Response::Yes
             }
             Message::Vouch(user, wanted) => {

@@ -235,7 +235,11 @@ impl Region {
                     let give_up = Message::GiveUp(person.clone(), place.id);
                     self.call(front_end, gate, &give_up).await;
                 }
-                None => self.admission.give_up_place(front_end, person, place.id),
+                None => {
+                    self.admission
+                        .give_up_place(front_end, person, place.id)
+                        .await
+                }
             }
         }
         let shown = reply
