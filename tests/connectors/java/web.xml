@@ -1,0 +1,5 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<web-app xmlns="https://jakarta.ee/xml/ns/jakartaee" version="6.0">
+  <!-- Tomcat then checks that the session's attributes are serializable. -->
+  <distributable/>
+</web-app>
