@@ -113,3 +113,37 @@ async fn holder_survives_a_leader_change_and_stops_when_its_lease_expires() {
     let overdue = tokio::time::timeout(Duration::from_secs(1), holder.overdue()).await;
     assert_eq!(overdue, Ok(SEATS));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slots_of_crashed_runs_show_as_short_until_a_run_takes_them_over() {
+    let cluster = Cluster::start(&[]).await;
+    cluster.run(&["pool", "set", "ent", "--capacity", "1000"]);
+    cluster.run(&["region", "set", "ent", "normandie"]);
+    let start = |epoch: u64, flag: &str| {
+        let take = format!("lease take ent normandie rouen --wanted 300 --epoch {epoch} {flag}");
+        cluster
+            .json(&Vec::from_iter(take.split_whitespace()))
+            .unwrap()["slots"]
+            .take()
+    };
+    let leader = cluster.leader().await;
+    let held_and_short = async || {
+        let region = cluster
+            .pool_at(leader, "ent")
+            .await
+            .unwrap()
+            .regions
+            .remove(0);
+        (region.held, region.short)
+    };
+    assert_eq!(
+        [1, 2, 3, 4, 5].map(|epoch| start(epoch, "")),
+        [300, 300, 300, 100, 0]
+    );
+    assert_eq!(held_and_short().await, (1_000, 300));
+    assert_eq!(
+        [6, 7, 8, 9].map(|epoch| start(epoch, "--earlier-runs-stopped")),
+        [300; 4]
+    );
+    assert_eq!(held_and_short().await, (300, 0));
+}

@@ -2,17 +2,21 @@
 //!
 //! Each error has a gRPC status code and a stable reason that programs can rely on. The reason and its metadata
 //! are sent as `google.rpc.ErrorInfo`, the field of an invalid request as `google.rpc.BadRequest`, and a retry
-//! delay as `google.rpc.RetryInfo`.
+//! delay as `google.rpc.RetryInfo`. Many libraries can't read these, so the reason is also a trailer.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use quota::Refusal;
+use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 /// Domain of every `ErrorInfo`.
 pub const DOMAIN: &str = "preau";
+
+/// Name of the trailer that has the reason as plain text.
+pub const REASON_TRAILER: &str = "preau-reason";
 
 /// A row of the error table.
 #[derive(Debug, Clone, Copy)]
@@ -229,7 +233,9 @@ impl From<Error> for Status {
         if let Some(pause) = error.retry_after {
             details.set_retry_info(Some(pause));
         }
-        Status::with_error_details(row.code, error.message, details)
+        let mut trailers = MetadataMap::new();
+        trailers.insert(REASON_TRAILER, MetadataValue::from_static(row.name));
+        Status::with_error_details_and_metadata(row.code, error.message, details, trailers)
     }
 }
 

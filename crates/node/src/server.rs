@@ -11,6 +11,7 @@ use api::v1::gate_service_server::GateServiceServer;
 use api::v1::gossip_service_server::GossipServiceServer;
 use api::v1::lease_service_server::LeaseServiceServer;
 use api::v1::maintenance_service_server::MaintenanceServiceServer;
+use api::v1::restart_service_server::RestartServiceServer;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::Request;
@@ -27,7 +28,7 @@ use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
 use crate::services::{
-    Budget, CallCounts, Cluster, Context, CountedCall, Gates, Leases, Maintenance,
+    Budget, CallCounts, Cluster, Context, CountedCall, Gates, Leases, Maintenance, Restarts,
 };
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
@@ -112,6 +113,8 @@ async fn run(
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let gates = GateServiceServer::new(Gates(context.clone()))
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
+    let restarts = RestartServiceServer::new(Restarts(context.clone()))
+        .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
     let gossip = GossipServiceServer::new(context.gossip.clone());
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone()));
@@ -119,6 +122,7 @@ async fn run(
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
         .add_service(gates)
+        .add_service(restarts)
         .add_service(budget.max_decoding_message_size(message_bytes))
         .add_service(cluster.max_decoding_message_size(message_bytes))
         .add_service(maintenance.max_decoding_message_size(message_bytes))

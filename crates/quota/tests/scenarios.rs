@@ -24,6 +24,7 @@
 //!   access NAME viewer|front-end|operator|admin [pools=NAME,...] [regions=NAME,...]
 //!   remove-access NAME
 //! take POOL REGION HOLDER epoch=N seq=N wanted=N
+//!   [stopped]                                     the holder's earlier runs have stopped
 //! renew LEASE seq=N kept=N wanted=N               leases are called #1, #2, ... in the order of their first answer
 //! report LEASE seq=N kept=N in_use=N [spare=N] [waiting=CLASS@SECOND:USERS,...] [complete-before=SECOND] [ended=N]
 //!   [reserve=N] [claims=ID/HOLDER.EPOCH,...] [released=ID,...] [refused=ID,...] [answers=N] [slow=N]
@@ -118,15 +119,21 @@ impl Story {
 
     fn command(&self, verb: &str, line: &mut Line<'_>) -> Command {
         match verb {
-            "take" => Command::Take(Take {
-                pool: line.word().into(),
-                region: line.word().into(),
-                holder: line.word().into(),
-                epoch: line.number("epoch"),
-                seq: line.number("seq"),
-                wanted: line.number("wanted"),
-                kept: line.maybe("kept").unwrap_or(0),
-            }),
+            "take" => {
+                let take = Take {
+                    pool: line.word().into(),
+                    region: line.word().into(),
+                    holder: line.word().into(),
+                    epoch: line.number("epoch"),
+                    seq: line.number("seq"),
+                    wanted: line.number("wanted"),
+                    kept: line.maybe("kept").unwrap_or(0),
+                };
+                match line.flag("stopped") {
+                    true => Command::TakeOver(take),
+                    false => Command::Take(take),
+                }
+            }
             "renew" => Command::Renew(Renew {
                 lease: self.named(line.word()),
                 seq: line.number("seq"),

@@ -134,7 +134,8 @@ impl Run {
     fn most_out(&self, batch: &Batch) -> BTreeMap<String, u64> {
         let mut most = out(&self.state);
         for call in &batch.calls {
-            if let Command::Take(Take { pool, kept, .. }) = &call.command
+            if let Command::Take(Take { pool, kept, .. })
+            | Command::TakeOver(Take { pool, kept, .. }) = &call.command
                 && let Some(most) = most.get_mut(pool.as_str())
             {
                 let lost = Some(quota::LOST_CLUSTER);
@@ -196,8 +197,10 @@ impl Run {
 
     fn command(&mut self, data: &mut Unstructured<'_>) -> arbitrary::Result<Command> {
         self.seq += 1;
-        Ok(match data.int_in_range(0..=15)? {
-            0..=3 => Command::Take(Take {
+        let kind = data.int_in_range(0..=15)?;
+        let take = [Command::Take, Command::TakeOver][usize::from(kind == 3)];
+        Ok(match kind {
+            0..=3 => take(Take {
                 pool: name(data, &POOLS)?.into(),
                 region: name(data, &REGIONS)?.into(),
                 holder: name(data, &HOLDERS)?.into(),

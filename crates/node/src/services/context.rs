@@ -248,6 +248,7 @@ pub(super) fn regions(state: &State, forecasts: &Forecasts, pool: &str) -> Vec<v
             let options = state.options(pool, &region.name).iter();
             v1::RegionStatus {
                 options: options.map(|&option| option.into()).collect(),
+                short: state.short(pool, &region.name),
                 ..api::region(region, queue, &rules)
             }
         })

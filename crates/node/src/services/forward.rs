@@ -4,9 +4,11 @@ use std::error::Error as _;
 use std::sync::{Mutex, PoisonError};
 
 use api::connect::{Connection, Connector};
-use api::status::Reason;
+use api::status::{REASON_TRAILER, Reason};
 use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
+use tonic_types::StatusExt as _;
 
 use crate::access::{Call, Caller, endpoint, root_cause};
 use crate::raft::Leader;
@@ -67,12 +69,22 @@ pub(super) fn failed(leader: &Leader, status: Status) -> Status {
     // A status with a source comes from this node's client, not from the leader.
     match status.source() {
         Some(source) => unreachable(leader, &root_cause(source)),
-        None => Status::with_details(
+        None => Status::with_details_and_metadata(
             status.code(),
             status.message(),
             status.details().to_vec().into(),
+            reason_trailer(&status),
         ),
     }
+}
+
+/// Reads the reason from the details, because a leader of version 0.1.0 sends no trailer.
+fn reason_trailer(status: &Status) -> MetadataMap {
+    let (mut trailers, info) = (MetadataMap::new(), status.get_details_error_info());
+    if let Some(reason) = info.and_then(|info| info.reason.parse().ok()) {
+        trailers.insert(REASON_TRAILER, reason);
+    }
+    trailers
 }
 
 fn unreachable(leader: &Leader, why: &str) -> Status {

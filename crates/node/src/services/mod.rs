@@ -12,6 +12,7 @@ mod lists;
 mod maintenance;
 mod paging;
 mod permissions;
+mod restart;
 
 pub(crate) use budget::Budget;
 pub(crate) use call_counts::{CallCounts, CountedCall};
@@ -20,3 +21,4 @@ pub(crate) use context::Context;
 pub(crate) use gate::Gates;
 pub(crate) use lease::Leases;
 pub(crate) use maintenance::Maintenance;
+pub(crate) use restart::Restarts;

@@ -16,6 +16,7 @@ use api::v1::gossip_service_client::GossipServiceClient as Gossip;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
 use api::v1::peer_service_client::PeerServiceClient as Peers;
+use api::v1::restart_service_client::RestartServiceClient as Restarts;
 use futures_util::stream;
 use prost::Message as _;
 use tokio::time::Instant;
@@ -88,6 +89,7 @@ fn grant(name: &str, role: v1::Role, regions: &[&str]) -> Change {
 #[rustfmt::skip]
 fn rows(lease_id: u64) -> Vec<Row> {
     let holder = |region: &str| v1::LeaseRequest { region: region.into(), ..take("h", 1, 0) };
+    let restart = move |region: &str| v1::TakeOverRequest { lease: Some(holder(region)) };
     let renew = v1::RenewRequest { lease_id, seq: 2, kept: 0, wanted: 1, queue: None };
     let gate = v1::RenewGateRequest { renew: Some(renew.clone()), ..Default::default() };
     let gate = v1::RenewGateRequest { address: "http://gate:80".into(), ..gate };
@@ -100,6 +102,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
     vec![
         row!(Leases.lease(holder("normandie")), "LeaseService/Lease", "--x----"),
         row!(Leases.lease(holder("bretagne")), "LeaseService/Lease", "-------"),
+        row!(Restarts.take_over(restart("normandie")), "RestartService/TakeOver", "--x----"),
+        row!(Restarts.take_over(restart("bretagne")), "RestartService/TakeOver", "-------"),
         row!(Leases.renew(renew), "LeaseService/Renew", "--x----"),
         row!(Gates.renew_gate(gate), "GateService/RenewGate", "--x----"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),

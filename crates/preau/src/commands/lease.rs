@@ -3,6 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use api::v1;
+use api::v1::restart_service_client::RestartServiceClient;
 use clap::Subcommand;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
@@ -50,6 +51,9 @@ struct Take {
     /// Number of this request within the epoch. A retry has the same number.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     seq: u64,
+    /// Take over the slots of the holder's earlier runs. Only if all of them have stopped.
+    #[arg(long)]
+    earlier_runs_stopped: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -224,9 +228,16 @@ async fn take(args: &Take, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let answer = cluster.call(|channel| {
         let request = request.clone();
-        async move { lease(channel).lease(request).await }
+        async move {
+            if !args.earlier_runs_stopped {
+                return Ok(lease(channel).lease(request).await?.map(|it| it.grant));
+            }
+            let (mut restarts, lease) = (RestartServiceClient::new(channel), Some(request));
+            let answer = restarts.take_over(v1::TakeOverRequest { lease }).await?;
+            Ok(answer.map(|it| it.grant))
+        }
     });
-    let grant = answer.await?.grant.unwrap_or_default();
+    let grant = answer.await?.unwrap_or_default();
     let grant = Grant::new(grant, Some(request.epoch), request.seq);
     output.show(&grant, Grant::text)
 }

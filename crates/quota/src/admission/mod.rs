@@ -9,4 +9,5 @@ pub(crate) mod portal_health;
 pub(crate) mod priority;
 pub(crate) mod queue;
 pub(crate) mod sessions;
+pub(crate) mod turns;
 pub(crate) mod walk_in;

@@ -161,8 +161,14 @@ impl RegionQueue {
 
     /// Whether any user waits for whom others have to make room. Those who go last have to wait until others are done.
     pub fn others_wait(&self) -> bool {
-        let mut classes = self.classes.iter().zip(&self.terms);
-        classes.any(|(class, terms)| class.users > 0 && !terms.is_shut && !terms.goes_last())
+        self.oldest_s().is_some()
+    }
+
+    /// The arrival second of the oldest user for whom others have to make room.
+    pub fn oldest_s(&self) -> Option<u32> {
+        let classes = self.classes.iter().zip(&self.terms);
+        let ahead = classes.filter(|(_, terms)| !terms.is_shut && !terms.goes_last());
+        ahead.filter_map(|(class, _)| class.oldest()).min()
     }
 
     /// Replaces the buckets of a front-end by new ones. Both are sorted by class and second, and only seconds that

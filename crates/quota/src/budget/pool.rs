@@ -253,8 +253,9 @@ impl Pool {
                 if let Some(demand) = old {
                     region.demands.remove(lease, demand);
                 }
-                if let Some(demand) = new {
-                    region.demands.insert(lease, demand);
+                match new {
+                    Some(demand) => region.demands.insert(lease, demand),
+                    None => drop(region.turns.remove(&lease)),
                 }
             }
         });

@@ -1,12 +1,13 @@
 //! A region of a pool: its terms, its leases and its queue.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use smol_str::SmolStr;
 
 use crate::admission::claims::Claims;
 use crate::admission::portal_health::{PortalHealth, RegionLoad};
 use crate::admission::queue::RegionQueue;
+use crate::admission::turns::Turn;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::mode::Modes;
 use crate::budget::reserves::Reserves;
@@ -39,6 +40,8 @@ pub(crate) struct Region {
     pub demands: DemandIndex,
 
     pub queue: RegionQueue,
+    /// The new demand of live leases without a queue. Always empty in version 1.
+    pub turns: BTreeMap<LeaseIndex, Turn>,
     /// Overtaken users: they still wait, although a later user of their class was admitted.
     pub overtaken: u64,
     /// Overtaken users who are [assured](crate::admission::queue::ClassQueue::assured) of a slot.
@@ -67,6 +70,7 @@ impl Region {
             leases: LeaseTotals::default(),
             demands: DemandIndex::default(),
             queue: RegionQueue::default(),
+            turns: BTreeMap::new(),
             overtaken: 0,
             assured: 0,
             walk_in: WalkIn::default(),

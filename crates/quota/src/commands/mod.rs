@@ -27,6 +27,7 @@ use crate::messages::reply::{Configured, Outcome, Reply};
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 use crate::state::audit::Author;
+use take::EarlierRuns;
 
 impl State {
     /// Applies a batch: advances cluster time, then carries out each command in order. Returns an outcome for each
@@ -64,7 +65,8 @@ impl State {
 
     fn run(&mut self, author: Author<'_>, command: &Command) -> Outcome {
         match command {
-            Command::Take(take) => self.take(author.by, take),
+            Command::Take(take) => self.take(author.by, take, EarlierRuns::MayGoOn),
+            Command::TakeOver(take) => self.take(author.by, take, EarlierRuns::HaveStopped),
             Command::Renew(renew) => self.renew(renew),
             Command::RenewGate(renew) => self.renew_gate(renew),
             Command::Return(give) => self.return_lease(give),
@@ -89,7 +91,7 @@ impl Command {
     /// If a field has a value that is refused whatever the budget is.
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
-            Self::Take(take) => take.check(),
+            Self::Take(take) | Self::TakeOver(take) => take.check(),
             Self::RenewGate(renew) => renew.gate.check(),
             // The state looks for their lease, or for earlier parts, before it checks anything else.
             Self::Renew(_) | Self::Return(_) | Self::Restore(_) | Self::RecoverPools => Ok(()),

@@ -2,7 +2,7 @@
 //!
 //! | command | who |
 //! | --- | --- |
-//! | `Take` | a front-end of the region |
+//! | `Take`, `TakeOver` | a front-end of the region |
 //! | `Renew`, `RenewGate` | the owner of the lease, if it is still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
@@ -65,7 +65,8 @@ impl State {
         }
         let caller = self.access.get(by).ok_or(Refusal::NoAccess)?;
         match command {
-            Command::Take(Take { pool, region, .. }) => {
+            Command::Take(Take { pool, region, .. })
+            | Command::TakeOver(Take { pool, region, .. }) => {
                 Who::FrontEnd { pool, region }.check(caller, "take leases")
             }
             Command::Renew(renew) => self.allows_renewal(by, caller, renew.lease),

@@ -52,7 +52,10 @@ impl State {
             // This is a `Take`, which doesn't report the queue. The lease gets no more slots until the next report.
             self.mark_queue_stale(index);
         }
-        let wanted = if has_queue { 0 } else { wanted };
+        let wanted = match has_queue {
+            true => 0,
+            false => self.wanted_in_turn(index, kept, wanted),
+        };
         self.set_lease(index, Phase::Live, kept, wanted);
         let lease = &self.leases[index];
         let pool = &mut self.pools[lease.pool];
@@ -85,5 +88,15 @@ impl State {
         };
         self.answer(index, seq, AnswerKind::Grant, granted);
         self.last_answer(index)
+    }
+
+    fn wanted_in_turn(&mut self, index: LeaseIndex, kept: u64, wanted: u64) -> u64 {
+        if self.version() < 2 {
+            return wanted;
+        }
+        let now_s = self.now.second();
+        let (lease, pool) = self.lease_and_pool(index);
+        let longest_s = pool.rules.reclaim_after_ms() / 1_000;
+        pool.regions[lease.region].wanted_in_turn(index, (kept, wanted), (now_s, longest_s))
     }
 }

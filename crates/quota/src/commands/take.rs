@@ -1,6 +1,6 @@
 //! Takes a lease: a new one for a new holder or a higher epoch, and otherwise the one that the holder has.
 
-use crate::index::{CallerId, LeaseIndex, MAX_LEASE_NUMBER, PoolIndex};
+use crate::index::{CallerId, LeaseIndex, MAX_LEASE_NUMBER, PoolIndex, RegionIndex};
 use crate::leases::holders::HolderId;
 use crate::leases::lease::{AnswerKind, Granted, Lease, Phase};
 use crate::limits::{MAX_CLOSING_PER_HOLDER, MAX_LEASES};
@@ -11,8 +11,15 @@ use crate::messages::reply::Outcome;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 
+/// What a holder says about its runs with lower epochs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EarlierRuns {
+    MayGoOn,
+    HaveStopped,
+}
+
 impl State {
-    pub(crate) fn take(&mut self, by: CallerId, take: &Take) -> Outcome {
+    pub(crate) fn take(&mut self, by: CallerId, take: &Take, earlier: EarlierRuns) -> Outcome {
         take.check()?;
         let holder = HolderId {
             name: take.holder.clone(),
@@ -51,6 +58,13 @@ impl State {
         if self.leases.is_used_up() {
             return Err(too_many("leases ever made", MAX_LEASE_NUMBER));
         }
+        // If this ends a lease, there is room for the new one, and nothing below refuses it.
+        let taken_over = match earlier {
+            EarlierRuns::HaveStopped if newest.is_some() => {
+                self.end_earlier_runs((pool_index, region), &holder, take.epoch)
+            }
+            EarlierRuns::HaveStopped | EarlierRuns::MayGoOn => 0,
+        };
         if newest.is_some() {
             self.make_room_for_holder(pool_index, &holder, MAX_CLOSING_PER_HOLDER)?;
         }
@@ -84,7 +98,36 @@ impl State {
         }
         self.count_new_lease(index);
         let kept = self.recover_slots(pool_index, region, take.kept);
+        let kept = kept.max(taken_over.min(take.wanted));
         Ok(self.keep_and_grow(index, take.seq, kept, take.wanted))
+    }
+
+    /// Ends a holder's leases from before an epoch, and returns the slots that it may keep.
+    fn end_earlier_runs(
+        &mut self,
+        (pool, region): (PoolIndex, RegionIndex),
+        holder: &HolderId,
+        epoch: u64,
+    ) -> u64 {
+        let holder = self.pools[pool].holders.get(holder);
+        let mut earlier: Vec<LeaseIndex> = holder.iter().flat_map(|it| it.leases()).collect();
+        earlier.retain(|&index| {
+            let lease = &self.leases[index];
+            lease.epoch < epoch && lease.phase != Phase::Ended
+        });
+        // Other gates may honour a gate's seats after it has stopped.
+        if earlier.iter().any(|&it| self.leases[it].gate().is_some()) {
+            return 0;
+        }
+        let mut slots = 0;
+        for index in earlier {
+            let lease = &self.leases[index];
+            if lease.region == region && !lease.is_reclaimed() {
+                slots += lease.slots;
+            }
+            self.end_lease(index);
+        }
+        slots
     }
 
     /// Returns the newest lease and the highest epoch of a known holder. Adds a new holder, whose lease will be at

@@ -15,8 +15,9 @@ pub(crate) struct LeaseTotals {
     pub wanted: u64,
     /// Slots wanted or, where a lease has more than it wants, held.
     pub demand: u64,
-    /// Live leases without a queue.
+    /// Live leases without a queue, and their part of `held`.
     pub without_queue: u64,
+    pub plain_held: u64,
     /// Live leases with a queue, and their part of `held` and `demand`.
     pub with_queue: u64,
     pub queue_held: u64,
@@ -40,6 +41,7 @@ impl LeaseTotals {
         match (lease.phase, &lease.queue) {
             (Phase::Live, None) => Self {
                 without_queue: 1,
+                plain_held: held,
                 ..counted
             },
             (Phase::Live, Some(queue)) => Self {
@@ -78,6 +80,7 @@ impl LeaseTotals {
             before.without_queue,
             now.without_queue,
         );
+        change(&mut self.plain_held, before.plain_held, now.plain_held);
         change(&mut self.with_queue, before.with_queue, now.with_queue);
         change(&mut self.queue_held, before.queue_held, now.queue_held);
         change(

@@ -43,6 +43,8 @@ pub enum Command {
     },
     /// Renew the lease of a gate, and take over the leases that were left to it.
     RenewGate(Box<RenewGate>),
+    /// Take a lease for a holder whose earlier runs have stopped, with their slots.
+    TakeOver(Take),
 }
 
 /// Takes a lease. A holder has one live lease in a pool: a higher epoch supersedes it, and the same epoch resizes it.

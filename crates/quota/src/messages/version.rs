@@ -6,7 +6,7 @@
 //! | version | what it adds |
 //! | ---: | --- |
 //! | 1 | the rules and formats of release 0.1.0 |
-//! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates |
+//! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates; take-overs |
 
 use crate::messages::command::Command;
 use crate::messages::settings::change::Change;
@@ -32,7 +32,7 @@ impl Command {
     pub fn version(&self) -> u8 {
         match self {
             Self::RaiseVersion(version) => *version.max(&2),
-            Self::RewindCalendars { .. } | Self::RenewGate(_) => 2,
+            Self::RewindCalendars { .. } | Self::RenewGate(_) | Self::TakeOver(_) => 2,
             Self::Configure(configure) => {
                 let options = configure.changes.iter().filter_map(|change| match change {
                     Change::SetOption { option, .. } => Some(option.version()),

@@ -2,9 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::admission::turns::Turn;
 use crate::codec::DecodeError;
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
+use crate::limits::MAX_SLOTS;
 use crate::messages::settings::option::RegionOption;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
@@ -26,6 +28,10 @@ pub(super) enum Field {
     Gate {
         lease: LeaseId,
         gate: LeaseGate,
+    },
+    Turn {
+        lease: LeaseId,
+        turn: Turn,
     },
 }
 
@@ -58,6 +64,10 @@ impl State {
                 fields.extend(gates.map(|(index, gate)| Field::Gate {
                     lease: self.leases[index].id,
                     gate: gate.clone(),
+                }));
+                fields.extend(region.turns.iter().map(|(&index, &turn)| Field::Turn {
+                    lease: self.leases[index].id,
+                    turn,
                 }));
             }
         }
@@ -102,6 +112,14 @@ impl State {
                 let lease = &mut self.leases[index];
                 (gate.heir.is_none() || lease.phase == Phase::Closing).then_some(())?;
                 lease.queue.as_mut()?.gate = Some(Box::new(gate.clone()));
+            }
+            Field::Turn { lease, turn } => {
+                let (index, now_s) = (self.leases.find(*lease).ok()?, self.now.second());
+                let (lease, pool) = self.lease_and_pool(index);
+                let is_plain = lease.phase == Phase::Live && lease.queue.is_none();
+                let most = turn.slots.max(lease.wanted.checked_add(turn.deferred)?);
+                (is_plain && most <= MAX_SLOTS && turn.since_s <= now_s).then_some(())?;
+                pool.regions[lease.region].turns.insert(index, *turn);
             }
         }
         Some(())

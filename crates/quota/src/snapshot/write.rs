@@ -35,8 +35,8 @@ impl State {
             pool.holders = Vec::new();
         }
         let mut fields = self.fields();
-        // The waiting users and the gates are in the leases.
-        fields.retain(|field| !matches!(field, Field::Assured { .. } | Field::Gate { .. }));
+        // All other fields are about leases and their waiting users.
+        fields.retain(|field| matches!(field, Field::RegionOption { .. }));
         self.encode(&state, &fields)
     }
 

@@ -128,6 +128,7 @@ impl State {
             Phase::Ended => return None,
         };
         let owner = self.access.get(lease.holder.owner);
+        let turn = pool.regions[lease.region].turns.get(&index);
         Some(LeaseView {
             lease: lease.id,
             pool: pool.name.to_string(),
@@ -137,7 +138,7 @@ impl State {
             epoch: lease.epoch,
             seq: lease.seq,
             slots: lease.slots,
-            wanted: lease.wanted,
+            wanted: lease.wanted + turn.map_or(0, |turn| turn.deferred),
             target,
             expires_ms: lease.until.0,
             phase,

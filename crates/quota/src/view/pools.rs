@@ -163,7 +163,7 @@ impl State {
             ceiling: region.ceiling,
             weight: region.weight,
             held: region.leases.held,
-            wanted: region.leases.wanted,
+            wanted: region.wanted(),
             target: pool.target(region),
             borrowed: borrowed(region),
             lent: lent.slots,
@@ -179,13 +179,23 @@ impl State {
         views.collect()
     }
 
+    /// Slots that the holders of a region want and don't have. Closing leases serve none of them.
+    pub fn short(&self, pool: &str, region: &str) -> u64 {
+        self.find_named_region(pool, region).map_or(0, |region| {
+            let live = region.leases.plain_held + region.leases.queue_held;
+            region.wanted().saturating_sub(live)
+        })
+    }
+
+    fn find_named_region(&self, pool: &str, region: &str) -> Option<&Region> {
+        let pool = self.find_pool(pool)?;
+        Some(&pool.regions[*pool.region_names.get(region)?])
+    }
+
     /// The options of a region that differ from their defaults. Empty if it does not exist.
     pub fn options(&self, pool: &str, region: &str) -> &[RegionOption] {
-        let found = self.find_pool(pool).and_then(|pool| {
-            let index = *pool.region_names.get(region)?;
-            Some(pool.regions[index].options.all())
-        });
-        found.unwrap_or_default()
+        let found = self.find_named_region(pool, region);
+        found.map_or(&[], |region| region.options.all())
     }
 
     /// The passes of one pool, the oldest first. Empty if the pool does not exist.
@@ -255,7 +265,7 @@ fn pool_view(pool: &Pool) -> PoolView {
         ttl_ms: pool.ttl_ms,
         drift_ppm: pool.drift_ppm,
         held: pool.held,
-        wanted: sum(|region| region.leases.wanted),
+        wanted: sum(Region::wanted),
         leases: sum(|region| region.leases.count),
         mode: pool.modes.all.mode,
         reason: pool.modes.all.reason.clone(),

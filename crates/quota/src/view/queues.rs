@@ -23,7 +23,7 @@ pub struct QueueView {
     pub opened_s: Option<u32>,
     /// Whether arrivals enter at once.
     pub walk_in: bool,
-    /// Slots that have a session, as its front-ends report them.
+    /// Slots with a session, as front-ends report them, and all slots of holders without a queue.
     pub in_use: u64,
     /// Number of front-ends that report a queue.
     pub front_ends: u64,
@@ -120,7 +120,7 @@ impl State {
             closed_s: last.closed_s,
             opened_s: last.opened_s,
             walk_in: region.admits && region.walk_in.is_open(self.now),
-            in_use: region.leases.in_use,
+            in_use: region.leases.in_use + region.leases.plain_held,
             front_ends: region.leases.with_queue,
             waiting: waiting.map(|class| class.waiting).sum(),
             complete_before_s: region.queue.complete_before_s(),

@@ -1,0 +1,58 @@
+//! Lets the new demand of a holder without a queue take its turn among the region's waiting users.
+//!
+//! Such a holder reports no arrival seconds. Its demand counts as having arrived with the request
+//! that first named it, and is left out of the sharing until all earlier users are in.
+
+use serde::{Deserialize, Serialize};
+
+use crate::budget::region::Region;
+use crate::index::LeaseIndex;
+
+/// The place of a lease's new demand in the region's queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Turn {
+    /// Second in which the holder asked for `slots`.
+    pub since_s: u32,
+    /// Slots up to which the lease grows in this turn. More needs the next one.
+    pub slots: u64,
+    /// Slots that the holder wants beyond those that count as wanted now.
+    pub deferred: u64,
+}
+
+impl Region {
+    /// Returns the part of `wanted` whose turn has come. No turn takes longer than `longest_s`, so
+    /// that a front-end can't starve the others by reporting users who never leave.
+    pub fn wanted_in_turn(
+        &mut self,
+        lease: LeaseIndex,
+        (kept, wanted): (u64, u64),
+        (now_s, longest_s): (u32, u64),
+    ) -> u64 {
+        let last = self.turns.remove(&lease);
+        if wanted <= kept || self.leases.with_queue == 0 {
+            return wanted;
+        }
+        let (since_s, slots) = match last.filter(|turn| kept < turn.slots) {
+            Some(turn) => (turn.since_s, turn.slots.min(wanted)),
+            None => (now_s, wanted),
+        };
+        let is_overdue = u64::from(now_s.saturating_sub(since_s)) >= longest_s;
+        let due = match self.queue.oldest_s().filter(|&oldest_s| oldest_s < now_s) {
+            None => wanted,
+            Some(oldest_s) if since_s <= oldest_s || is_overdue => slots,
+            Some(_) => kept,
+        };
+        let turn = Turn {
+            since_s,
+            slots,
+            deferred: wanted - due,
+        };
+        self.turns.insert(lease, turn);
+        due
+    }
+
+    /// Slots that all holders want, whether their turn has come or not.
+    pub fn wanted(&self) -> u64 {
+        self.leases.wanted + self.turns.values().map(|turn| turn.deferred).sum::<u64>()
+    }
+}
