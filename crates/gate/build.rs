@@ -1,13 +1,36 @@
-//! Compiles the part of Envoy's protocol that the gate uses.
+//! Compiles the session API, and the part of Envoy's protocol that the gate uses.
 
 use std::path::PathBuf;
 
+/// Text fields of requests. In JSON, `null` stands for an empty one.
+const TEXTS: [&str; 5] = [
+    "AcquireRequest.user",
+    "AcquireRequest.class",
+    "AcquireRequest.return_path",
+    "AcquireRequest.token",
+    "ReleaseRequest.user",
+];
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("proto");
-    println!("cargo:rerun-if-changed={}", root.display());
-    let descriptors = protox::compile([root.join("ext_authz.proto")], [&root])?;
-    tonic_prost_build::configure()
+    let this = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?);
+    let roots = [this.join("proto"), this.join("../../proto")];
+    let files = [
+        roots[0].join("ext_authz.proto"),
+        roots[1].join("preau/v1/session.proto"),
+    ];
+    for file in &files {
+        println!("cargo:rerun-if-changed={}", file.display());
+    }
+    let json = "#[derive(serde::Serialize, serde::Deserialize)] \
+                #[serde(default, deny_unknown_fields)]";
+    let nullable = "#[serde(deserialize_with = \"super::text_or_null\")]";
+    let builder = tonic_prost_build::configure()
         .build_client(false)
-        .compile_fds(descriptors)?;
+        .message_attribute(".preau.v1", json)
+        .field_attribute("return_path", "#[serde(alias = \"returnPath\")]");
+    let builder = TEXTS.iter().fold(builder, |builder, field| {
+        builder.field_attribute(format!(".preau.v1.{field}"), nullable)
+    });
+    builder.compile_fds(protox::compile(files, roots)?)?;
     Ok(())
 }

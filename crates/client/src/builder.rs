@@ -6,11 +6,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use api::connect::Connector;
+use tls::TlsError;
+
 use crate::error::ConnectError;
 use crate::front_end::FrontEnd;
 use crate::holder::{Holder, Seats};
 use crate::lease::{Keeper, LeaseFile, Names, POLL_EVERY, Settings, SharedAdmitter, Task};
-use crate::nodes::{AddressError, Nodes};
+use crate::nodes::{AddressError, Nodes, Options};
 use crate::queue;
 use crate::seats::SeatCounter;
 use crate::shared_queue::SharedQueue;
@@ -25,6 +28,8 @@ const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Builder {
     nodes: Result<Nodes, AddressError>,
+    /// The same nodes, for connections with TLS.
+    addresses: Vec<String>,
     pool: Option<String>,
     region: Option<String>,
     name: Option<String>,
@@ -34,17 +39,25 @@ pub struct Builder {
     poll_timeout: Option<Duration>,
     lease_file: Option<LeaseFile>,
     gate_address: Option<String>,
+    takes_over: bool,
 }
 
 impl Holder {
     /// Starts a builder for a holder that finds its cluster at `addresses`, each `host:port`.
     pub fn connect(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Builder {
-        Self::on(Nodes::new(addresses))
+        let addresses = Vec::from_iter(addresses.into_iter().map(|it| it.as_ref().to_owned()));
+        let builder = Self::on(Nodes::new(&addresses));
+        Builder {
+            addresses,
+            ..builder
+        }
     }
 
     /// Starts a builder for a holder that shares the connections of `nodes`.
     pub fn on(nodes: Result<Nodes, AddressError>) -> Builder {
+        let addresses = nodes.iter().flat_map(Nodes::addresses);
         Builder {
+            addresses: addresses.map(|it| it.replace("http://", "")).collect(),
             nodes,
             pool: None,
             region: None,
@@ -58,6 +71,7 @@ impl Holder {
             poll_timeout: None,
             lease_file: None,
             gate_address: None,
+            takes_over: false,
         }
     }
 }
@@ -84,6 +98,46 @@ impl Builder {
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = Some(name.into());
         self
+    }
+
+    /// States that every earlier process of this [name](Builder::name) has stopped, as under a
+    /// supervisor that starts one at a time. The holder then takes their slots over. Otherwise
+    /// these count until they expire, and a crash loop can empty the pool.
+    ///
+    /// If an earlier process still lets users in, the pool goes over budget.
+    #[must_use]
+    pub fn earlier_runs_stopped(mut self) -> Self {
+        self.takes_over = true;
+        self
+    }
+
+    /// Opens connections of its own, with TLS. The PEM files have the cluster's authority, and the
+    /// holder's certificate and key. The holder reads them again when they change.
+    ///
+    /// # Errors
+    /// If a file can't be used.
+    pub fn tls(
+        mut self,
+        ca: impl Into<PathBuf>,
+        cert: impl Into<PathBuf>,
+        key: impl Into<PathBuf>,
+    ) -> Result<Self, TlsError> {
+        let files = tls::Files {
+            ca: ca.into(),
+            cert: cert.into(),
+            key: key.into(),
+            crl: None,
+        };
+        let connector = Connector {
+            tls: Some(tls::Client::load(files)?),
+            ..Connector::default()
+        };
+        let options = Options {
+            connector,
+            ..Options::default()
+        };
+        self.nodes = Nodes::with(&self.addresses, options);
+        Ok(self)
     }
 
     /// Longest pause between two renewals. The default is 1 s; a fifth of the lease's time to live is the maximum.
@@ -158,7 +212,8 @@ impl Builder {
             poll_timeout_s: poll_timeout_s.or(default.poll_timeout_s),
             spare: self.settings.spare,
         };
-        let (keys, timeout) = (self.keys.clone(), self.connect_timeout);
+        let (keys, timeout, takes_over) =
+            (self.keys.clone(), self.connect_timeout, self.takes_over);
         let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
@@ -177,17 +232,21 @@ impl Builder {
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));
         let task = Task::new(nodes, names, keeper, admitter, lease_file);
-        Ok(FrontEnd::new(queue, name, task.start(timeout).await?))
+        Ok(FrontEnd::new(
+            queue,
+            name,
+            task.start(timeout, takes_over).await?,
+        ))
     }
 
     async fn start(self) -> Result<Holder, ConnectError> {
-        let timeout = self.connect_timeout;
+        let (timeout, takes_over) = (self.connect_timeout, self.takes_over);
         let (nodes, names, keeper) = self.prepare()?;
         let counter = Arc::new(SeatCounter::default());
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Seats(Arc::clone(&counter));
         let task = Task::new(nodes, names, keeper, admitter, None);
-        let running = task.start(timeout).await?;
+        let running = task.start(timeout, takes_over).await?;
         Ok(Holder::new(Seats::of(counter), name, running))
     }
 

@@ -10,7 +10,7 @@ use tokio::sync::{broadcast, watch};
 use crate::clock;
 use crate::lease::{Admitter, Running, Status};
 use crate::peers::Peers;
-use crate::queue::{Accuracy, Event, Modes, NoEntry};
+use crate::queue::{Accuracy, Event, Modes, NoEntry, Session, UserKey};
 use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
 use crate::tokens::TokenError;
 
@@ -61,6 +61,47 @@ impl FrontEnd {
     /// If the front-end accepts no users now, or the pool's rules have no such class.
     pub fn arrive(&self, class: &str) -> Result<QueueAnswer, NoEntry> {
         self.queue.arrive(clock::now(), class)
+    }
+
+    /// Like [`FrontEnd::arrive`], for a user with a key. A user who is here already keeps their place.
+    ///
+    /// # Errors
+    /// If the front-end accepts no users now, or the pool's rules have no such class.
+    pub fn arrive_by_key(&self, class: &str, key: UserKey) -> Result<QueueAnswer, NoEntry> {
+        self.queue.arrive_by_key(clock::now(), class, key)
+    }
+
+    /// Returns a ticket or seat for the user with a key, if this front-end has or honours one.
+    pub fn token_by_key(&self, key: UserKey) -> Option<String> {
+        self.queue.token_by_key(clock::now(), key)
+    }
+
+    /// Ends the sessions and places with a key that this front-end has or honours.
+    pub fn leave_by_key(&self, key: UserKey) {
+        self.queue.leave_by_key(clock::now(), key);
+    }
+
+    /// Notes that the user with a key is active. Returns their session, if this front-end has or
+    /// honours it.
+    pub fn touch(&self, key: UserKey) -> Option<Session> {
+        self.queue.lock().queue.touch(clock::now(), key)
+    }
+
+    /// Returns for how long a session is sure of its slot, even if its user is idle from now on.
+    pub fn covered_for(&self, id: u64) -> Duration {
+        self.queue.lock().queue.covered_for(clock::now(), id)
+    }
+
+    /// Encrypts a text that a user may carry to any front-end of the region, in a link.
+    pub fn seal_link(&self, text: &[u8]) -> Option<String> {
+        let scope = self.queue.scope();
+        self.queue.keys.with(|keys| scope.seal_link(keys, text))
+    }
+
+    /// Decrypts what [`FrontEnd::seal_link`] has made in this region; `None` for anything else.
+    pub fn open_link(&self, link: &str) -> Option<Vec<u8>> {
+        let scope = self.queue.scope();
+        self.queue.keys.with(|keys| scope.open_link(keys, link))
     }
 
     /// Issues an invitation: a token for a user who has none yet. The front-end remembers nothing about it. A user who

@@ -55,7 +55,7 @@
 //! | `shared_queue` | that queue behind a lock, with signed tokens |
 //! | [`peers`] | what a gate exchanges with the other gates of its region |
 //! | [`tokens`] | tickets, seats and invitations, and the keys that sign them |
-//! | `seats` | counts open seats in one atomic word |
+//! | `seats`, `layer` | count open seats in one atomic word; take one for each HTTP request |
 //! | `nodes` | sends any call to a node that can answer it: see [`Nodes`] |
 
 mod builder;
@@ -66,6 +66,7 @@ mod front_end;
 #[doc(hidden)]
 pub mod fuzzing;
 mod holder;
+mod layer;
 mod lease;
 mod nodes;
 pub mod peers;
@@ -80,10 +81,13 @@ pub use builder::Builder;
 pub use error::ConnectError;
 pub use front_end::{FrontEnd, QueueStatus};
 pub use holder::{Holder, Seats};
+pub use layer::{SeatLayer, SeatService};
 pub use lease::{LeaseFile, LeaseFileError, Status, usable};
 pub use nodes::{
     AddressError, MAX_CONNECTIONS, MAX_NODES, Nodes, Options, leader_address, reason, retry_after,
 };
+pub use queue::UserKey;
 pub use seats::{MAX_SEATS, Seat};
 pub use shared_queue::{Loan, QueueAnswer};
+pub use tls::TlsError;
 pub use tokens::keys;

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
-use crate::config::{Config, ConfigError};
+use crate::config::{Config, ConfigError, SessionApi};
 use crate::endpoints::Endpoints;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
@@ -22,12 +22,12 @@ use crate::proxy::{HealthAddress, Proxy, Upstream};
 use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
+use crate::secrets::Secrets;
 use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError};
+use crate::session_api::{self, Portals};
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
 
-/// Interval at which the gate reads the keys that verify identities again.
-const REFRESH_KEYS_EVERY: Duration = Duration::from_secs(30);
 /// Time for which the other end of a connection may accept none of an answer, or send none of a body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a gate that stops tries to return its lease.
@@ -76,6 +76,8 @@ pub struct Gate {
     listen: SocketAddr,
     admin: SocketAddr,
     ext_authz: Option<SocketAddr>,
+    session_api: Option<SocketAddr>,
+    secrets: Secrets,
     tasks: Tasks,
     /// Answers operators until the gate has stopped.
     _monitoring: JoinSet<()>,
@@ -107,6 +109,7 @@ impl Gate {
             room,
             upstream,
             health_address,
+            api,
         } = Parts::new(&config)?;
         let lease_file = config
             .lease_file
@@ -119,17 +122,37 @@ impl Gate {
             Some(address) => Some(bind("ext_authz", address).await?),
             None => None,
         };
+        let for_portals = match &config.session_api {
+            Some(api) => Some(bind("session_api.listen", api.listen).await?),
+            None => None,
+        };
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
 
         let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
         let endpoints = Endpoints::new(&room, config.limits.body_bytes, proxy);
         let limits = server_limits(&config);
-        let tls = https.clone().map(Certificate::acceptor).transpose()?;
+        let tls = https.clone().map(Certificate::acceptor::<Endpoints>);
+        let tls = tls.transpose()?;
         tasks.spawn(
             "the server",
             server::serve(public, tls, limits, endpoints, stop.clone()),
         );
+        let secrets = Secrets {
+            room: Arc::clone(&room),
+            portals: api.as_ref().map(|api| Arc::clone(&api.portals)),
+        };
+        let https = https
+            .into_iter()
+            .chain(api.iter().flat_map(|api| api.https.clone()));
+        let https = https.collect();
+        let session_api = for_portals.as_ref().map(|(_, address)| *address);
+        if let Some((api, (listener, _))) = api.zip(for_portals) {
+            let tls = api.https.map(Certificate::acceptor::<session_api::Server>);
+            let (tls, limits) = (tls.transpose()?, server_limits(&config));
+            let serve = server::serve(listener, tls, limits, api.server, stop.clone());
+            tasks.spawn("the server for portals", serve);
+        }
         let monitored = admin::Monitored {
             room: Arc::clone(&room),
             tls: node_tls,
@@ -149,8 +172,7 @@ impl Gate {
             let watch = health_address.watch(Arc::clone(&room), stop.clone());
             tasks.spawn("the portal's health check", watch);
         }
-        let refresh = keep_identity_keys(Arc::clone(&room), stop.clone());
-        tasks.spawn("the task for identity keys", refresh);
+        tasks.spawn("the task for secrets", secrets.clone().keep(stop.clone()));
         if room.region.is_shared() {
             let pulls = Arc::clone(&room.region).keep_copies();
             let pulls = stop.clone().run_until_cancelled_owned(pulls);
@@ -192,6 +214,8 @@ impl Gate {
             listen,
             admin,
             ext_authz,
+            session_api,
+            secrets,
             tasks,
             _monitoring: monitoring,
             room,
@@ -223,15 +247,20 @@ impl Gate {
         self.ext_authz
     }
 
+    /// Returns the address for portals.
+    pub fn session_api(&self) -> Option<SocketAddr> {
+        self.session_api
+    }
+
     /// Waits until the gate can't go on, and returns why. The process should then end.
     pub async fn stopped(&self) -> String {
         let task = self.tasks.failure().await;
         format!("{task} has ended, which is a bug: start the gate again, and report its log")
     }
 
-    /// Reads the keys that verify identities again now.
+    /// Reads the keys that verify identities, and the secrets of portals, again now.
     pub fn reload(&self) {
-        refresh_identity_keys(&self.room);
+        self.secrets.refresh();
     }
 
     /// Stops the gate after the requests in progress. Other gates of the region take over its
@@ -272,6 +301,27 @@ struct Parts {
     room: Arc<WaitingRoom>,
     upstream: Option<Upstream>,
     health_address: Option<HealthAddress>,
+    api: Option<ApiParts>,
+}
+
+/// The parts of the session API.
+struct ApiParts {
+    server: session_api::Server,
+    portals: Arc<Portals>,
+    https: Option<Arc<Certificate>>,
+}
+
+impl ApiParts {
+    fn new(room: &Arc<WaitingRoom>, config: &SessionApi) -> Result<Self, StartError> {
+        let portals = Arc::new(Portals::load(&config.portals)?);
+        let load =
+            |https| Certificate::load(https, ["session_api.https.cert", "session_api.https.key"]);
+        Ok(Self {
+            server: session_api::Server::new(room, config, Arc::clone(&portals)),
+            portals,
+            https: config.https.as_ref().map(load).transpose()?,
+        })
+    }
 }
 
 impl Parts {
@@ -284,11 +334,15 @@ impl Parts {
         let page = page.framed_by(&config.frame_origins);
         let node_tls = lease::node_tls(config)?;
         let nodes = (!config.nodes.is_empty()).then(|| lease::nodes(config, node_tls.clone()));
+        let room = WaitingRoom::new(config, page, RequestReader::new(config)?);
+        let api = config.session_api.as_ref();
+        let load = |https| Certificate::load(https, ["https.cert", "https.key"]);
         Ok(Self {
             nodes: nodes.transpose()?,
             node_tls,
-            https: config.https.as_ref().map(Certificate::load).transpose()?,
-            room: WaitingRoom::new(config, page, RequestReader::new(config)?),
+            https: config.https.as_ref().map(load).transpose()?,
+            api: api.map(|api| ApiParts::new(&room, api)).transpose()?,
+            room,
             upstream: Upstream::new(config)?,
             health_address: HealthAddress::new(config)?,
         })
@@ -318,17 +372,4 @@ async fn bind(
     let listener = TcpListener::bind(address).await.map_err(refuse)?;
     let address = listener.local_addr().map_err(refuse)?;
     Ok((listener, address))
-}
-
-async fn keep_identity_keys(room: Arc<WaitingRoom>, stop: CancellationToken) {
-    let pause = || stop.run_until_cancelled(tokio::time::sleep(REFRESH_KEYS_EVERY));
-    while pause().await.is_some() {
-        refresh_identity_keys(&room);
-    }
-}
-
-fn refresh_identity_keys(room: &WaitingRoom) {
-    if let Some(Err(error)) = room.requests.identity.as_ref().map(|keys| keys.refresh()) {
-        tracing::warn!(%error, "can't read the identity keys again; using the old ones");
-    }
 }

@@ -26,6 +26,7 @@
 //! | --- | --- |
 //! | `gate.rs` | starts and stops the gate |
 //! | `lease/` | takes the lease, and resumes it after a restart |
+//! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
 //! | `routes/` | endpoints, by who asks: browsers, apps, proxies, Envoy, operators |
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
 //! | `waiting_room.rs` | what all endpoints share, and the answers to users who aren't in |
@@ -56,14 +57,16 @@ mod request;
 mod responses;
 mod return_path;
 mod routes;
+mod secrets;
 mod server;
+mod session_api;
 mod tasks;
 mod user_status;
 mod waiting_room;
 
 pub use config::{
     Action, Config, ConfigError, CookieConfig, Credential, Https, IdentityConfig, Limits, Link,
-    Network, NodeTls, PageConfig, RateLimits, Rule, Trial,
+    Network, NodeTls, PageConfig, Portal, RateLimits, Rule, SessionApi, Trial,
 };
 pub use gate::{Gate, StartError};
 pub use metrics::descriptions as metric_descriptions;

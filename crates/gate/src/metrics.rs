@@ -26,6 +26,8 @@ pub enum EntryPoint {
     Page,
     /// An app uses the API.
     Api,
+    /// A portal uses the session API.
+    Portal,
 }
 
 impl EntryPoint {
@@ -39,6 +41,7 @@ impl EntryPoint {
             Self::Envoy => "envoy",
             Self::Page => "page",
             Self::Api => "api",
+            Self::Portal => "portal",
         }
     }
 }

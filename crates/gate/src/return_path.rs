@@ -5,6 +5,9 @@ const MAX_ENCODED_BYTES: usize = 2_000;
 /// Parameter that is followed by a longer path as it is, to the end of the address.
 const VERBATIM: &str = "at=";
 
+/// Start of the paths that lead back to a portal of the session API.
+pub const TO_PORTAL: &str = "/preau/return/";
+
 /// Returns the address of a page of the gate that leads on to `to`. `start` ends with `?` or `&`.
 pub fn address(start: &str, to: &str, others: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());

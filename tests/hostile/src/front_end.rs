@@ -86,9 +86,8 @@ impl Run {
                     } = &request
                     {
                         let known = Known {
-                            gate: None,
                             rules: self.rules.clone(),
-                            forecast_s: 0,
+                            ..Known::default()
                         };
                         client::fuzzing::request(queue, &known);
                     }

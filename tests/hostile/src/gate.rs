@@ -1,5 +1,6 @@
 //! Requests from the internet to a gate.
 
+use std::fmt::Debug;
 use std::net::IpAddr;
 use std::sync::OnceLock;
 
@@ -7,12 +8,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use gate::fuzzing::{
-    Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, TrustedProxies, local_path, plain_path,
-    truncated,
+    AcquireRequest, Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, ReleaseRequest,
+    TouchRequest, TrustedProxies, local_path, plain_path, read_call, truncated,
 };
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderValue, Uri};
 use ring::hmac;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -20,6 +23,25 @@ use crate::{said, text};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 const TRUSTED: [&str; 2] = ["127.0.0.0/8", "fd00::/8"];
+
+/// Reads the input as each request of the session API.
+pub fn calls(data: &[u8]) {
+    fn read<T: Serialize + DeserializeOwned + PartialEq + Debug>(data: &[u8]) {
+        match read_call::<T>(data) {
+            Ok(call) => {
+                let again = read_call::<T>(&serde_json::to_vec(&call).unwrap());
+                assert_eq!(again.unwrap(), call);
+            }
+            Err(status) => {
+                said(status.message());
+                assert!(!status.message().contains(char::is_control), "{status:?}");
+            }
+        }
+    }
+    read::<AcquireRequest>(data);
+    read::<TouchRequest>(data);
+    read::<ReleaseRequest>(data);
+}
 
 /// Uses each line of the input as a value of every header that the gate reads.
 pub fn headers(data: &[u8]) {

@@ -62,6 +62,7 @@ targets! {
     front_end in front_end, 600 changes: "A front-end that gets arbitrary answers.";
     headers in gate, 600 changes: "Headers and redirect targets of requests to a gate.";
     gates in gates, 600 changes: "Messages between gates, as they are once their seal is open.";
+    calls in gate, 600 changes: "Calls of the session API, as JSON.";
     identity in gate, 600 changes: "Identity tokens of a login service, and its published keys.";
     directory in directory, 60 changes: "A damaged or fabricated data directory.";
 }

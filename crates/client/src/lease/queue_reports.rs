@@ -217,9 +217,9 @@ mod tests {
             ..QueueReport::default()
         };
         let known = Known {
-            gate: None,
             rules: known,
             forecast_s: 8,
+            ..Known::default()
         };
         let request = request(&queue, &known);
         assert_eq!((request.rules_revision, request.forecast_s), (4, 8));

@@ -51,6 +51,7 @@ impl SharedAdmitter {
                     rules: inner.rules.clone(),
                     forecast_s: inner.queue.forecast_s(),
                     gate: inner.queue.gates.report(),
+                    takes_over: false,
                 }
             }
         }
@@ -92,9 +93,14 @@ impl Task {
         }
     }
 
-    /// Takes the first lease, then continues in the background.
-    pub async fn start(mut self, within: Duration) -> Result<Running, ConnectError> {
-        self.first_lease(within).await?;
+    /// Takes the first lease, then continues in the background. Only the first lease `takes_over`:
+    /// by the time of a later one, another run may have started.
+    pub async fn start(
+        mut self,
+        within: Duration,
+        takes_over: bool,
+    ) -> Result<Running, ConnectError> {
+        self.first_lease(within, takes_over).await?;
         let status = self.status.subscribe();
         let (close, closed) = mpsc::channel(1);
         let task = AbortOnDrop(tokio::spawn(self.run(closed)));
@@ -105,7 +111,11 @@ impl Task {
         })
     }
 
-    async fn first_lease(&mut self, within: Duration) -> Result<(), ConnectError> {
+    async fn first_lease(
+        &mut self,
+        within: Duration,
+        takes_over: bool,
+    ) -> Result<(), ConnectError> {
         let end = clock::now() + within;
         let mut why = String::from("no time was given");
         while !self.is_ready() {
@@ -117,7 +127,10 @@ impl Task {
                 tokio::time::sleep(POLL_EVERY.min(left)).await;
                 continue;
             };
-            let known = self.admitter.known();
+            let known = Known {
+                takes_over,
+                ..self.admitter.known()
+            };
             let outcome = wire::send(&self.nodes, left, &self.names, &known, &request).await;
             match &outcome {
                 // After a stale epoch, the keeper tries again with a higher one.

@@ -6,6 +6,7 @@ use api::connect::Connection;
 use api::v1;
 use api::v1::gate_service_client::GateServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
+use api::v1::restart_service_client::RestartServiceClient;
 use quota::{Directory, GateReport, Grant, LeaseId};
 use tonic::{Code, Status};
 
@@ -31,6 +32,8 @@ pub struct Known {
     pub forecast_s: u32,
     /// A gate's addition to its renewals.
     pub gate: Option<GateReport>,
+    /// Whether the holder's earlier runs have stopped for certain.
+    pub takes_over: bool,
 }
 
 /// Outcome of a request.
@@ -82,7 +85,6 @@ async fn one_try(
     known: &Known,
     request: &Request,
 ) -> Result<(Answer, Option<KnownRules>), Status> {
-    let mut client = LeaseServiceClient::new(channel.clone());
     let answer = match *request {
         Request::Take {
             epoch,
@@ -99,7 +101,7 @@ async fn one_try(
                 wanted,
                 kept,
             };
-            Answer::Grant(granted(client.lease(request).await?.into_inner().grant)?)
+            Answer::Grant(granted(take(channel, request, known.takes_over).await?)?)
         }
         Request::Renew {
             lease,
@@ -137,11 +139,29 @@ async fn one_try(
                 lease_id: lease.0,
                 seq,
             };
-            client.r#return(request).await?;
+            LeaseServiceClient::new(channel).r#return(request).await?;
             Answer::Returned
         }
     };
     Ok((answer, None))
+}
+
+/// Takes a lease, with the slots of earlier runs if these have stopped and the node can tell.
+async fn take(
+    channel: Connection,
+    request: v1::LeaseRequest,
+    takes_over: bool,
+) -> Result<Option<v1::Grant>, Status> {
+    if takes_over {
+        let lease = Some(request.clone());
+        let mut client = RestartServiceClient::new(channel.clone());
+        match client.take_over(v1::TakeOverRequest { lease }).await {
+            Err(status) if status.code() == Code::Unimplemented => {}
+            answer => return Ok(answer?.into_inner().grant),
+        }
+    }
+    let response = LeaseServiceClient::new(channel).lease(request).await?;
+    Ok(response.into_inner().grant)
 }
 
 /// Renews a lease, as a gate if the front-end is one and the node knows of gates.

@@ -7,6 +7,7 @@
 //! lease again, it claims every user that it has kept, to learn who is still its own.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::slab::{Entry, NONE, State};
@@ -108,6 +109,11 @@ impl Claims {
     /// Returns the index of a user from another front-end.
     pub fn index(&self, id: u64) -> Option<u32> {
         self.indices.get(&id).copied()
+    }
+
+    /// Returns the indices of the users from other front-ends, or with a key, who have such an id.
+    pub fn indices_within(&self, ids: RangeInclusive<u64>) -> impl Iterator<Item = u32> {
+        self.indices.range(ids).map(|(_, &at)| at)
     }
 
     /// Remembers the index of a user whose id doesn't contain it.

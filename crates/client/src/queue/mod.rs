@@ -14,6 +14,7 @@ mod buckets;
 mod claims;
 mod clock;
 pub(crate) mod gates;
+mod keyed_users;
 mod loans;
 mod modes;
 mod portal;
@@ -43,6 +44,7 @@ use tally::Tally;
 pub use claims::ForeignToken;
 #[doc(hidden)]
 pub use gates::ReplayGate;
+pub use keyed_users::UserKey;
 pub use modes::Modes;
 pub use renewal::Report;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};
@@ -196,6 +198,11 @@ impl Queue {
 
     /// Adds a user. They get a seat at once if the region is open, a slot is free and no user of the class waits here.
     pub fn arrive(&mut self, now: Duration, class: u8) -> Arrival {
+        self.arrive_as(now, class, None)
+    }
+
+    /// Adds a user with this id, or with a random one.
+    fn arrive_as(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
         let Some(now_s) = self.clock.second(now) else {
             return Arrival::Refused(NoEntry::NotReady);
         };
@@ -215,7 +222,8 @@ impl Queue {
         self.tally.count_arrived(class);
         let second = self.arrival_second(class, now_s);
         let at = self.users.next();
-        let id = self.random.u64(..) << INDEX_BITS | u64::from(at);
+        let id = id.inspect(|&id| self.claims.set_index(id, at));
+        let id = id.unwrap_or_else(|| self.random.u64(..) << INDEX_BITS | u64::from(at));
         self.users.insert(Entry::new(id, class, second, now_s));
         let user = User { id, index: at };
         let first_in_line = self.waiting[usize::from(class)].is_empty();

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use quota::Wait;
+use serde::{Deserialize, Serialize};
 
 /// A user of this queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +77,7 @@ pub enum UserState {
 }
 
 /// A session, in seconds of cluster time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     /// Second in which the session began.
     pub start_s: u32,

@@ -1,6 +1,7 @@
 //! The queue that a running front-end shares between its users' requests and the lease task: the queue behind a lock,
 //! with signed tokens that identify its users.
 
+mod keyed_users;
 mod loan;
 mod passes;
 mod rules;

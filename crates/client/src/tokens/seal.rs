@@ -1,4 +1,4 @@
-//! Encrypts and authenticates the messages between the gates of a region.
+//! Encrypts and authenticates the messages between the gates of a region, and links.
 //!
 //! A request is the id of the signing key, 16 random bytes, and a box. Its reply is a box. A box is
 //! a random nonce and ChaCha20-Poly1305's output. Both use one key: the HMAC of the pool, the
@@ -6,6 +6,8 @@
 
 use std::fmt;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
 
@@ -17,6 +19,11 @@ const PURPOSE: &[u8] = b"preau peers 1";
 const SALT_BYTES: usize = 16;
 const REQUEST: &[u8] = b"request";
 const REPLY: &[u8] = b"reply";
+/// A link is like a request to issuer 0. Its kind keeps either from passing for the other.
+const LINK: &[u8] = b"link";
+
+/// The kind of a sealed text, and its recipient.
+type Label = (&'static [u8], u32);
 
 /// Seals and opens the reply to one request.
 pub struct ReplyKey(LessSafeKey);
@@ -30,18 +37,37 @@ impl fmt::Debug for ReplyKey {
 impl Scope {
     /// Seals a request for the gate with this issuer.
     pub(crate) fn seal(&self, keys: &Keys, to: u32, text: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        self.seal_as(keys, (REQUEST, to), text)
+    }
+
+    /// Seals a text for all gates of the region, as base64url.
+    pub(crate) fn seal_link(&self, keys: &Keys, text: &[u8]) -> Option<String> {
+        Some(URL_SAFE_NO_PAD.encode(self.seal_as(keys, (LINK, 0), text)?.0))
+    }
+
+    fn seal_as(&self, keys: &Keys, (kind, to): Label, text: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
         let ((id, key), salt) = (keys.signing(), random_bytes::<SALT_BYTES>().ok()?);
         let key = self.message_key(key, to, &salt)?;
-        let sealed = key.seal_as(REQUEST, text)?;
+        let sealed = key.seal_as(kind, text)?;
         Some(([&[id], &salt[..], &sealed].concat(), key))
     }
 
     /// Opens a request; `None` unless a gate of this region has sealed it for this issuer.
     pub(crate) fn open(&self, keys: &Keys, to: u32, bytes: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
+        self.open_as(keys, (REQUEST, to), bytes)
+    }
+
+    /// Opens a link; `None` unless a gate of this region has sealed it.
+    pub(crate) fn open_link(&self, keys: &Keys, link: &str) -> Option<Vec<u8>> {
+        let bytes = URL_SAFE_NO_PAD.decode(link).ok()?;
+        Some(self.open_as(keys, (LINK, 0), &bytes)?.0)
+    }
+
+    fn open_as(&self, keys: &Keys, (kind, to): Label, bytes: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
         let (&id, rest) = bytes.split_first()?;
         let (salt, sealed) = rest.split_at_checked(SALT_BYTES)?;
         let key = self.message_key(keys.get(id)?, to, salt)?;
-        Some((key.open_as(REQUEST, sealed)?, key))
+        Some((key.open_as(kind, sealed)?, key))
     }
 
     fn message_key(&self, key: &hmac::Key, to: u32, salt: &[u8]) -> Option<ReplyKey> {
@@ -88,6 +114,18 @@ impl ReplyKey {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn link_opens_only_in_its_region_and_is_no_request() {
+        let (keys, scope) = (Keys::random().unwrap(), Scope::new("ent", "normandie"));
+        let link = scope.seal_link(&keys, b"a user").unwrap();
+        assert_eq!(scope.open_link(&keys, &link).unwrap(), b"a user");
+        assert_eq!(Scope::new("ent", "corse").open_link(&keys, &link), None);
+        let bytes = URL_SAFE_NO_PAD.decode(link).unwrap();
+        assert!(scope.open(&keys, 0, &bytes).is_none());
+        let request = URL_SAFE_NO_PAD.encode(scope.seal(&keys, 0, b"a user").unwrap().0);
+        assert_eq!(scope.open_link(&keys, &request), None);
+    }
 
     #[test]
     fn only_the_recipient_in_the_same_region_opens_a_request() {

@@ -65,6 +65,8 @@ impl Admission {
                 self.invitations
                     .redeem(id, arrive, |token| front_end.poll(token))
             }
+            // A portal has vouched for this user, so they need neither invitation nor work.
+            Found::Nothing if user.key.is_some() => self.queue_by_class(front_end, user),
             Found::Gone(answer, Some(id)) => {
                 if let Err(wait) = self.count_stranger(user) {
                     return self.statuses.rate_limited(wait).into();

@@ -14,11 +14,12 @@ impl Admission {
         front_end.take_pass(code, user.pass.as_deref())
     }
 
-    /// Returns the class that a user's pass or login gives them now; `None` to leave it as it is.
+    /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as it is.
     pub(super) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
         let proof = user.pass.as_ref();
         let pass = proof.and_then(|proof| front_end.pass_class(proof));
-        pass.or_else(|| {
+        let by_portal = || user.key.and(user.class.clone());
+        pass.or_else(by_portal).or_else(|| {
             let person = user.person.as_ref()?;
             let first = person.class.as_ref()?;
             let best = front_end.best_class(std::iter::once(first).chain(&person.other_classes));
@@ -57,6 +58,10 @@ impl Admission {
         front_end: &FrontEnd,
         user: &User,
     ) -> Result<QueueAnswer, NoEntry> {
-        front_end.arrive(&self.arrival_class(front_end, user))
+        let class = self.arrival_class(front_end, user);
+        match user.key {
+            Some(key) => front_end.arrive_by_key(&class, key),
+            None => front_end.arrive(&class),
+        }
     }
 }

@@ -101,6 +101,7 @@ impl Admission {
             front_end,
             activity: activity(wanted),
             class: class.as_deref(),
+            is_from_portal: false,
         };
         let seat = asks.poll(token).ok();
         let seat = seat.filter(|answer| matches!(answer, QueueAnswer::Seated { .. }))?;

@@ -106,6 +106,8 @@ struct Asks<'a> {
     activity: Activity,
     /// The user's class now, if it may have changed.
     class: Option<&'a str>,
+    /// Whether a portal asks. Its calls don't count as the user's polls.
+    is_from_portal: bool,
 }
 
 impl Asks<'_> {
@@ -310,6 +312,7 @@ impl Admission {
             front_end,
             activity,
             class: class.as_deref(),
+            is_from_portal: user.key.is_some() && user.address.is_none(),
         };
         let mut found = self.find_by_tokens(asks, user).await;
         if let Some(person) = &user.person {
@@ -405,6 +408,7 @@ impl Admission {
         let is_seat = Kind::of(token)? == Kind::Seat;
         // A client can be in by its ticket, if no answer could give it the seat yet.
         if !is_seat
+            && !asks.is_from_portal
             && let Err(wait) = self.tickets.acquire(token, self.started.elapsed())
             && !unverified_id(token).is_some_and(|id| asks.front_end.is_seated(id))
         {

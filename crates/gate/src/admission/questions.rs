@@ -62,6 +62,9 @@ pub struct Reply {
     pub idle: Option<(u32, bool)>,
     /// Whether the person has another place than this gate remembered.
     pub is_new_place: bool,
+    /// For a user with a key who is in: for how many seconds they are sure of their slot.
+    #[serde(default)]
+    pub covered_s: u64,
 }
 
 /// The place of a person or an app at this very gate. The best one is the least.
@@ -85,6 +88,7 @@ impl From<Decision> for Reply {
             is_delivered: false,
             idle: None,
             is_new_place: false,
+            covered_s: 0,
         }
     }
 }
@@ -121,6 +125,9 @@ impl Admission {
     }
 
     async fn reply_with_status(&self, user: &mut User, question: &Question<'_>) -> Reply {
+        if user.tokens.is_empty() {
+            user.tokens.extend(self.token_by_key(user));
+        }
         let answer = match question {
             Question::Explain(wanted) | Question::Decide { wanted, .. } => {
                 self.explain(user, wanted).await
@@ -137,10 +144,24 @@ impl Admission {
             }
             Question::Leave => self.leave(user).await.into(),
         };
+        let (idle, covered_s) = match user.key {
+            Some(_) => (None, self.covered_s(user, &answer).unwrap_or(0)),
+            None => (self.idle_left(user, &answer), 0),
+        };
         Reply {
-            idle: self.idle_left(user, &answer),
+            idle,
+            covered_s,
             ..Decision::from(answer).into()
         }
+    }
+
+    fn token_by_key(&self, user: &User) -> Option<String> {
+        self.front_end.get()?.token_by_key(user.key?)
+    }
+
+    fn covered_s(&self, user: &User, answer: &Answer) -> Option<u64> {
+        let id = unverified_id(answer.token_of(user).filter(|_| answer.is_in())?)?;
+        Some(self.front_end.get()?.covered_for(id).as_secs())
     }
 
     /// Returns the queue and its lease; `None` before the first lease.
@@ -162,11 +183,12 @@ impl Admission {
         })
     }
 
-    /// Returns the token that this gate remembers for a user's person or credential.
+    /// Returns the token that this gate remembers for a user's person, credential or key.
     pub fn remembered(&self, user: &User) -> Option<String> {
         let place = user.person.as_ref().and_then(|who| self.places.get(who));
         let kept = || self.by_credential.get(user.credential?);
-        place.map(|(_, token)| token).or_else(kept)
+        let token = place.map(|(_, token)| token).or_else(kept);
+        token.or_else(|| self.token_by_key(user))
     }
 
     /// Remembers a token for a user's person and credential.

@@ -8,6 +8,7 @@ mod identity;
 mod limits;
 mod page;
 mod rule;
+mod session_api;
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -23,6 +24,7 @@ pub use identity::IdentityConfig;
 pub use limits::{Limits, RateLimits};
 pub use page::{Link, PageConfig};
 pub use rule::{Action, Credential, Network, Rule};
+pub use session_api::{Portal, SessionApi};
 
 use error::{check_range, check_text};
 
@@ -64,6 +66,8 @@ pub struct Config {
     pub admin: SocketAddr,
     /// Address for Envoy's external authorization.
     pub ext_authz: Option<SocketAddr>,
+    /// The API by which portals ask about their users themselves.
+    pub session_api: Option<SessionApi>,
     /// URL of the portal, if the gate is its reverse proxy.
     pub upstream: Option<String>,
     /// URL that the gate asks every second to see how fast the portal answers. Without it, a gate that is the portal's proxy
@@ -168,6 +172,7 @@ impl Default for Config {
             advertise: None,
             admin: (Ipv4Addr::LOCALHOST, 9180).into(),
             ext_authz: None,
+            session_api: None,
             upstream: None,
             portal_health_url: None,
             trusted_proxies: loopback.into(),
@@ -228,6 +233,9 @@ impl Config {
         self.limits.validate()?;
         if let Some(identity) = &self.identity {
             identity.validate()?;
+        }
+        if let Some(api) = &self.session_api {
+            api.validate()?;
         }
         check_range("classes", self.classes.len() as u64, 0..=MAX_CLASS_RULES)?;
         for rule in &self.classes {

@@ -147,16 +147,20 @@ impl Credential {
 
 /// Checks an origin whose pages may show the waiting page in a frame.
 pub(super) fn check_frame_origin(origin: &str) -> Result<(), ConfigError> {
+    let expected = "an origin without a path, such as https://ent.example or https://*.ent.example";
+    require("frame_origins", origin, is_origin(origin), expected)
+}
+
+/// Whether a text is a scheme, a host that may begin with `*.`, and perhaps a port.
+pub(super) fn is_origin(origin: &str) -> bool {
     let authority = origin
         .strip_prefix("https://")
         .or(origin.strip_prefix("http://"));
-    let is_origin = authority.is_some_and(|authority| {
+    authority.is_some_and(|authority| {
         let authority = authority.strip_suffix('/').unwrap_or(authority);
         let (host, port) = authority.split_once(':').unwrap_or((authority, "443"));
         is_host_name(host.strip_prefix("*.").unwrap_or(host)) && port.parse::<u16>().is_ok()
-    });
-    let expected = "an origin without a path, such as https://ent.example or https://*.ent.example";
-    require("frame_origins", origin, is_origin, expected)
+    })
 }
 
 fn is_host_name(host: &str) -> bool {

@@ -18,7 +18,7 @@ use jiff::tz::TimeZone;
 
 use crate::admission::max_pause_s;
 use crate::config::{Link, PageConfig};
-use crate::return_path::{address, is_long};
+use crate::return_path::{TO_PORTAL, address, is_long};
 use crate::user_status::{PassForm, State, UserStatus};
 use assets::Assets;
 use logo::read_logo;
@@ -131,6 +131,7 @@ struct PassField {
 
 /// Texts of the button that gives up the place or the session, after a confirmation.
 struct LeaveButton {
+    address: String,
     label: String,
     sure: String,
     yes: String,
@@ -208,11 +209,14 @@ impl Page {
         let state = status.state;
         let lang = language.tag();
         let kept = submission.and_then(|submission| self.kept_texts(submission, language));
+        // The path then names the user, and only the portal can put them back into the queue.
+        let is_linked = to.starts_with(TO_PORTAL);
         let template = PageTemplate {
             links_js: &self.assets.links_js,
             delivered: (submission == Some(Submission::Delivered)).then(|| text("delivered")),
             ask: match &kept {
                 Some(kept) => address("/preau/turn?", to, &[("lang", &lang), ("join", kept.from)]),
+                None if is_linked => address("/preau/turn?", to, &[("lang", &lang)]),
                 None => format!("/preau/turn?lang={lang}"),
             },
             kept,
@@ -251,9 +255,10 @@ impl Page {
             onward: match state {
                 State::Seated | State::Ending => Some(text("onward")),
                 State::NoCookies => Some(text("no-cookies-again")),
+                state if state.is_gone() && is_linked => Some(text("again")),
                 _ => None,
             },
-            again: state.is_gone().then(|| text("again")),
+            again: (state.is_gone() && !is_linked).then(|| text("again")),
             pass: status.pass_form.map(|form| PassTexts {
                 offer: text("pass"),
                 address: here(state, to, &[("lang", &lang), ("code", "")]),
@@ -267,6 +272,10 @@ impl Page {
                 }),
             }),
             leave: leave(state).map(|ids| LeaveButton {
+                address: match is_linked {
+                    true => address("/preau/leave?", to, &[]),
+                    false => "/preau/leave".into(),
+                },
                 label: text(ids[0]),
                 sure: text(ids[1]),
                 yes: text(ids[2]),

@@ -8,8 +8,8 @@ use client::FrontEnd;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
-use super::Region;
 use super::messages::{Message, Response};
+use super::{Region, call_each};
 
 /// Time for which a poll waits for others.
 const GATHER: Duration = Duration::from_millis(1);
@@ -44,7 +44,17 @@ impl Region {
         }
     }
 
-    /// Sends the batches, without end. Each open connection has at most one poll in them.
+    /// Like [`Region::call_all`], with the next batches.
+    pub(super) async fn call_all_in_batch(
+        &self,
+        front_end: &FrontEnd,
+        message: impl Fn() -> Message<'static>,
+    ) -> Vec<(u32, Response)> {
+        let call = |to| self.call_in_batch(front_end, to, message());
+        call_each(front_end, call).await
+    }
+
+    /// Sends the batches, without end. Each request in progress has at most one message per gate.
     pub async fn pass_on_polls(self: Arc<Self>) {
         let (sender, mut polls) = mpsc::unbounded_channel();
         self.batches.0.get_or_init(|| sender);

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use client::FrontEnd;
 use client::peers::{Changes, Pull};
-use client::queue::ForeignToken;
+use client::queue::{ForeignToken, Session};
+use client::{FrontEnd, UserKey};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -41,8 +41,27 @@ pub enum Message<'a> {
     Vouch(Cow<'a, User>, Cow<'a, PortalRequest>),
     /// Passes on waiting users, because the sender retires.
     TakeOver(Cow<'a, [ForeignToken]>),
+    /// Says that the users with these keys are active, and asks for their sessions.
+    Touch(Cow<'a, [UserKey]>),
+    /// Says that the user with this key has left.
+    Release(UserKey),
     /// Several messages of the other kinds.
     Batch(Vec<Message<'a>>),
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn ask(
+        user: Cow<'a, User>,
+        question: Cow<'a, Question<'a>>,
+        (remembered, is_final): (Option<String>, bool),
+    ) -> Self {
+        Self::Ask {
+            user,
+            question,
+            remembered,
+            is_final,
+        }
+    }
 }
 
 /// The reply to a [`Message`].
@@ -54,6 +73,8 @@ pub enum Response {
     Reply(Reply, Option<String>),
     /// The place that the gate has.
     Standing(Standing),
+    /// The sessions that the gate has or honours, in the order of the keys.
+    Sessions(Vec<Option<Session>>),
     /// The gate agrees, or has done it.
     Yes,
     /// The gate disagrees, or has nothing to tell.
@@ -120,6 +141,13 @@ impl Region {
             }
             Message::TakeOver(users) => {
                 peers.take_over(&users);
+                Response::Yes
+            }
+            Message::Touch(keys) => {
+                Response::Sessions(keys.iter().map(|&key| front_end.touch(key)).collect())
+            }
+            Message::Release(key) => {
+                front_end.leave_by_key(key);
                 Response::Yes
             }
             Message::Batch(_) => Response::No,

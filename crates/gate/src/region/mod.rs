@@ -6,6 +6,7 @@
 
 mod address;
 mod batches;
+mod keyed_users;
 mod messages;
 mod pulls;
 mod routing;
@@ -109,7 +110,7 @@ impl Region {
 
     fn needs_no_call(&self, front_end: &FrontEnd, user: &User, question: &Question<'_>) -> bool {
         let Question::Decide { wanted, .. } = question else {
-            return false;
+            return user.key.is_some() && self.admission.is_plainly_in(front_end, user);
         };
         match wanted.action {
             Some(Action::Bypass) => true,
@@ -197,16 +198,18 @@ impl Region {
 
     /// Calls all gates that are within reach, and returns their responses.
     async fn call_all(&self, front_end: &FrontEnd, message: &Message<'_>) -> Vec<(u32, Response)> {
-        let issuers: Vec<u32> = front_end
-            .peers()
-            .list()
-            .iter()
-            .map(|it| it.issuer)
-            .collect();
-        let calls = issuers.iter().map(|&to| self.call(front_end, to, message));
-        let responses = join_all(calls.collect::<Vec<_>>()).await;
-        let both = issuers.into_iter().zip(responses);
-        both.filter_map(|(to, response)| Some((to, response?)))
-            .collect()
+        call_each(front_end, |to| self.call(front_end, to, message)).await
     }
+}
+
+/// Makes a call for each of the other gates, all at once, and returns the responses.
+async fn call_each<F: Future<Output = Option<Response>>>(
+    front_end: &FrontEnd,
+    call: impl Fn(u32) -> F,
+) -> Vec<(u32, Response)> {
+    let issuers = Vec::from_iter(front_end.peers().list().iter().map(|it| it.issuer));
+    let responses = join_all(Vec::from_iter(issuers.iter().map(|&to| call(to)))).await;
+    let both = issuers.into_iter().zip(responses);
+    both.filter_map(|(to, response)| Some((to, response?)))
+        .collect()
 }

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use client::FrontEnd;
 use client::peers::Owner;
 use client::tokens::{Kind, unverified_id};
+use client::{FrontEnd, UserKey};
 use tokio::time::{Instant, sleep};
 
 use super::Region;
@@ -114,6 +114,7 @@ impl Region {
         let peers = front_end.peers();
         let person = user.person.as_ref().map(|it| u128::from_be_bytes(it.key));
         let known = person.or(user.credential).map(|key| key as u64);
+        let known = known.or(user.key.map(UserKey::number));
         let invited = || user.tokens.iter().find_map(|it| front_end.invited(it).ok());
         let Some(key) = known.or_else(invited).filter(|_| self.may_ask_for(user)) else {
             return peers.home(fastrand::u64(..)).filter(|_| self.is_retiring());
@@ -159,8 +160,9 @@ impl Region {
             return Box::pin(self.admission.reply(user, question)).await;
         };
         let is_in = reply.answer.is_in() && matches!(reply.basis, Basis::Session);
-        if let Some(token) = token.filter(|token| is_in && Kind::of(token) == Some(Kind::Seat)) {
-            // From now on, this gate lets the user in by its copy.
+        let is_seat = |token: &String| is_in && Kind::of(token) == Some(Kind::Seat);
+        if let Some(token) = token.filter(|token| is_seat(token) || user.key.is_some()) {
+            // From now on, this gate lets the user in by its copy. A portal gets any token.
             self.admission.remember_for(front_end, user, &token);
             user.set_token(token);
         }
@@ -178,25 +180,14 @@ impl Region {
         // A gate holds a request only for a seat, or for a slot that may be moments away.
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         let has_seat = user.tokens.iter().chain(&remembered).any(is_seat);
+        let rest = (remembered, is_final);
         match question.as_poll().filter(|_| !has_seat) {
             Some(poll) => {
-                let (user, question) = (Cow::Owned(user.clone()), Cow::Owned(poll));
-                let ask = Message::Ask {
-                    user,
-                    question,
-                    remembered,
-                    is_final,
-                };
+                let ask = Message::ask(Cow::Owned(user.clone()), Cow::Owned(poll), rest);
                 self.call_in_batch(front_end, gate, ask).await
             }
             None => {
-                let (user, question) = (Cow::Borrowed(user), Cow::Borrowed(question));
-                let ask = Message::Ask {
-                    user,
-                    question,
-                    remembered,
-                    is_final,
-                };
+                let ask = Message::ask(Cow::Borrowed(user), Cow::Borrowed(question), rest);
                 self.call(front_end, gate, &ask).await
             }
         }
@@ -204,8 +195,8 @@ impl Region {
 
     /// Returns the places of a user's person or credential with their gates, the best first.
     async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<(Standing, Option<u32>)> {
-        let ask = Message::Standing(Cow::Borrowed(user));
-        let responses = self.call_all(front_end, &ask).await.into_iter();
+        let ask = || Message::Standing(Cow::Owned(user.clone().without_tokens()));
+        let responses = self.call_all_in_batch(front_end, ask).await.into_iter();
         let others = responses.filter_map(|(gate, response)| match response {
             Response::Standing(standing) => Some((standing, Some(gate))),
             _ => None,

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use client::UserKey;
 use serde::{Deserialize, Serialize};
 
 use super::identity::Person;
@@ -32,6 +33,9 @@ pub struct User {
     pub device: u64,
     /// Hash of an app's own credential. A gate keeps only a keyed hash of it.
     pub credential: Option<u128>,
+    /// The key by which a portal has named the user in the session API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<UserKey>,
 }
 
 impl User {

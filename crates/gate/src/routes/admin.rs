@@ -16,8 +16,8 @@ pub struct Monitored {
     pub room: Arc<WaitingRoom>,
     /// The certificate by which the gate calls nodes.
     pub tls: Option<tls::Client>,
-    /// The certificate for users.
-    pub https: Option<Arc<Certificate>>,
+    /// The certificates for users and for portals.
+    pub https: Vec<Arc<Certificate>>,
     /// Cancelled when the gate stops.
     pub stop: CancellationToken,
 }
@@ -28,7 +28,7 @@ impl Process for Monitored {
         let identity = room.requests.identity.as_ref();
         let observed = room.admission.observer.as_ref().map(Observer::observed);
         let to_nodes = self.tls.as_ref().and_then(tls::Client::certificate_expires);
-        let to_users = self.https.as_ref().and_then(|https| https.expires());
+        let to_users = self.https.iter().filter_map(|https| https.expires());
         metrics(
             [&room.pool, &room.region_name],
             &room.answers,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
+use axum::http::header::{HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use axum::http::{StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
@@ -18,7 +18,7 @@ use utoipa_axum::routes;
 use super::openapi::ApiInfo;
 use crate::admission::{Activity, Answer, Question};
 use crate::metrics::EntryPoint;
-use crate::request::{User, is_token};
+use crate::request::{User, bearer, is_token};
 use crate::responses::{StatusBody, no_store, status_response};
 use crate::user_status::{self, UserStatus};
 use crate::waiting_room::WaitingRoom;
@@ -236,10 +236,8 @@ fn user_by_bearer(room: &WaitingRoom, parts: &request::Parts) -> Option<User> {
 }
 
 fn bearer_token(headers: &HeaderMap) -> Option<String> {
-    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let token = token.trim();
-    let is_bearer = scheme.eq_ignore_ascii_case("bearer") && is_token(token);
-    is_bearer.then(|| token.to_owned())
+    let token = bearer(headers).filter(|token| is_token(token));
+    token.map(str::to_owned)
 }
 
 fn unauthorized(error: &'static str) -> Response {

@@ -11,12 +11,14 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Serialize;
 
+use super::link;
 use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::page::{Banner, SESSION_JS, StatusText};
 use crate::request::{User, accepted_languages, is_cross_origin};
 use crate::responses::{ENTER_PATH, enter_queue, no_store, repeat_request, see_other};
+use crate::return_path::TO_PORTAL;
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::WaitingRoom;
 
@@ -36,6 +38,7 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route(PASS_PATH, get(take_pass).post(take_pass))
         .route(BACK_PATH, get(take_pass).post(take_pass))
         .route(SESSION_PATH, get(session))
+        .route("/preau/return/{*link}", get(link::back_to_portal))
         .route("/preau/session.js", get(session_js))
 }
 
@@ -49,7 +52,9 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
         work: parameters.work.clone(),
         ..room.user(&parts)
     };
-    let answer = room.region.ask(&mut user, Question::Enter).await.answer;
+    let answer = link::ask(&room, to, &mut user, Question::Enter)
+        .await
+        .answer;
     room.record(EntryPoint::Page, &answer, &user);
     let page = |status: &UserStatus| {
         let mut status = status.clone();
@@ -62,6 +67,7 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     let mut response = match &answer {
         answer if answer.is_in() => see_other(to),
         Answer::Status(status, _) => page(status),
+        Answer::Invitation(_) if to.starts_with(TO_PORTAL) => see_other(to),
         // The cookie is there, but its token has expired. The response sets a new one.
         Answer::Invitation(_) if !user.tokens.is_empty() => enter_queue(to),
         Answer::Invitation(_) => {
@@ -109,7 +115,7 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         true => Question::Rejoin { form_path },
         false => Question::Check(activity),
     };
-    let Reply { answer, idle, .. } = room.region.ask(&mut user, question).await;
+    let Reply { answer, idle, .. } = link::ask(&room, parameters.to(), &mut user, question).await;
     room.record(EntryPoint::Page, &answer, &user);
     let status = match &answer {
         Answer::Status(status, _) => status.clone(),
@@ -137,8 +143,15 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     if is_cross_origin(&parts.headers) {
         return cross_origin();
     }
-    let mut user = room.user(&parts);
-    let answer = room.region.ask(&mut user, Question::Leave).await.answer;
+    let (parameters, mut user) = (Parameters::read(&parts, &[]), room.user(&parts));
+    let to = parameters.to();
+    let answer = link::ask(&room, to, &mut user, Question::Leave)
+        .await
+        .answer;
+    if to.starts_with(TO_PORTAL) {
+        let left = answer.is_gone().then(|| ("left", answer.state_name()));
+        return parameters.see_other(SESSION_PATH, left);
+    }
     if !answer.is_gone() {
         // The gate can't give it up right now. The page of the session says why, and has the same button.
         return see_other(SESSION_PATH);
@@ -241,18 +254,16 @@ fn cross_origin() -> Response {
 async fn session(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
     let mut user = room.user(&parts);
-    let answer = room
-        .region
-        .ask(&mut user, Question::Check(Activity::Background))
-        .await
-        .answer;
-    room.record(EntryPoint::Page, &answer, &user);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
+    let question = Question::Check(Activity::Background);
+    let answer = link::ask(&room, to, &mut user, question).await.answer;
+    room.record(EntryPoint::Page, &answer, &user);
     let status = match (answer, parameters.left.as_deref()) {
         (Answer::Status(status, _), _) if status.state.is_queued() => return enter_queue(to),
         (Answer::Status(status, _), _) => status,
         (Answer::Invitation(_), Some("over")) => UserStatus::new(user_status::State::Over),
         (Answer::Invitation(_), Some("lost")) => UserStatus::new(user_status::State::Lost),
+        (Answer::Invitation(_), _) if to.starts_with(TO_PORTAL) => return see_other(to),
         (Answer::Invitation(_), _) => return see_other("/"),
     };
     room.page(StatusCode::OK, &status, to, language, &parts.headers)

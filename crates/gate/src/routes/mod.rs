@@ -5,6 +5,7 @@ pub mod api;
 pub mod auth;
 mod browser;
 pub mod ext_authz;
+pub mod link;
 mod openapi;
 mod parameters;
 mod peer;

@@ -166,7 +166,9 @@ impl IdleTracker {
             counts.idle_periods += 1;
             let period = counts.idle_periods;
             counts.idle.insert(period, self.close.clone());
-            self.idle_period.store(period, Ordering::Relaxed);
+            // With HTTP/2, several requests end without a new one between them.
+            let last = self.idle_period.swap(period, Ordering::Relaxed);
+            counts.idle.remove(&last);
         }
     }
 

@@ -12,6 +12,7 @@ mod tls;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -66,6 +68,9 @@ pub struct ServerLimits {
 
 /// Answers the requests of a server.
 pub trait Handler: Send + Sync + 'static {
+    /// Whether clients may use HTTP/2, as gRPC does.
+    const SPEAKS_HTTP2: bool = false;
+
     /// Answers a request. Its extensions have the peer's address, as [`ConnectInfo`].
     fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
 }
@@ -80,7 +85,7 @@ pub async fn serve(
 ) {
     let connections = Connections::new(limits.connections);
     let tasks = TaskTracker::new();
-    let (http, handler) = (http(&limits), Arc::new(handler));
+    let (limits, handler) = (Arc::new(limits), Arc::new(handler));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
@@ -99,10 +104,9 @@ pub async fn serve(
         // If this fails, answers only take longer.
         let _ = stream.set_nodelay(true);
         let connection = Connection {
-            http: http.clone(),
+            limits: Arc::clone(&limits),
             handler: Arc::clone(&handler),
             peer,
-            stall_timeout: limits.stall_timeout,
             idle: permit.track_idle(&stop),
         };
         let stream = TimedStream::new(stream, limits.stall_timeout, permit);
@@ -137,22 +141,35 @@ fn http(limits: &ServerLimits) -> http1::Builder {
     http
 }
 
+fn http1_or_2(limits: &ServerLimits) -> auto::Builder<TokioExecutor> {
+    let mut http = auto::Builder::new(TokioExecutor::new());
+    http.http1()
+        .timer(TokioTimer::new())
+        .writev(false)
+        .header_read_timeout(limits.header_timeout)
+        .max_buf_size(limits.header_bytes.max(8 << 10));
+    http.http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(limits.stall_timeout)
+        .max_header_list_size(u32::try_from(limits.header_bytes).unwrap_or(u32::MAX));
+    http
+}
+
 /// One connection, with everything that is necessary to serve it.
 struct Connection<H> {
-    http: http1::Builder,
+    limits: Arc<ServerLimits>,
     handler: Arc<H>,
     peer: SocketAddr,
-    stall_timeout: Duration,
     idle: Arc<IdleTracker>,
 }
 
 impl<H: Handler> Connection<H> {
     async fn serve(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        let close = self.idle.close();
+        let (close, limits) = (self.idle.close(), Arc::clone(&self.limits));
         let service = service_fn(move |request: Request<Incoming>| {
             let body = |body: Incoming| match hyper::body::Body::is_end_stream(&body) {
                 true => Body::empty(),
-                false => Body::new(with_stall_timeout(body, self.stall_timeout)),
+                false => Body::new(with_stall_timeout(body, self.limits.stall_timeout)),
             };
             let (mut request, handler) = (request.map(body), Arc::clone(&self.handler));
             request.extensions_mut().insert(ConnectInfo(self.peer));
@@ -162,20 +179,34 @@ impl<H: Handler> Connection<H> {
                 Ok::<_, Infallible>(active.end_after(response))
             }
         });
-        let connection = self
-            .http
-            .serve_connection(TokioIo::new(stream), service)
-            .with_upgrades();
-        tokio::pin!(connection);
-        // Errors of a connection don't matter to the gate.
-        tokio::select! {
-            _ = connection.as_mut() => {}
-            () = close.cancelled() => {
-                connection.as_mut().graceful_shutdown();
-                let _ = connection.await;
-            }
+        let stream = TokioIo::new(stream);
+        if H::SPEAKS_HTTP2 {
+            let http = http1_or_2(&limits);
+            let connection = http.serve_connection(stream, service);
+            until_closed(connection, close, |it| it.graceful_shutdown()).await;
+        } else {
+            let connection = http(&limits).serve_connection(stream, service);
+            until_closed(connection.with_upgrades(), close, |it| {
+                it.graceful_shutdown()
+            })
+            .await;
         }
     }
+}
+
+/// Runs a connection. After `close`, it lets the requests in progress end.
+async fn until_closed<C: Future>(
+    connection: C,
+    close: CancellationToken,
+    shut_down: impl FnOnce(Pin<&mut C>),
+) {
+    let mut connection = pin!(connection);
+    // Errors of a connection don't matter to the gate.
+    tokio::select! {
+        _ = connection.as_mut() => return,
+        () = close.cancelled() => shut_down(connection.as_mut()),
+    }
+    connection.await;
 }
 
 /// Answers that there are too many connections, without waiting for the other end.

@@ -249,12 +249,12 @@ async fn tls_offers_only_http_1_and_the_handshake_has_a_timeout() {
         cert: key.clone(),
         key: cert.clone(),
     };
-    let Err(error) = Certificate::load(&swapped) else {
+    let Err(error) = Certificate::load(&swapped, ["cert", "key"]) else {
         panic!("the key is no certificate");
     };
     assert!(error.to_string().contains("certificates in PEM"), "{error}");
-    let tls = Certificate::load(&Https { cert, key }).unwrap();
-    let tls = tls.acceptor().unwrap();
+    let tls = Certificate::load(&Https { cert, key }, ["cert", "key"]).unwrap();
+    let tls = tls.acceptor::<axum::Router>().unwrap();
     let (address, _stop, _task) = start_with(true, Some(tls), HEADER_TIMEOUT).await;
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();

@@ -12,6 +12,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
 
+use super::Handler;
 use crate::config::Https;
 
 /// Reason why a certificate can't be used.
@@ -25,6 +26,9 @@ pub enum TlsError {
     Mismatch(#[from] tokio_rustls::rustls::Error),
 }
 
+/// Keys of the settings that name the certificate and its key.
+type Fields = [&'static str; 2];
+
 /// How often to look for changed files.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
@@ -32,6 +36,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Certificate {
     https: Https,
+    fields: Fields,
     current: Mutex<Current>,
 }
 
@@ -47,28 +52,30 @@ impl Certificate {
     ///
     /// # Errors
     /// If a file can't be used, or the key doesn't belong to the certificate.
-    pub fn load(https: &Https) -> Result<Arc<Self>, TlsError> {
+    pub fn load(https: &Https, fields: Fields) -> Result<Arc<Self>, TlsError> {
         let current = Current {
             stamp: Stamp::of([&https.cert, &https.key]),
-            key: read(https)?,
+            key: read(https, fields)?,
             looked_at: Instant::now(),
         };
         Ok(Arc::new(Self {
             https: https.clone(),
+            fields,
             current: Mutex::new(current),
         }))
     }
 
-    /// Returns what accepts connections with this certificate.
+    /// Returns what accepts connections with this certificate, for a handler's protocols.
     ///
     /// # Errors
     /// If the TLS library supports no safe version.
-    pub fn acceptor(self: Arc<Self>) -> Result<TlsAcceptor, TlsError> {
+    pub fn acceptor<H: Handler>(self: Arc<Self>) -> Result<TlsAcceptor, TlsError> {
         let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
             .with_cert_resolver(self);
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let http2 = H::SPEAKS_HTTP2.then(|| b"h2".to_vec());
+        config.alpn_protocols = http2.into_iter().chain([b"http/1.1".to_vec()]).collect();
         Ok(TlsAcceptor::from(Arc::new(config)))
     }
 
@@ -84,13 +91,13 @@ impl Certificate {
             let stamp = Stamp::of([&self.https.cert, &self.https.key]);
             if stamp != current.stamp {
                 current.stamp = stamp;
-                match read(&self.https) {
+                match read(&self.https, self.fields) {
                     Ok(key) => {
                         current.key = key;
-                        tracing::info!("reloaded https.cert");
+                        tracing::info!("reloaded {}", self.fields[0]);
                     }
                     // The other file may follow in a moment.
-                    Err(error) => tracing::warn!(%error, "keeping the old https.cert"),
+                    Err(error) => tracing::warn!(%error, "keeping the old {}", self.fields[0]),
                 }
             }
         }
@@ -104,10 +111,10 @@ impl ResolvesServerCert for Certificate {
     }
 }
 
-fn read(https: &Https) -> Result<Arc<CertifiedKey>, TlsError> {
-    let certs = tls::certificates("https.cert", &https.cert)?;
+fn read(https: &Https, [cert, key]: Fields) -> Result<Arc<CertifiedKey>, TlsError> {
+    let certs = tls::certificates(cert, &https.cert)?;
     let key = PrivateKeyDer::from_pem_file(&https.key).map_err(|why| tls::TlsError {
-        field: "https.key",
+        field: key,
         path: https.key.clone(),
         why: why.to_string(),
         expected: "a private key in PEM",
@@ -129,7 +136,7 @@ mod tests {
             cert: "/no/cert.pem".into(),
             key: "/no/key.pem".into(),
         };
-        let Err(error) = Certificate::load(&https) else {
+        let Err(error) = Certificate::load(&https, ["https.cert", "https.key"]) else {
             panic!("there is no such file");
         };
         assert!(

@@ -145,6 +145,8 @@ async fn play(
     let first_gate = gates.remove(0);
     eprintln!("Demo portal with a waiting room: {first_gate}");
     eprintln!("The same through its other gates: {}", gates.join(" "));
+    let (api, secret) = (portal.api_addresses().join(" "), portal::API_SECRET);
+    eprintln!("Their session API: {api} (secret: {secret})");
     let pages = Pages {
         console: console.address().to_owned(),
         portal: first_gate,

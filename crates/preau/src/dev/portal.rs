@@ -7,7 +7,7 @@ use axum::Router;
 use axum::response::Html;
 use crowd::{Crowd, Running};
 use futures_util::future::join_all;
-use gate::{Config, Gate};
+use gate::{Config, Gate, SessionApi};
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -18,6 +18,10 @@ use crate::failure::Failure;
 
 /// Ports of the gates, if they are free.
 const PORTS: [u16; 3] = [8_080, 8_081, 8_082];
+/// Port of the first gate's session API, if it is free. The others follow.
+const API_PORT: u16 = 8_090;
+/// The demo listens on loopback only, and guards nothing.
+pub const API_SECRET: &str = "demo-secret-that-guards-nothing-at-all";
 /// The portal has so few sessions that you have to wait, and they are so short that you get in.
 const BUDGET: &str = r#"
 [[pool]]
@@ -45,7 +49,7 @@ const SESSION: (Duration, Duration) = (Duration::from_secs(5), Duration::from_se
 /// The portal and its waiting room.
 pub struct Portal {
     gates: Vec<Gate>,
-    _keys: NamedTempFile,
+    _secrets: [NamedTempFile; 2],
     site: JoinHandle<()>,
     /// Dropping it stops the browsers.
     _crowd: Option<Running>,
@@ -60,8 +64,8 @@ impl Portal {
         cluster.configure(budget.changes(), 0).await?;
         let (site, address) = serve_site().await?;
         let mut config = Config::new("portal", "here", cluster.addresses());
-        let keys =
-            key_file().map_err(|why| Failure::operation(format!("the demo's keys: {why}")))?;
+        let [keys, secret] =
+            secret_files().map_err(|why| Failure::operation(format!("the demo's keys: {why}")))?;
         config.keys = Some(keys.path().to_owned());
         config.admin = (Ipv4Addr::LOCALHOST, 0).into();
         config.upstream = Some(format!("http://{address}"));
@@ -70,6 +74,17 @@ impl Portal {
         for (nth, port) in (1..).zip(PORTS) {
             config.name = Some(format!("gate-{nth}"));
             config.listen = preferred_address(port).await;
+            let url = Some(format!("http://{}", config.listen));
+            config.session_api = Some(SessionApi {
+                listen: preferred_address(API_PORT + nth - 1).await,
+                public_url: url.clone(),
+                portals: vec![gate::Portal {
+                    name: "demo".into(),
+                    secret: secret.path().to_owned(),
+                    url,
+                }],
+                ..SessionApi::default()
+            });
             gates.push(Gate::start(config.clone()).await?);
         }
         let crowd = match crowd {
@@ -78,7 +93,7 @@ impl Portal {
         };
         Ok(Self {
             gates,
-            _keys: keys,
+            _secrets: [keys, secret],
             site,
             _crowd: crowd,
         })
@@ -90,6 +105,12 @@ impl Portal {
         self.gates.iter().map(address).collect()
     }
 
+    /// Returns the address of each gate's session API.
+    pub fn api_addresses(&self) -> Vec<String> {
+        let addresses = self.gates.iter().filter_map(Gate::session_api);
+        addresses.map(|it| format!("http://{it}")).collect()
+    }
+
     /// Stops both.
     pub async fn shutdown(self) {
         join_all(self.gates.into_iter().map(Gate::shutdown)).await;
@@ -97,10 +118,12 @@ impl Portal {
     }
 }
 
-fn key_file() -> Result<NamedTempFile, Box<dyn std::error::Error>> {
-    let file = NamedTempFile::new()?;
-    std::fs::write(file.path(), client::keys::new_key(1)?)?;
-    Ok(file)
+/// Returns files with the gates' keys, and with the secret of the session API.
+fn secret_files() -> Result<[NamedTempFile; 2], Box<dyn std::error::Error>> {
+    let (keys, secret) = (NamedTempFile::new()?, NamedTempFile::new()?);
+    std::fs::write(&keys, client::keys::new_key(1)?)?;
+    std::fs::write(&secret, API_SECRET)?;
+    Ok([keys, secret])
 }
 
 fn send_crowd(gate: &Gate, users: usize) -> Result<Running, Failure> {
@@ -137,8 +160,10 @@ async fn serve_site() -> Result<(JoinHandle<()>, SocketAddr), Failure> {
 /// Returns a loopback address with this port, or with any port if it is taken.
 async fn preferred_address(port: u16) -> SocketAddr {
     let preferred = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    match TcpListener::bind(preferred).await {
-        Ok(_) => preferred,
-        Err(_) => (Ipv4Addr::LOCALHOST, 0).into(),
-    }
+    let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let listener = match TcpListener::bind(preferred).await {
+        Err(_) => TcpListener::bind(any).await,
+        listener => listener,
+    };
+    listener.and_then(|it| it.local_addr()).unwrap_or(any)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use gate::{Config, Https, IdentityConfig, NodeTls};
+use gate::{Config, Https, IdentityConfig, NodeTls, Portal, SessionApi};
 use serde_json::Value;
 
 use crate::pages::page;
@@ -32,6 +32,14 @@ fn complete() -> Value {
     config.identity = Some(IdentityConfig {
         secret: Some("identity".into()),
         ..IdentityConfig::default()
+    });
+    config.session_api = Some(SessionApi {
+        portals: vec![Portal {
+            name: "moodle".into(),
+            secret: "moodle.secret".into(),
+            url: None,
+        }],
+        ..SessionApi::default()
     });
     config.validate().unwrap();
     serde_json::to_value(config).unwrap()
@@ -85,6 +93,7 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
         "/https/cert",
         "/https/key",
         "/identity/secret",
+        "/session_api/portals",
     ];
     for path in paths {
         let key = path[1..].replace('/', ".");

@@ -22,6 +22,7 @@ const GUIDES: &[&str] = &[
     "how-to/hours",
     "how-to/waiting-room",
     "how-to/logins",
+    "how-to/connect",
     "how-to/passes",
     "how-to/console",
     "how-to/emergency",

@@ -1,6 +1,7 @@
 //! This gate's copies of the seats of other gates.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::messages::{Changes, MAX_ROWS, Row, Version};
@@ -58,6 +59,18 @@ impl Copies {
             let &(row, until_ms) = copy.seats.get(&id)?;
             (ms(now) < until_ms.min(copy.until_ms)).then_some((issuer, row))
         })
+    }
+
+    /// Returns the time before which this gate may honour a seat; 0 if no copy has it.
+    pub fn until_ms(&self, id: u64) -> u64 {
+        let until = |copy: &SeatCopy| Some(copy.seats.get(&id)?.1.min(copy.until_ms));
+        self.0.values().filter_map(until).max().unwrap_or(0)
+    }
+
+    /// Returns the listed seats that have such an id, even if they have expired here.
+    pub fn ids_within(&self, ids: RangeInclusive<u64>) -> impl Iterator<Item = u64> {
+        let copies = self.0.values();
+        copies.flat_map(move |copy| copy.seats.range(ids.clone()).map(|(&id, _)| id))
     }
 
     /// Returns the issuers that have listed a seat, even if it has expired here.

@@ -1,6 +1,7 @@
 //! Users of other gates: honours their seats, and takes them over when their gate is lost.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quota::{KEPT_BY_CLAIMER, ListedGate};
@@ -117,6 +118,23 @@ impl Queue {
     /// Whether a user is in, here or at a gate whose seats this one honours.
     pub(crate) fn is_let_in(&self, now: Duration, id: u64) -> bool {
         self.is_seated(id) || self.gates.copies.honoured(now, id).is_some()
+    }
+
+    /// Returns the seats of other gates that this one honours, and that have such an id.
+    pub(in crate::queue) fn copied_within(
+        &self,
+        now: Duration,
+        ids: RangeInclusive<u64>,
+    ) -> impl Iterator<Item = ForeignToken> {
+        let copies = &self.gates.copies;
+        let seats = copies.ids_within(ids);
+        let seats = seats.filter_map(move |id| copies.honoured(now, id));
+        seats.map(|(issuer, row)| token_of(&row, issuer))
+    }
+
+    /// Returns for how long this gate may honour a seat of another one.
+    pub(in crate::queue) fn copy_lasts(&self, now: Duration, id: u64) -> Duration {
+        Duration::from_millis(self.gates.copies.until_ms(id).saturating_sub(ms(now)))
     }
 
     /// Lets in a user who has a seat at another gate. Returns the content of their token.

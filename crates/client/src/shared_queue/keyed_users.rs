@@ -1,0 +1,52 @@
+//! Answers users whom a portal names by a key.
+
+use std::time::Duration;
+
+use super::{QueueAnswer, SharedQueue};
+use crate::queue::{NoEntry, UserKey};
+use crate::tokens::{SeatTerm, Token};
+
+impl SharedQueue {
+    /// Returns a ticket or seat for the user with a key, if this front-end has or honours one.
+    pub fn token_by_key(&self, now: Duration, key: UserKey) -> Option<String> {
+        let (user, issued_s) = {
+            let queue = &self.lock().queue;
+            let user = queue.find_by_key(now, key, self.issuer()).next()?;
+            (user, queue.second(now)?)
+        };
+        let max_s = None;
+        let token = Token {
+            issuer: user.issuer,
+            class: user.class,
+            second: user.second,
+            issued_s,
+            id: user.id,
+            seat: user.start_s.map(|start_s| SeatTerm { start_s, max_s }),
+        };
+        Some(self.keys.with(|keys| self.scope.sign(keys, &token)))
+    }
+
+    /// Adds the user with a key, unless a request at the same time has done so.
+    pub fn arrive_by_key(
+        &self,
+        now: Duration,
+        class: &str,
+        key: UserKey,
+    ) -> Result<QueueAnswer, NoEntry> {
+        let inner = &mut *self.lock();
+        let class = inner.rules.class(class).ok_or(NoEntry::NoSuchClass)?;
+        let id = inner.queue.arrive_by_key(now, class, key)?;
+        let state = inner.queue.poll(now, id);
+        self.answer(inner, now, id, state, None)
+            .map_err(|_| NoEntry::NotReady)
+    }
+
+    /// Ends the sessions and places with a key that this front-end has or honours.
+    pub fn leave_by_key(&self, now: Duration, key: UserKey) {
+        let queue = &mut self.lock().queue;
+        let users = Vec::from_iter(queue.find_by_key(now, key, self.issuer()));
+        for user in users {
+            queue.leave(now, user.id);
+        }
+    }
+}

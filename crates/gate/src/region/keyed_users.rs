@@ -1,0 +1,68 @@
+//! Questions about users whom a portal names by a key, whichever gate has them.
+
+use std::borrow::Cow;
+
+use client::queue::Session;
+use client::tokens::unverified_id;
+use client::{FrontEnd, UserKey};
+
+use super::Region;
+use super::messages::{Message, Response};
+use crate::admission::{Answer, Question, Reply};
+use crate::request::User;
+
+impl Region {
+    /// Answers a question about the user with a key. A token of theirs only saves a search, or
+    /// brings back a place that a dead gate had: the user may have another place by now.
+    pub async fn ask_by_key(
+        &self,
+        front_end: &FrontEnd,
+        key: UserKey,
+        user: &mut User,
+        question: Question<'_>,
+    ) -> Reply {
+        let is_theirs = |token: &String| unverified_id(token).map(UserKey::of) == Some(key);
+        let shown = user.tokens.pop().filter(is_theirs);
+        user.key = Some(key);
+        user.tokens = Vec::from_iter(front_end.token_by_key(key).or(shown));
+        if user.tokens.is_empty() {
+            return self.ask(user, question).await;
+        }
+        let reply = self.ask(user, question.clone()).await;
+        if !reply.answer.is_gone() || matches!(question, Question::Leave) {
+            return reply;
+        }
+        user.tokens.clear();
+        let found = self.ask(user, question).await;
+        match found.answer {
+            Answer::Invitation(_) => reply,
+            Answer::Status(..) => found,
+        }
+    }
+
+    /// Notes that users are active, and returns the session of each.
+    pub async fn touch(&self, front_end: &FrontEnd, keys: &[UserKey]) -> Vec<Option<Session>> {
+        let mut sessions = Vec::from_iter(keys.iter().map(|&key| front_end.touch(key)));
+        // A seat may be too new for this gate's copy.
+        let missing = Vec::from_iter((0..keys.len()).filter(|&at| sessions[at].is_none()));
+        if missing.is_empty() {
+            return sessions;
+        }
+        let ask = Message::Touch(Cow::from_iter(missing.iter().map(|&at| keys[at])));
+        for (_, response) in self.call_all(front_end, &ask).await {
+            if let Response::Sessions(found) = response {
+                for (&at, session) in missing.iter().zip(found) {
+                    sessions[at] = sessions[at].or(session);
+                }
+            }
+        }
+        sessions
+    }
+
+    /// Ends a user's session or place. All gates are told now, so that no copy lets the user in.
+    pub async fn release(&self, front_end: &FrontEnd, key: UserKey) {
+        front_end.leave_by_key(key);
+        self.call_all_in_batch(front_end, || Message::Release(key))
+            .await;
+    }
+}

@@ -1,0 +1,72 @@
+//! The calls as JSON over HTTP, at the paths of gRPC. Errors have the form of the Connect protocol.
+
+use axum::Json;
+use axum::body::{Body, to_bytes};
+use axum::http::header::{HeaderValue, WWW_AUTHENTICATE};
+use axum::http::{Method, Request, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use serde::de::DeserializeOwned;
+use tonic::{Code, Status};
+
+use super::MAX_REQUEST_BYTES;
+use super::calls::{Calls, shortened};
+use crate::config::Portal;
+
+const SERVICE: &str = "/preau.v1.SessionService/";
+
+/// Carries out a call.
+pub(super) async fn answer(
+    calls: &Calls,
+    portal: &Portal,
+    request: Request<Body>,
+) -> Result<Response, Status> {
+    let (head, body) = request.into_parts();
+    let body = to_bytes(body, MAX_REQUEST_BYTES).await.map_err(|why| {
+        let expected = format!("a whole one of at most {MAX_REQUEST_BYTES} bytes");
+        Status::invalid_argument(format!("body: {why}; expected {expected}"))
+    })?;
+    let name = head.uri.path().strip_prefix(SERVICE);
+    Ok(match name.filter(|_| head.method == Method::POST) {
+        Some("Acquire") => Json(calls.acquire(portal, read(&body)?).await?).into_response(),
+        Some("Touch") => Json(calls.touch(portal, read(&body)?).await?).into_response(),
+        Some("Release") => Json(calls.release(portal, read(&body)?).await?).into_response(),
+        _ => {
+            let expected = format!("expected POST {SERVICE}Acquire, Touch or Release");
+            return Err(Status::not_found(format!("no such call; {expected}")));
+        }
+    })
+}
+
+/// Reads a request.
+///
+/// # Errors
+/// If it isn't one. The message names the field.
+pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Status> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    // Tracking the path takes time, so only a request that has failed gets it.
+    serde_json::from_slice(body).map_err(|why| {
+        let json = &mut serde_json::Deserializer::from_slice(body);
+        let failed = serde_path_to_error::deserialize::<_, T>(json).err();
+        let path = failed.map(|failed| failed.path().to_string());
+        let field = path.filter(|path| !matches!(path.as_str(), "." | "?"));
+        let (field, why) = (field.unwrap_or("body".into()), why.to_string());
+        Status::invalid_argument(format!("{}: {}", shortened(&field), shortened(&why)))
+    })
+}
+
+/// Returns the response for a call that has failed.
+pub(super) fn error(status: &Status) -> Response {
+    let (http, code) = match status.code() {
+        Code::InvalidArgument => (StatusCode::BAD_REQUEST, "invalid_argument"),
+        Code::Unauthenticated => (StatusCode::UNAUTHORIZED, "unauthenticated"),
+        Code::NotFound => (StatusCode::NOT_FOUND, "not_found"),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, "unavailable"),
+    };
+    let body = serde_json::json!({ "code": code, "message": status.message() });
+    let mut response = (http, Json(body)).into_response();
+    if http == StatusCode::UNAUTHORIZED {
+        let scheme = HeaderValue::from_static("Bearer");
+        response.headers_mut().insert(WWW_AUTHENTICATE, scheme);
+    }
+    response
+}

@@ -1,0 +1,81 @@
+//! The session API: portals ask who may enter, one user at a time, by gRPC or JSON.
+
+mod calls;
+pub mod json;
+mod portals;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::Request;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::Response;
+use serde::{Deserialize as _, Deserializer};
+use tower::ServiceExt as _;
+
+use crate::config::SessionApi;
+use crate::server::{Handler, with_total_timeout};
+use crate::waiting_room::WaitingRoom;
+use calls::Calls;
+use v1::session_service_server::SessionServiceServer;
+
+pub use portals::Portals;
+
+/// Messages and server of `proto/preau/v1/session.proto`.
+pub mod v1 {
+    #![allow(missing_docs, clippy::all, clippy::unwrap_used)]
+    tonic::include_proto!("preau.v1");
+}
+
+/// Largest request, in bytes. It has room for the most users with the longest keys.
+const MAX_REQUEST_BYTES: usize = 512 << 10;
+/// Timeout for a request's whole body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Everything that a gate serves at `session_api.listen`.
+pub struct Server {
+    portals: Arc<Portals>,
+    calls: Arc<Calls>,
+    grpc: SessionServiceServer<Calls>,
+}
+
+impl Server {
+    /// Creates the server for a gate's users.
+    pub fn new(room: &Arc<WaitingRoom>, config: &SessionApi, portals: Arc<Portals>) -> Self {
+        let calls = Arc::new(Calls::new(Arc::clone(room), config));
+        let grpc = SessionServiceServer::from_arc(Arc::clone(&calls));
+        Self {
+            portals,
+            calls,
+            grpc: grpc.max_decoding_message_size(MAX_REQUEST_BYTES),
+        }
+    }
+}
+
+impl Handler for Server {
+    const SPEAKS_HTTP2: bool = true;
+
+    async fn answer(&self, request: Request<Body>) -> Response {
+        let kind = request.headers().get(CONTENT_TYPE);
+        let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+        let portal = match self.portals.caller(request.headers()) {
+            Ok(portal) => portal,
+            Err(status) if is_grpc => return status.into_http(),
+            Err(status) => return json::error(&status),
+        };
+        let mut request = request.map(|body| with_total_timeout(body, BODY_TIMEOUT));
+        if !is_grpc {
+            let answer = json::answer(&self.calls, &portal, request).await;
+            return answer.unwrap_or_else(|status| json::error(&status));
+        }
+        request.extensions_mut().insert(portal);
+        let Ok(response) = self.grpc.clone().oneshot(request).await;
+        response.map(Body::new)
+    }
+}
+
+/// Reads a text field of a request, as the JSON mapping of Protobuf does.
+fn text_or_null<'de, D: Deserializer<'de>>(json: D) -> Result<String, D::Error> {
+    Option::deserialize(json).map(Option::unwrap_or_default)
+}
