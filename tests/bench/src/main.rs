@@ -79,6 +79,8 @@ enum What {
     Gate(gate::Args),
     /// Compare a seated user's requests at a gate with the same requests at nginx.
     GateSpeed(environment::Args),
+    /// Compare the calls of the session API with a proxy's question about a seated user.
+    Sessions(environment::Args),
     /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
     Region(gate::region::Args),
     /// Compare new leases of two builds of Préau, such as one from before a change and one from after
@@ -135,6 +137,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
         What::GateSpeed(args) => gate::speed::run(args).await,
+        What::Sessions(args) => gate::sessions::run(args).await,
         What::Region(args) => gate::region::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,
         What::Strangers(args) => strangers::run(args).await,

@@ -18,6 +18,8 @@ pub struct Gates {
     pub processes: Processes,
     /// Address of each gate.
     pub addresses: Vec<String>,
+    /// The address that `API` stands for in the settings of each gate.
+    pub apis: Vec<String>,
     admins: Vec<String>,
 }
 
@@ -34,7 +36,8 @@ impl Gates {
         write(&keys, &key)?;
         let mut gates = Self::default();
         for nth in 0..count {
-            let ([listen, admin], name) = (free::<2>()?, name(nth));
+            let ([listen, admin, api], name) = (free::<3>()?, name(nth));
+            let settings = settings.replace("'API'", &format!("'{api}'"));
             let file = dir.join(&name).with_extension("toml");
             let config = format!(
                 "pool = {POOL:?}\nregion = {REGION:?}\nname = {name:?}\nnodes = {nodes:?}\n\
@@ -48,6 +51,7 @@ impl Gates {
             let log = file.with_extension("log");
             gates.processes.start(name, command, log)?;
             gates.addresses.push(listen.to_string());
+            gates.apis.push(api.to_string());
             gates.admins.push(admin.to_string());
         }
         for admin in &gates.admins.clone() {
@@ -158,7 +162,7 @@ fn name(nth: usize) -> String {
     format!("gate-{nth}")
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
     let written = std::fs::write(path, text);
     written.map_err(|error| Failure::operation(format!("{}: {error}", path.display())))
 }

@@ -10,6 +10,7 @@ mod load;
 pub mod region;
 mod report;
 mod servers;
+pub mod sessions;
 pub mod speed;
 
 use std::collections::BTreeMap;

@@ -17,7 +17,7 @@ use crate::machine::busy_percent;
 use crate::report::{Goal, Report, Table};
 
 const PAGE_BYTES: usize = 2_048;
-const AUTH: &str = "/preau/auth";
+pub(super) const AUTH: &str = "/preau/auth";
 
 /// The cases: their name, their server (nginx, the seat's own gate, another gate) and their path.
 const CASES: [(&str, usize, &str); 6] = [
@@ -68,7 +68,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             let renewed = user.get(&mut connection, AUTH, 204).await;
             renewed.map_err(failed("the user is no longer in"))?;
             let url = format!("http://{}{path}", servers[server]);
-            rates.push(wrk(&url, &user.token, args.time())?);
+            rates.push(wrk(&url, &as_seated(&user.token), args.time())?);
         }
     }
     fill(&mut report, &rates)?;
@@ -101,17 +101,23 @@ async fn add_nginx(
         .await
 }
 
+/// Returns the flags by which `wrk` sends the requests of a user with this seat.
+pub(super) fn as_seated(token: &str) -> [String; 2] {
+    [
+        format!("-HCookie: {COOKIE}={token}"),
+        "-HX-Original-URI: /page".into(),
+    ]
+}
+
 /// Returns the requests per second that a server answers with success.
-fn wrk(url: &str, token: &str, time: Duration) -> Result<f64, Failure> {
+pub(super) fn wrk(url: &str, flags: &[String], time: Duration) -> Result<f64, Failure> {
     let mut command = Command::new("wrk");
     command.args([
         "-t1",
         &format!("-c{CONNECTIONS}"),
         &format!("-d{}", time.as_secs()),
     ]);
-    command.args(["-H", &format!("Cookie: {COOKIE}={token}")]);
-    command.args(["-H", "X-Original-URI: /page", url]);
-    let output = command.output();
+    let output = command.args(flags).arg(url).output();
     let output =
         output.map_err(|e| Failure::usage(format!("can't run wrk ({e}): apt-get install wrk")))?;
     let text = String::from_utf8_lossy(&output.stdout);
@@ -127,20 +133,25 @@ fn rate(text: &str) -> Option<f64> {
     rate.filter(|_| !has_failed)?.trim().parse().ok()
 }
 
-fn fill(report: &mut Report, rates: &[Vec<f64>]) -> Result<(), Failure> {
-    let names = CASES.map(|case| case.0);
-    report.keep(&Vec::from_iter(names.iter().zip(rates)))?;
+/// Returns a table of the rates of each case.
+pub(super) fn rates_table(title: &str, names: &[&str], rates: &[Vec<f64>]) -> Table {
     let row = |(name, rates): (&&str, &Vec<f64>)| {
         let spread = Spread::of(rates.iter().copied())?;
         let figures = [spread.median, spread.lowest, spread.highest];
         let figures = figures.map(|rate| thousands(rate.round() as u64));
         Some([(*name).to_owned()].into_iter().chain(figures).collect())
     };
-    report.tables = vec![Table {
-        title: "Requests per second".into(),
+    Table {
+        title: title.into(),
         columns: vec!["what", ">median", ">lowest", ">highest"],
         rows: names.iter().zip(rates).filter_map(row).collect(),
-    }];
+    }
+}
+
+fn fill(report: &mut Report, rates: &[Vec<f64>]) -> Result<(), Failure> {
+    let names = CASES.map(|case| case.0);
+    report.keep(&Vec::from_iter(names.iter().zip(rates)))?;
+    report.tables = vec![rates_table("Requests per second", &names, rates)];
     for (over, under, goal) in RATIOS {
         let runs = rates[over].iter().zip(&rates[under]);
         let ratio = Spread::of(runs.map(|(over, under)| over / under));
