@@ -45,6 +45,9 @@ fn install() -> Result<PathBuf, String> {
         "arrivals.mjs",
         "rival.mjs",
         "wiki.mjs",
+        "wiki_user.mjs",
+        "wiki_gates.mjs",
+        "wiki_connector.mjs",
     ] {
         let text = read(&from.join(file))?;
         std::fs::write(to.join(file), text).map_err(|error| error.to_string())?;

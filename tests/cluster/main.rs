@@ -24,6 +24,7 @@ mod lease_holder;
 mod load;
 mod membership;
 mod outage;
+mod outside_program;
 mod pause_and_calendar;
 mod python_client;
 mod releases;

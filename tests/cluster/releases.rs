@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use crate::harness::said;
 
@@ -14,11 +14,7 @@ pub const RELEASES: [&str; 2] = [
 
 /// Builds a release, unless it was built before. `None` if this source tree has no history.
 pub fn program(commit: &str) -> Option<PathBuf> {
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases");
-    std::fs::create_dir_all(&dir).unwrap();
-    // Another test, also of another process, may be building it.
-    let only_build = File::create(dir.join("lock")).unwrap();
-    only_build.lock().unwrap();
+    let (dir, _only_build) = build_dir();
     let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
     if program.exists() {
         return Some(program);
@@ -28,7 +24,6 @@ pub fn program(commit: &str) -> Option<PathBuf> {
     }
     std::fs::create_dir_all(&source).unwrap();
     let archive = dir.join("source.tar");
-    let run = |command: &mut Command| command.stdin(Stdio::null()).output().unwrap();
     let archived = run(Command::new("git")
         .args(["archive", commit, "--output"])
         .arg(&archive)
@@ -45,9 +40,25 @@ pub fn program(commit: &str) -> Option<PathBuf> {
     assert!(unpacked.status.success(), "tar: {}", said(&unpacked));
     let unoptimized = ["quota", "client", "sim", "sled"]
         .map(|name| format!("--config=profile.dev.package.{name}.opt-level=0"));
+    let flags = [&["--locked".to_owned()], &unoptimized[..]].concat();
+    std::fs::rename(build(&dir, &source, "preau", &flags), &program).unwrap();
+    Some(program)
+}
+
+/// Returns the folder for builds, and its lock. A test of another process may be building too.
+pub fn build_dir() -> (PathBuf, File) {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases");
+    std::fs::create_dir_all(&dir).unwrap();
+    let lock = File::create(dir.join("lock")).unwrap();
+    lock.lock().unwrap();
+    (dir, lock)
+}
+
+/// Builds a program as fast as possible, and returns its path.
+pub fn build(dir: &Path, source: &Path, name: &str, flags: &[String]) -> PathBuf {
     let built = run(Command::new(env!("CARGO"))
-        .args(["build", "--locked", "--bin", "preau"])
-        .args(unoptimized)
+        .args(["build", "--bin", name])
+        .args(flags)
         .env("CARGO_PROFILE_DEV_DEBUG", "false")
         .env("CARGO_PROFILE_DEV_LTO", "off")
         .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8")
@@ -55,8 +66,11 @@ pub fn program(commit: &str) -> Option<PathBuf> {
         .env("CARGO_TARGET_DIR", dir.join("target"))
         // In the folder of this build, cargo would take the release's libraries for today's.
         .env_remove("CARGO_BUILD_BUILD_DIR")
-        .current_dir(&source));
+        .current_dir(source));
     assert!(built.status.success(), "cargo build: {}", said(&built));
-    std::fs::rename(dir.join("target/debug/preau"), &program).unwrap();
-    Some(program)
+    dir.join("target/debug").join(name)
+}
+
+fn run(command: &mut Command) -> Output {
+    command.stdin(Stdio::null()).output().unwrap()
 }

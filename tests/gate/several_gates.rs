@@ -96,13 +96,7 @@ async fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
     let settings = format!("credentials = [{{ header = 'x-api-key' }}]\n{SETTINGS}");
     let site = Site::start_with(Cluster::start(&[]).await, "", &settings, 200, 3).await;
     let ports: Vec<u16> = site.gates().iter().map(|gate| gate.port).collect();
-    for nth in 0..3 {
-        eventually("the other gates", || async {
-            let found = site.metric_at(nth, "reachable_peers").await;
-            (found == Some(2)).then_some(()).ok_or(format!("{found:?}"))
-        })
-        .await;
-    }
+    site.wait_until_met().await;
     let login = |who: usize| {
         let claims = json!({ "sub": format!("pupil-{who}"), "exp": 4_000_000_000_u64 });
         let key = EncodingKey::from_secret(IDENTITY_SECRET.as_bytes());
@@ -134,12 +128,8 @@ async fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
             assert_eq!(answer.unwrap().status, 200);
         }
     }
-    eventually("four people and four apps", || async {
-        let used = join_all((0..3).map(|nth| site.metric_at(nth, "in_use_slots"))).await;
-        let used: u64 = used.into_iter().flatten().sum();
-        (used == 8).then_some(()).ok_or(used.to_string())
-    })
-    .await;
+    // Four people and four apps.
+    site.wait_for_sum("in_use_slots", 8).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crowd::{Crowd, Tally};
+use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::harness::{Cluster, eventually, free_port, preau, said, without_settings};
@@ -33,6 +34,8 @@ pub struct Gate {
     pub port: u16,
     pub ext_authz_port: u16,
     pub admin_port: u16,
+    /// Stands for `API_PORT` in the settings, as `port` does for `GATE_PORT`.
+    pub api_port: u16,
     process: Option<Child>,
 }
 
@@ -44,14 +47,7 @@ impl Site {
 
     /// Like [`Site::start`], with TLS between the gates and the nodes.
     pub async fn start_secure(capacity: usize, gates: usize) -> Self {
-        let cluster = Cluster::start_secure(&[]).await;
-        cluster.new_cert(&["gate"]);
-        let grant = ["access", "grant", "gate", "front-end"];
-        cluster.run_eventually(&grant).await;
-        let certs = cluster.certs();
-        let tls = format!(
-            "tls = {{ ca = \"{certs}/ca.pem\", cert = \"{certs}/gate.pem\", key = \"{certs}/gate.key\" }}\n"
-        );
+        let (cluster, tls) = secure_cluster().await;
         Self::start_on(cluster, &tls, capacity, gates).await
     }
 
@@ -102,6 +98,7 @@ impl Site {
                 port: free_port(),
                 ext_authz_port: free_port(),
                 admin_port: free_port(),
+                api_port: free_port(),
                 process: None,
             });
             this.configure(nth, settings);
@@ -122,6 +119,8 @@ impl Site {
     fn configure(&self, nth: usize, settings: &str) {
         let nodes = self.cluster.addresses();
         let gate = self.gate(nth);
+        let settings = settings.replace("API_PORT", &gate.api_port.to_string());
+        let settings = settings.replace("GATE_PORT", &gate.port.to_string());
         let config = format!(
             "pool = \"{POOL}\"\nregion = \"{REGION}\"\nname = \"gate-{nth}\"\nnodes = {nodes:?}\nkeys = {keys:?}\n\
              lease_file = {lease_file:?}\n\
@@ -169,6 +168,30 @@ impl Site {
         let start = format!("preau_gate_{name} ");
         let value = text.lines().find_map(|line| line.strip_prefix(&start))?;
         value.trim_end_matches(".0").parse().ok()
+    }
+
+    /// Waits until a metric of all running gates adds up to a number.
+    pub async fn wait_for_sum(&self, name: &str, wanted: u64) {
+        eventually(&format!("{name} is {wanted} in all"), || async {
+            let all = join_all((0..self.gates.len()).map(|nth| self.metric_at(nth, name))).await;
+            let sum: u64 = all.iter().flatten().sum();
+            (sum == wanted).then_some(()).ok_or(format!("{all:?}"))
+        })
+        .await;
+    }
+
+    /// Waits until each gate has met all others.
+    pub async fn wait_until_met(&self) {
+        let gates = self.gates.len() as u64;
+        self.wait_for_sum("reachable_peers", gates * (gates - 1))
+            .await;
+    }
+
+    /// Returns the gate that uses the most slots.
+    pub async fn busiest_gate(&self) -> usize {
+        let gates = 0..self.gates.len();
+        let used = join_all(gates.clone().map(|nth| self.metric_at(nth, "in_use_slots"))).await;
+        gates.max_by_key(|&nth| used[nth]).unwrap()
     }
 
     pub async fn wait_for_metric(&self, name: &str, wanted: u64) {
@@ -273,6 +296,20 @@ impl Drop for Site {
             }
         }
     }
+}
+
+/// Starts a cluster with TLS, and returns it with the setting by which gates call it.
+pub async fn secure_cluster() -> (Cluster, String) {
+    let cluster = Cluster::start_secure(&[]).await;
+    cluster.new_cert(&["gate"]);
+    let grant = ["access", "grant", "gate", "front-end"];
+    cluster.run_eventually(&grant).await;
+    let certs = cluster.certs();
+    let files = format!("cert = '{certs}/gate.pem', key = '{certs}/gate.key'");
+    (
+        cluster,
+        format!("tls = {{ ca = '{certs}/ca.pem', {files} }}\n"),
+    )
 }
 
 /// Kills a process, which may have ended already.

@@ -1,9 +1,13 @@
-//! Debian's DokuWiki behind nginx and gates, in Chromium. The steps are in `tests/browser`.
+//! Debian's DokuWiki behind gates or with a connector, in Chromium. The steps are in `tests/browser`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use tokio::time::sleep;
 
 use crate::browser::{Server, browser_scripts, nginx, run_script};
+use crate::connected_portal::{install, settings, start};
 use crate::harness::{Cluster, eventually, free_port};
 use crate::site::{Site, run};
 use crate::user::User;
@@ -32,15 +36,78 @@ async fn pupil_loses_no_work_in_a_full_wiki_behind_three_gates() {
     write_essay(1, "full", 3).await;
 }
 
-async fn write_essay(capacity: usize, case: &str, gates: usize) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts DokuWiki and Chromium"]
+async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
+    let Some(scripts) = scripts_for_wiki().await else {
+        return;
+    };
+    let mut site = Site::start_with(Cluster::start(&[]).await, "", RULES, 1, 3).await;
+    let dir = site.cluster.file("wiki");
+    site.portal.port = free_port();
+    let _wiki = start_wiki(&dir, site.portal.port).await;
+    let Some((_nginx, base)) = nginx(&site).await else {
+        return;
+    };
+    let args = [&base, dir.to_str().unwrap()];
+    let faults = async {
+        while !dir.join("seated").exists() {
+            sleep(Duration::from_millis(100)).await;
+        }
+        for nth in 0..3 {
+            site.stop_gate(nth).await;
+            site.spawn_gate(nth);
+            site.wait_until_ready(nth).await;
+            // The balancer has to notice that the gate is back.
+            sleep(Duration::from_secs(3)).await;
+        }
+        let dead = site.busiest_gate().await;
+        site.kill_gate(dead);
+        sleep(Duration::from_secs(15)).await;
+        let name = format!("gate-{dead}");
+        site.cluster.run(&["holder", "remove", &name, "--stopped"]);
+        std::fs::write(dir.join("done"), "").unwrap();
+    };
+    tokio::join!(run_script(&scripts, "wiki_gates.mjs", &args, &[]), faults);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts DokuWiki and Chromium"]
+async fn wiki_with_the_connector_needs_no_proxy_and_loses_no_work() {
+    let (Some(scripts), Some(dir)) = (scripts_for_wiki().await, install().await) else {
+        return;
+    };
+    let (cluster, port) = (Cluster::start(&[]).await, free_port());
+    // Another site than the waiting page, which therefore gets none of the wiki's cookies.
+    let base = format!("http://localhost:{port}");
+    let settings = settings(&cluster, "", &[("wiki", base.clone())]);
+    let site = Site::start_with(cluster, "[pool.session]\nidle_s = 8", &settings, 1, 2).await;
+    let _wiki = start(&dir, &site, ("wiki", port), "refuse").await;
+    let data = dir.join(format!("wiki-{port}"));
+    run_script(
+        &scripts,
+        "wiki_connector.mjs",
+        &[&base, data.to_str().unwrap()],
+        &[],
+    )
+    .await;
+}
+
+/// Returns the folder of the browser's scripts, or `None` without a browser or the wiki.
+async fn scripts_for_wiki() -> Option<PathBuf> {
     if !Path::new(DOKUWIKI).exists() {
         assert!(
             std::env::var_os("CI").is_none(),
             "DokuWiki is not installed"
         );
-        return eprintln!("SKIPPED: DokuWiki is not installed");
+        eprintln!("SKIPPED: DokuWiki is not installed");
+        return None;
     }
-    let Some(scripts) = browser_scripts().await else {
+    browser_scripts().await
+}
+
+async fn write_essay(capacity: usize, case: &str, gates: usize) {
+    let Some(scripts) = scripts_for_wiki().await else {
         return;
     };
     let (cluster, pool) = (Cluster::start(&[]).await, "[pool.session]\nidle_s = 8");

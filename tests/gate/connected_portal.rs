@@ -1,0 +1,93 @@
+//! The example portals of `tests/connectors`, as processes, and the gates' settings for them.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+
+use crate::browser::Server;
+use crate::harness::{Cluster, eventually};
+use crate::site::{Site, run};
+use crate::user::User;
+
+/// Each portal's secret is its name, a hyphen and this.
+pub const SECRET: &str = "0123456789abcdef0123456789abcdef";
+/// Origin of a portal that no test calls.
+pub const PORTAL: &str = "https://ent.example";
+
+/// Returns the settings of the session API for portals, by name and origin, with `more` lines.
+pub fn settings(cluster: &Cluster, more: &str, portals: &[(&str, String)]) -> String {
+    let portal = |(name, url): &(&str, String)| {
+        let secret = cluster.file(&format!("{name}.secret"));
+        std::fs::write(&secret, format!("{name}-{SECRET}\n")).unwrap();
+        format!("[[session_api.portals]]\nname = '{name}'\nsecret = {secret:?}\nurl = '{url}'\n")
+    };
+    format!(
+        "[session_api]\nlisten = '127.0.0.1:API_PORT'\npublic_url = 'http://127.0.0.1:GATE_PORT'\n\
+         {more}\n{}",
+        String::from_iter(portals.iter().map(portal))
+    )
+}
+
+/// Whether these programs are installed. CI must have them.
+pub fn is_installed(programs: &[&str]) -> bool {
+    let is_missing = |name: &&&str| run(Command::new("which").arg(name)).is_err();
+    let missing = Vec::from_iter(programs.iter().filter(is_missing));
+    if !missing.is_empty() {
+        assert!(
+            std::env::var_os("CI").is_none(),
+            "not installed: {missing:?}"
+        );
+        eprintln!("SKIPPED: not installed: {missing:?}");
+    }
+    missing.is_empty()
+}
+
+fn script(name: &str) -> PathBuf {
+    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/connectors");
+    scripts.join(name)
+}
+
+/// Builds the connectors' packages and installs them, once. Returns the folder of the portals.
+pub async fn install() -> Option<PathBuf> {
+    static DONE: OnceLock<Option<PathBuf>> = OnceLock::new();
+    let install = || {
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("connectors");
+        is_installed(&["mvn", "composer", "npm"]).then(|| {
+            let _ = std::fs::remove_dir_all(&dir);
+            run(Command::new(script("install.sh")).arg(&dir)).unwrap();
+            dir
+        })
+    };
+    let installed = tokio::task::spawn_blocking(move || DONE.get_or_init(install).clone());
+    installed.await.unwrap()
+}
+
+/// Starts a portal that calls all gates of a site, and waits until it answers.
+pub async fn start(dir: &Path, site: &Site, (name, port): (&str, u16), policy: &str) -> Server {
+    let ca = Some(site.cluster.file("certs/ca.pem")).filter(|ca| ca.exists());
+    let scheme = if ca.is_some() { "https" } else { "http" };
+    let gates = site.gates().iter();
+    let gates = gates.map(|gate| format!("{scheme}://127.0.0.1:{}", gate.api_port));
+    let log = site.cluster.file(&format!("{name}.log"));
+    let mut command = Command::new(script("run.sh"));
+    command
+        .arg(dir)
+        .args([name, &port.to_string()])
+        .env("PREAU_GATES", Vec::from_iter(gates).join(","))
+        .env(
+            "PREAU_SECRET_FILE",
+            site.cluster.file(&format!("{name}.secret")),
+        )
+        .env("PREAU_WHEN_UNAVAILABLE", policy)
+        .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)))
+        .stdout(Stdio::null())
+        .stderr(File::create(&log).unwrap());
+    let server = Server(command.spawn().unwrap());
+    eventually(&format!("{name} answers"), || async {
+        let answer = User::new(port).get("/health", &[]).await;
+        answer.map_err(|_| std::fs::read_to_string(&log).unwrap())
+    })
+    .await;
+    server
+}

@@ -1,0 +1,402 @@
+//! The session API, as portals without a connector call it. Leases have their shipped length.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use axum::http::Method;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::connected_portal::{PORTAL, SECRET, is_installed, settings};
+use crate::harness::{Cluster, eventually};
+use crate::site::{POOL, Site, run};
+use crate::user::{Answer, BROWSER, User};
+
+async fn start(capacity: usize, pool: &str, gates: usize) -> Site {
+    let cluster = Cluster::start(&[]).await;
+    let settings = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let site = Site::start_with(cluster, pool, &settings, capacity, gates).await;
+    site.wait_until_met().await;
+    site
+}
+
+async fn post(port: u16, secret: &str, call: &str, body: String) -> Answer {
+    let (mut portal, secret) = (User::new(port), format!("Bearer {secret}"));
+    let (path, headers) = (
+        format!("/preau.v1.SessionService/{call}"),
+        [("authorization", secret.as_str())],
+    );
+    let answer = portal.send(Method::POST, &path, &headers, body.into());
+    answer.await.unwrap()
+}
+
+async fn call(site: &Site, gate: usize, call: &str, request: Value) -> Value {
+    let secret = format!("portal-{SECRET}");
+    let answer = post(site.gate(gate).api_port, &secret, call, request.to_string()).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    serde_json::from_slice(&answer.body).unwrap()
+}
+
+async fn acquire(site: &Site, gate: usize, user: &str) -> Value {
+    call(site, gate, "Acquire", json!({ "user": user })).await
+}
+
+async fn release(site: &Site, gate: usize, user: &str) {
+    call(site, gate, "Release", json!({ "user": user })).await;
+}
+
+/// Repeats a request until its answer has this value in a field.
+async fn wait_for(
+    site: &Site,
+    gate: usize,
+    request: Value,
+    (field, wanted): (&str, Value),
+) -> Value {
+    eventually(&format!("{field} of {request} is {wanted}"), || async {
+        let answer = call(site, gate, "Acquire", request.clone()).await;
+        match answer[field] == wanted {
+            true => Ok(answer),
+            false => Err(answer.to_string()),
+        }
+    })
+    .await
+}
+
+async fn get_in(site: &Site, gate: usize, user: &str) -> Value {
+    wait_for(
+        site,
+        gate,
+        json!({ "user": user }),
+        ("admitted", true.into()),
+    )
+    .await
+}
+
+/// Waits until a later arrival second.
+async fn next_second() {
+    sleep(Duration::from_millis(1_100)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_gate_takes_any_call_and_portals_share_the_queue_with_browsers() {
+    let site = start(3, "[pool.session]\nidle_s = 100", 3).await;
+    let users = ["a", "b", "c"];
+    let at_once = (0..9).map(|nth| get_in(&site, nth % 3, users[nth / 3]));
+    for answer in join_all(at_once).await {
+        // A quarter of the idle limit, at most.
+        assert!(
+            (15..=25).contains(&answer["ask_in_s"].as_u64().unwrap()),
+            "{answer}"
+        );
+        assert_eq!(answer["wait_url"], "");
+    }
+
+    let first = join_all((0..3).map(|gate| acquire(&site, gate, "first"))).await;
+    assert!(first.iter().all(|answer| answer["state"] == "waiting"));
+    next_second().await;
+    let mut browser = User::new(site.gate(1).port);
+    browser.queue().await;
+    next_second().await;
+    for gate in 0..3 {
+        let last = wait_for(&site, gate, json!({ "user": "last" }), ("ahead", 2.into())).await;
+        assert_ne!(last["token"], "");
+    }
+    site.wait_for_sum("queue_users", 3).await;
+
+    // Touch begins no session, and names those who have none.
+    let active = json!({ "users": ["a", "first", "b", "unknown", "c"] });
+    let ending = json!([{ "user": "first", "left_s": 0 }, { "user": "unknown", "left_s": 0 }]);
+    for gate in 0..3 {
+        assert_eq!(
+            call(&site, gate, "Touch", active.clone()).await["ending"],
+            ending
+        );
+    }
+
+    for gate in [2, 2, 0] {
+        release(&site, gate, "a").await;
+        let ended = join_all((0..3).map(|at| call(&site, at, "Touch", json!({ "users": ["a"] }))));
+        assert!(ended.await.iter().all(|it| it["ending"][0]["user"] == "a"));
+    }
+    get_in(&site, 1, "first").await;
+    assert_eq!(browser.state().await, "waiting");
+    release(&site, 0, "b").await;
+    browser.get_in().await;
+    assert_eq!(acquire(&site, 2, "last").await["state"], "waiting");
+    release(&site, 1, "last").await;
+    site.wait_for_sum("queue_users", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bad_calls_name_their_field_and_change_nothing() {
+    let site = start(3, "", 1).await;
+    let (port, secret) = (site.gate(0).api_port, format!("portal-{SECRET}"));
+    get_in(&site, 0, "in").await;
+    let long = "é".repeat(129);
+    for (name, body, start) in [
+        ("Acquire", json!({}).to_string(), "user: 0 bytes given"),
+        (
+            "Acquire",
+            json!({ "user": long }).to_string(),
+            "user: 258 bytes given",
+        ),
+        (
+            "Acquire",
+            json!({ "user": 7 }).to_string(),
+            "user: invalid type",
+        ),
+        (
+            "Acquire",
+            json!({ "usr": "a" }).to_string(),
+            "usr: unknown field",
+        ),
+        (
+            "Acquire",
+            json!({ "user": "a", "class": "x" }).to_string(),
+            "class: \"x\" given",
+        ),
+        ("Acquire", "user=a".into(), "body: expected value"),
+        (
+            "Release",
+            r#"{"user":"in"} x"#.into(),
+            "body: trailing characters",
+        ),
+        (
+            "Touch",
+            json!({ "users": ["in", ""] }).to_string(),
+            "users[1]: 0 bytes given",
+        ),
+        (
+            "Touch",
+            json!({ "users": vec!["in"; 1_001] }).to_string(),
+            "users: 1001 given",
+        ),
+        ("Touch", " ".repeat(513 << 10), "body: length limit"),
+    ] {
+        let answer = post(port, &secret, name, body).await;
+        let error: Value = serde_json::from_slice(&answer.body).unwrap();
+        assert_eq!(
+            (answer.status.as_u16(), &error["code"]),
+            (400, &json!("invalid_argument"))
+        );
+        assert!(
+            error["message"].as_str().unwrap().starts_with(start),
+            "{error}"
+        );
+    }
+    for (name, user) in [("Acquire", "a"), ("Release", "in")] {
+        let body = || json!({ "user": user }).to_string();
+        for wrong in ["", SECRET] {
+            assert_eq!(post(port, wrong, name, body()).await.status, 401);
+        }
+    }
+    let everyone = json!({ "users": ["in", "a"] });
+    let ending = call(&site, 0, "Touch", everyone).await["ending"].take();
+    assert_eq!(ending, json!([{ "user": "a", "left_s": 0 }]));
+    let log = std::fs::read_to_string(site.cluster.file("gate-0.log")).unwrap();
+    assert!(!log.contains(SECRET));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn touch_keeps_a_session_from_becoming_idle_and_announces_its_end() {
+    let session = "[pool.session]\nidle_s = 4\nmax_s = 12\nwarning_s = 5\nmin_s = 1";
+    let site = start(100, session, 2).await;
+    join_all(["idle", "active"].map(|user| get_in(&site, 0, user))).await;
+    let touch = |user| call(&site, 1, "Touch", json!({ "users": [user] }));
+    assert_eq!(touch("active").await["ending"], json!([]));
+    let left_s = eventually("the warning", || async {
+        let ending = touch("active").await["ending"].take();
+        ending[0]["left_s"].as_u64().ok_or(ending.to_string())
+    });
+    assert!((1..=5).contains(&left_s.await));
+    assert_eq!(touch("idle").await["ending"][0]["left_s"], 0);
+    get_in(&site, 1, "idle").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_need_no_token_to_outlast_restarts_and_a_dead_gate() {
+    let mut site = start(6, "", 3).await;
+    let users = Vec::from_iter((0..6).map(|nth| format!("user-{nth}")));
+    join_all(users.iter().map(|user| get_in(&site, 0, user))).await;
+    acquire(&site, 0, "first").await;
+    next_second().await;
+    acquire(&site, 0, "second").await;
+    let check_seated = async |site: &Site, gate| {
+        for user in &users {
+            assert_eq!(acquire(site, gate, user).await["state"], "seated");
+        }
+    };
+    for nth in 0..3 {
+        site.stop_gate(nth).await;
+        check_seated(&site, (nth + 1) % 3).await;
+        site.spawn_gate(nth);
+        site.wait_until_ready(nth).await;
+        site.wait_until_met().await;
+        check_seated(&site, nth).await;
+    }
+    site.wait_for_sum("queue_users", 2).await;
+    wait_for(&site, 1, json!({ "user": "second" }), ("ahead", 1.into())).await;
+    release(&site, 2, "user-0").await;
+    get_in(&site, 0, "first").await;
+    release(&site, 2, "first").await;
+    release(&site, 2, "second").await;
+    get_in(&site, 0, "user-0").await;
+
+    // The copies are a tenth of a second behind.
+    sleep(Duration::from_secs(1)).await;
+    let dead = site.busiest_gate().await;
+    site.kill_gate(dead);
+    check_seated(&site, (dead + 1) % 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn token_keeps_a_session_and_a_place_through_the_crash_of_a_lone_gate() {
+    let mut site = start(1, "", 1).await;
+    let seat = get_in(&site, 0, "in").await["token"].take();
+    let ticket = acquire(&site, 0, "first").await["token"].take();
+    // The lease file learns of the session with the next report.
+    sleep(Duration::from_secs(2)).await;
+    site.restart_with(0, |same| same).await;
+
+    // A token is worth nothing to another user.
+    let stolen = call(
+        &site,
+        0,
+        "Acquire",
+        json!({ "user": "late", "token": seat }),
+    )
+    .await;
+    assert_eq!(stolen["state"], "waiting");
+    let back = call(&site, 0, "Acquire", json!({ "user": "in", "token": seat })).await;
+    assert_eq!(back["state"], "seated");
+    let first = json!({ "user": "first", "token": ticket });
+    wait_for(&site, 0, first, ("ahead", 0.into())).await;
+
+    release(&site, 0, "in").await;
+    let used_up = call(&site, 0, "Acquire", json!({ "user": "in", "token": seat })).await;
+    assert_eq!(used_up["state"], "waiting");
+    get_in(&site, 0, "first").await;
+}
+
+/// Returns the value of an attribute of the waiting page.
+fn attribute(page: &Answer, name: &str) -> String {
+    let html = String::from_utf8_lossy(&page.body);
+    let (_, rest) = html.split_once(&format!(" {name}=\"")).expect(&html);
+    rest.split('"').next().unwrap().replace("&#38;", "&")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_page_needs_no_cookie_and_leads_only_to_the_portal() {
+    let site = start(1, "", 2).await;
+    get_in(&site, 0, "in").await;
+    let link = async |path: &str| {
+        let answer = call(
+            &site,
+            0,
+            "Acquire",
+            json!({ "user": "a", "return_path": path }),
+        )
+        .await;
+        let own = format!("http://127.0.0.1:{}", site.gate(0).port);
+        answer["wait_url"]
+            .as_str()
+            .unwrap()
+            .strip_prefix(&own)
+            .unwrap()
+            .to_owned()
+    };
+    let mut browser = User::new(site.gate(1).port);
+    let mut open = async |path: &str| {
+        let answer = browser.get(path, BROWSER).await.unwrap();
+        assert_eq!(answer.header("set-cookie"), "");
+        answer
+    };
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    wait_for(&site, 0, json!({ "user": "a" }), ("state", "paused".into())).await;
+    let long = format!("/cours?{}", "q=%C3%A9&".repeat(400));
+    for (path, back) in [
+        ("/cours?a=1&b=%2F", "/cours?a=1&b=%2F"),
+        (&long, &long),
+        (&long.repeat(3), "/"),
+        ("//evil.example/", "/"),
+        ("@evil.example/", "/"),
+        ("https://evil.example/", "/"),
+    ] {
+        let page = open(&link(path).await).await;
+        let poll = open(&attribute(&page, "data-ask")).await;
+        assert!(poll.body.starts_with(br#"{"state":"paused""#), "{poll:?}");
+        let to = open(&attribute(&page, "data-to")).await;
+        assert_eq!(to.header("location"), format!("{PORTAL}{back}"));
+    }
+    site.wait_for_sum("queue_users", 1).await;
+
+    // Leaving works by the link, and an open tab doesn't queue the user again.
+    let old = link("/").await;
+    let (page, mut tab) = (open(&old).await, User::new(site.gate(0).port));
+    let leave = attribute(&page, "action");
+    let left = tab.send(Method::POST, &leave, BROWSER, Bytes::new()).await;
+    for page in [
+        open(left.unwrap().header("location")).await,
+        open(&old).await,
+    ] {
+        assert_eq!(attribute(&page, "data-state"), "lost");
+    }
+    site.wait_for_sum("queue_users", 0).await;
+
+    // The old link follows the user to their new place.
+    let forged = link("/").await.replacen("return%2F", "return%2FA", 1);
+    let refused = open(&forged).await;
+    assert_eq!(open(refused.header("location")).await.status, 404);
+    site.cluster.run(&["pool", "open", POOL]);
+    release(&site, 1, "in").await;
+    get_in(&site, 1, "a").await;
+    assert!(
+        open(&old)
+            .await
+            .header("location")
+            .starts_with("/preau/return/")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: generates and compiles stubs"]
+async fn stubs_from_the_books_commands_make_the_three_calls() {
+    if !is_installed(&["protoc", "grpc_java_plugin", "protoc-gen-go-grpc", "javac"]) {
+        return;
+    }
+    let site = start(100, "", 1).await;
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let book = std::fs::read_to_string(root.join("docs/src/reference/protocol.md")).unwrap();
+    let (_, commands) = book.split_once("```sh\n").unwrap();
+    let (commands, _) = commands.split_once("```").unwrap();
+    let dir = site.cluster.file("");
+    std::os::unix::fs::symlink(root.join("proto"), dir.join("proto")).unwrap();
+    run(Command::new("bash")
+        .args(["-ec", commands])
+        .current_dir(&dir))
+    .unwrap();
+    let go = std::fs::read_to_string(dir.join("go/preauv1/session_grpc.pb.go")).unwrap();
+    assert!(go.contains("package preauv1") && go.contains("func NewSessionServiceClient("));
+
+    let follower = site.cluster.leader().await % 3 + 1;
+    let mut java = Command::new("bash");
+    java.arg(root.join("tests/interop/calls.sh"))
+        .arg(format!("127.0.0.1:{}", site.gate(0).api_port))
+        .arg(format!("portal-{SECRET}"))
+        .arg(site.cluster.address(follower))
+        .current_dir(&dir);
+    let said = tokio::task::spawn_blocking(move || run(&mut java));
+    let expected = [
+        "in: seated",
+        "ending: [stranger]",
+        "ending: [pupil, stranger]",
+        "INVALID_ARGUMENT user: 0 bytes given",
+        "UNAUTHENTICATED authorization: no secret given",
+        "reason: NO_SUCH_POOL",
+    ];
+    assert_eq!(said.await.unwrap().unwrap(), expected.join("\n"));
+}
