@@ -50,7 +50,7 @@ impl HealthAddress {
         let given = format!("{without_password:?}");
         let expected = "http://host:port/path or https://host/path, without a password";
         let uri = uri.ok_or_else(|| ConfigError::new(FIELD, given, expected))?;
-        let client = http_client(FIELD)?;
+        let client = http_client(FIELD, &uri)?;
         Ok(Some(Self { uri, client }))
     }
 

@@ -39,7 +39,7 @@ impl Upstream {
         if !is_http || uri.authority().is_none() || uri.path() != "/" || uri.query().is_some() {
             return Err(refuse());
         }
-        let client = http_client("upstream")?;
+        let client = http_client("upstream", &uri)?;
         let timeout = Duration::from_secs(config.limits.upstream_s.into());
         // The library's own request timeout would include the upload. `UpstreamTimer` doesn't.
         let mut policy = ProxyPolicy::new()
