@@ -24,14 +24,12 @@ impl TimeOfDay {
         }
     }
 
-    /// Parses `HH:MM` or `HH:MM:SS`.
+    /// Parses a time such as `9:00`, `9h00` or `09:00:30`.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut parts = text.split(':');
-        let hours = two_digits(parts.next()?, 23)?;
-        let minutes = two_digits(parts.next()?, 59)?;
-        let seconds = parts.next().map_or(Some(0), |s| two_digits(s, 59))?;
-        let seconds = hours * 3_600 + minutes * 60 + seconds;
-        parts.next().is_none().then_some(Self { seconds })
+        let time = input::time::of_day(text)?;
+        let parts = [time.hour(), time.minute(), time.second()].into_iter();
+        let seconds = parts.fold(0, |sum, part| sum * 60 + u32::from(part.unsigned_abs()));
+        Some(Self { seconds })
     }
 }
 
@@ -46,30 +44,28 @@ impl std::fmt::Display for TimeOfDay {
 }
 
 impl Offset {
-    /// Parses `+HH:MM` or `-HH:MM`, up to 14 hours either way.
+    /// Parses an offset such as `+02:00`, `-3h30` or `UTC+2`, up to 14 hours either way.
     pub fn parse(text: &str) -> Option<Self> {
-        let (sign, rest) = match text.split_at_checked(1)? {
+        let text = input::name::plain(text);
+        let (sign, rest) = match text.trim_start_matches("utc").split_at_checked(1)? {
             ("+", rest) => (1, rest),
             ("-", rest) => (-1, rest),
             _ => return None,
         };
-        let (hours, minutes) = rest.split_once(':')?;
-        let seconds = two_digits(hours, 14)? * 3_600 + two_digits(minutes, 59)? * 60;
-        (seconds <= 14 * 3_600).then_some(Self {
-            seconds: sign * i32::try_from(seconds).ok()?,
+        let time = TimeOfDay::parse(rest).or_else(|| TimeOfDay::parse(&format!("{rest}:00")))?;
+        (time.seconds <= 14 * 3_600 && time.seconds % 60 == 0).then_some(Self {
+            seconds: sign * i32::try_from(time.seconds).ok()?,
         })
     }
 }
 
-fn two_digits(text: &str, most: u32) -> Option<u32> {
-    let digits = text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
-    let number = digits.then(|| text.parse().ok()).flatten()?;
-    (number <= most).then_some(number)
-}
-
 impl<'de> Deserialize<'de> for TimeOfDay {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
+        let text = match toml::Value::deserialize(deserializer)? {
+            toml::Value::String(text) => text,
+            // TOML has times without quotes too.
+            other => other.to_string(),
+        };
         Self::parse(&text).ok_or_else(|| {
             serde::de::Error::custom(format!(
                 "{text:?} given, expected a time of the day such as \"09:00\" or \"09:00:30\""
@@ -98,16 +94,8 @@ mod tests {
         for text in ["00:00", "09:00", "09:00:30", "23:59:59"] {
             assert_eq!(TimeOfDay::parse(text).unwrap().to_string(), text);
         }
-        for text in [
-            "",
-            "9:00",
-            "24:00",
-            "09:60",
-            "09",
-            "09:00:00:00",
-            "+9:00",
-            "09:00 ",
-        ] {
+        assert_eq!(TimeOfDay::parse(" 9h05"), Some(TimeOfDay::of(32_700)));
+        for text in ["", "24:00", "09:60", "09", "09:00:00:00", "+9:00"] {
             assert_eq!(TimeOfDay::parse(text), None, "{text}");
         }
     }
@@ -116,7 +104,8 @@ mod tests {
     fn utc_offsets_parse_and_malformed_ones_are_refused() {
         assert_eq!(Offset::parse("+02:00").unwrap().seconds, 7_200);
         assert_eq!(Offset::parse("-03:30").unwrap().seconds, -12_600);
-        for text in ["", "02:00", "+2", "+15:00", "+14:01", "é2:00"] {
+        assert_eq!(Offset::parse("UTC+2"), Offset::parse("+02:00"));
+        for text in ["", "02:00", "+", "+15:00", "+14:01", "é2:00"] {
             assert_eq!(Offset::parse(text), None, "{text}");
         }
     }

@@ -165,8 +165,8 @@ fn scenario_errors_name_the_field_the_value_and_what_was_expected() {
         ),
         (
             "from = \"08:30\"",
-            "from = \"8h30\"",
-            "\"8h30\" given, expected a time of the day such as",
+            "from = \"8h60\"",
+            "\"8h60\" given, expected a time of the day such as",
         ),
         (
             "to = \"10:30\"",

@@ -1,5 +1,6 @@
 //! Reads certificates and keys from PEM files.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
@@ -8,6 +9,9 @@ use tokio_rustls::rustls::pki_types::pem::{Error as PemError, PemObject};
 use tokio_rustls::rustls::pki_types::{
     CertificateDer, CertificateRevocationListDer, PrivateKeyDer,
 };
+
+/// Largest PEM file, in bytes. The revocation lists of public authorities have tens of megabytes.
+const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// The PEM files of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +76,19 @@ pub fn private_key(field: &'static str, path: &Path) -> Result<PrivateKeyDer<'st
             )));
         }
     }
-    PrivateKeyDer::from_pem_file(path).map_err(|error| refuse(describe(&error)))
+    let key = pem(path).and_then(|pem| PrivateKeyDer::from_pem_slice(&pem));
+    key.map_err(|error| refuse(describe(&error)))
+}
+
+/// Reads a PEM file, in whatever encoding an editor has saved it.
+///
+/// # Errors
+/// If the file can't be read, or is too large.
+pub fn pem(path: &Path) -> Result<Vec<u8>, PemError> {
+    let bytes = File::open(path).and_then(|file| text_file::bytes(file, MAX_FILE_BYTES));
+    let bytes = bytes.map_err(PemError::Io)?;
+    // Remarks between the blocks may be in any encoding.
+    Ok(text_file::decode(&bytes).map_or(bytes, String::into_bytes))
 }
 
 pub(crate) fn revocation_lists(
@@ -94,7 +110,8 @@ fn several<T: PemObject>(
         why,
         expected,
     };
-    let items: Result<Vec<T>, PemError> = T::pem_file_iter(path).and_then(Iterator::collect);
+    let items: Result<Vec<T>, PemError> =
+        pem(path).and_then(|pem| T::pem_slice_iter(&pem).collect());
     match items {
         Ok(items) if items.is_empty() => Err(refuse(format!("no {what} in it"))),
         Ok(items) => Ok(items),

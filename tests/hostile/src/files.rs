@@ -1,12 +1,39 @@
 //! Files that operators write.
 
 use client::keys::Keys;
+use input::{date, days, echo, name, number, time};
 use quota::{Batch, Command, Configure, Reply, State};
 
-use crate::{said, text};
+use crate::said;
+
+fn decoded(data: &[u8]) -> Option<String> {
+    let text = text_file::decode(data);
+    text.inspect_err(|why| said(&why.to_string())).ok()
+}
+
+/// Gives each value of a file to every parser, and reads what they print again.
+fn values(text: &str) {
+    let zone = node::calendar::zone("Europe/Paris").expect("a built-in zone");
+    for value in text.split(['"', '=', '\n']).take(64) {
+        if let Some(whole) = number::whole(value) {
+            assert_eq!(number::whole(&number::for_toml(whole)), Some(whole));
+        }
+        if let Some(time) = time::of_day(value) {
+            assert_eq!(time::of_day(&time.to_string()), Some(time));
+        }
+        if let Ok(at) = date::moment(value, &zone) {
+            said(&date::in_words(at, &zone));
+        }
+        assert!(days::parse(value).is_none_or(|days| (1..128).contains(&days)));
+        assert!(time::duration_s(value).is_none_or(|seconds| seconds >= 0));
+        assert_eq!(name::find(value, ["a", value]), Some(value));
+        assert!(!number::split_list(value).is_empty());
+        assert!(!echo::value(value).contains(char::is_control));
+    }
+}
 
 pub fn settings(data: &[u8]) {
-    let Some(text) = text(data) else { return };
+    let Some(text) = &decoded(data) else { return };
     match preau::fuzzing::settings(text) {
         Ok(config) => assert_eq!(config.validate(), Ok(()), "accepted settings must be valid"),
         Err(why) => said(&why),
@@ -14,7 +41,8 @@ pub fn settings(data: &[u8]) {
 }
 
 pub fn budget(data: &[u8]) {
-    let Some(text) = text(data) else { return };
+    let Some(text) = &decoded(data) else { return };
+    values(text);
     if let Err(why) = preau::fuzzing::plan(text) {
         said(&why);
     }
@@ -46,7 +74,7 @@ fn configure(changes: Vec<api::v1::Change>) {
 }
 
 pub fn scenario(data: &[u8]) {
-    let Some(text) = text(data) else { return };
+    let Some(text) = &decoded(data) else { return };
     match sim::Scenario::parse(text) {
         Ok(scenario) => {
             assert!(!scenario.classes().is_empty());
@@ -61,7 +89,7 @@ pub fn scenario(data: &[u8]) {
 }
 
 pub fn keys(data: &[u8]) {
-    let Some(text) = text(data) else { return };
+    let Some(text) = &decoded(data) else { return };
     match Keys::parse(text) {
         Ok(keys) => crate::tokens::signs(&keys),
         Err(why) => said(&why.to_string()),

@@ -67,7 +67,7 @@ targets! {
     directory in directory, 60 changes: "A damaged or fabricated data directory.";
 }
 
-/// Returns the input as text if it is valid UTF-8. Préau reads no text file in another encoding.
+/// Returns the input as text if it is valid UTF-8.
 fn text(data: &[u8]) -> Option<&str> {
     std::str::from_utf8(data).ok()
 }

@@ -216,7 +216,7 @@ fn read(path: &Path) -> Result<String, KeysError> {
             bytes,
         });
     }
-    std::fs::read_to_string(path).map_err(unreadable)
+    text_file::read(path, MAX_FILE_BYTES).map_err(unreadable)
 }
 
 fn hash(text: &str) -> [u8; 32] {

@@ -6,17 +6,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// Largest logo, in bytes: a million users load it at the same time.
-const MAX_LOGO_BYTES: usize = 16_384;
+const MAX_LOGO_BYTES: u64 = 16_384;
 
 /// Reads a logo, and returns it as an address that contains the whole picture.
 pub fn read_logo(path: &Path) -> Result<String, String> {
-    let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-    if bytes.len() > MAX_LOGO_BYTES {
-        let given = bytes.len();
-        return Err(format!(
-            "{given} bytes given, expected at most {MAX_LOGO_BYTES}"
-        ));
-    }
+    let bytes = std::fs::File::open(path).and_then(|file| text_file::bytes(file, MAX_LOGO_BYTES));
+    let bytes = bytes.map_err(|error| error.to_string())?;
     // Browsers run no script of a picture that stands in `<img>`.
     let kind = match std::str::from_utf8(&bytes) {
         _ if bytes.starts_with(b"\x89PNG\r\n\x1a\n") => "png",

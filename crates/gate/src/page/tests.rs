@@ -318,7 +318,7 @@ fn errors_name_the_setting_and_what_is_expected() {
     assert!(picture(b"GIF89a").ends_with("logo: expected an SVG or PNG picture"));
     let large = picture(&[0; 20_000]);
     assert!(
-        large.ends_with("20000 bytes given, expected at most 16384"),
+        large.ends_with("the file is too large, expected at most 16 KiB"),
         "{large}"
     );
 }

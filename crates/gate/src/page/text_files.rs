@@ -1,7 +1,6 @@
 //! Fluent files with the texts that users read.
 
 use std::collections::BTreeSet;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use fluent_bundle::FluentResource;
@@ -97,18 +96,13 @@ pub fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, TextsError> {
 
 /// Reads a file.
 pub fn read(path: &Path) -> Result<String, TextsError> {
-    let mut text = String::new();
-    let file = std::fs::File::open(path);
-    file.and_then(|file| file.take(MAX_BYTES + 1).read_to_string(&mut text))
-        .map_err(|why| TextsError::Unreadable {
-            path: path.display().to_string(),
-            why,
-        })?;
-    if text.len() as u64 > MAX_BYTES {
+    text_file::read(path, MAX_BYTES).map_err(|why| {
         let (path, max) = (path.display().to_string(), format!("{MAX_BYTES} bytes"));
-        return Err(TextsError::TooMuch { path, max });
-    }
-    Ok(text)
+        match why.kind() {
+            std::io::ErrorKind::FileTooLarge => TextsError::TooMuch { path, max },
+            _ => TextsError::Unreadable { path, why },
+        }
+    })
 }
 
 /// Parses the content of a file.

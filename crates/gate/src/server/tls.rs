@@ -113,7 +113,8 @@ impl ResolvesServerCert for Certificate {
 
 fn read(https: &Https, [cert, key]: Fields) -> Result<Arc<CertifiedKey>, TlsError> {
     let certs = tls::certificates(cert, &https.cert)?;
-    let key = PrivateKeyDer::from_pem_file(&https.key).map_err(|why| tls::TlsError {
+    let parsed = tls::pem(&https.key).and_then(|pem| PrivateKeyDer::from_pem_slice(&pem));
+    let key = parsed.map_err(|why| tls::TlsError {
         field: key,
         path: https.key.clone(),
         why: why.to_string(),

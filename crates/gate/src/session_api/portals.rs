@@ -1,6 +1,5 @@
 //! Recognizes the portals that may call, by their secrets.
 
-use std::io::Read as _;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use axum::http::HeaderMap;
@@ -82,11 +81,10 @@ fn refusal(portal: &Portal, why: &str) -> ConfigError {
 }
 
 fn read_secret(portal: &Portal) -> Result<Digest, String> {
-    let (mut text, (min, max)) = (String::new(), SECRET_CHARS);
-    let file = std::fs::File::open(&portal.secret);
-    let read = file.and_then(|file| file.take(2 * max as u64).read_to_string(&mut text));
-    read.map_err(|error| error.to_string())?;
-    let secret = text.trim_start_matches('\u{feff}').trim();
+    let (min, max) = SECRET_CHARS;
+    let text = text_file::read_secret(&portal.secret, 4 * max as u64);
+    let text = text.map_err(|error| error.to_string())?;
+    let secret = text.trim();
     match secret.len() {
         length if length < min => Err(format!("only {length} characters")),
         length if length > max => Err("too long".into()),

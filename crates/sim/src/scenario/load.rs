@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use input::name::respell;
 use serde::Deserialize;
 
-use super::Scenario;
+use super::{Fault, Scenario};
 
 /// Largest file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -26,9 +27,9 @@ impl Scenario {
                 let parsed = if based {
                     Self::deserialize(toml::Value::Table(table)).map_err(|e| e.to_string())
                 } else {
-                    toml::from_str(&text).map_err(|e| e.to_string())
+                    input::toml::deserialize(&text)
                 };
-                let scenario = parsed.and_then(|s: Self| s.check().map(|()| s));
+                let scenario = parsed.and_then(Self::checked);
                 return scenario.map_err(|why| format!("{}: {}", path.display(), why.trim_end()));
             };
             let Some(name) = base.as_str() else {
@@ -53,26 +54,36 @@ impl Scenario {
     /// # Errors
     /// If the text is not a valid scenario. The message names the field.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let scenario: Self =
-            toml::from_str(text).map_err(|e| e.to_string().trim_end().to_owned())?;
-        scenario.check()?;
-        Ok(scenario)
+        input::toml::deserialize(text).and_then(Self::checked)
+    }
+
+    /// Spells the regions and classes in faults as the scenario does, then checks every value.
+    fn checked(mut self) -> Result<Self, String> {
+        let regions = self.region.iter().map(|region| region.name.as_str());
+        let classes = self.class.iter().map(|class| class.name.as_str());
+        for fault in &mut self.fault {
+            match fault {
+                Fault::RegionCutOff { region, .. }
+                | Fault::PortalSlows { region, .. }
+                | Fault::FrontEndsKilled { region, .. } => respell(region, regions.clone()),
+                Fault::ClassClosed { class, region, .. } => {
+                    respell(class, classes.clone());
+                    if let Some(region) = region {
+                        respell(region, regions.clone());
+                    }
+                }
+                Fault::LeaderLost { .. } | Fault::Capacity { .. } => {}
+            }
+        }
+        self.check().map(|()| self)
     }
 }
 
 fn read(path: &Path) -> Result<(toml::Table, String), String> {
-    use std::io::Read as _;
     let shown = path.display();
-    let mut text = String::new();
-    std::fs::File::open(path)
-        .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_string(&mut text))
-        .map_err(|e| format!("can't read {shown}: {e}"))?;
-    if text.len() as u64 > MAX_FILE_BYTES {
-        return Err(format!("{shown} is over {MAX_FILE_BYTES} bytes, the limit"));
-    }
-    let table = text
-        .parse::<toml::Table>()
-        .map_err(|e| format!("{shown}: {}", e.to_string().trim_end()))?;
+    let text = text_file::read(path, MAX_FILE_BYTES);
+    let text = text.map_err(|e| format!("can't read {shown}: {e}"))?;
+    let table = input::toml::deserialize(&text).map_err(|why| format!("{shown}: {why}"))?;
     Ok((table, text))
 }
 

@@ -99,8 +99,9 @@ fn read_secret(path: &Path) -> Result<Keys, IdentityError> {
     let (min, max) = SECRET_BYTES;
     let expected = format!("{min} to {max} bytes");
     let refuse = |why: String| refuse("identity.secret", path, why, &expected);
-    let text = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
-    let secret = text.trim_start_matches('\u{feff}').trim();
+    let text = text_file::read_secret(path, MAX_FILE_BYTES);
+    let text = text.map_err(|error| refuse(error.to_string()))?;
+    let secret = text.trim();
     if !(min..=max).contains(&secret.len()) {
         return Err(refuse(format!("{} bytes", secret.len())));
     }
@@ -110,14 +111,8 @@ fn read_secret(path: &Path) -> Result<Keys, IdentityError> {
 fn read_key_set(path: &Path) -> Result<Keys, IdentityError> {
     let expected = "a JSON Web Key Set of public keys (RSA, P-256, P-384 or Ed25519)";
     let refuse = |why: String| refuse("identity.jwks", path, why, expected);
-    let file = std::fs::metadata(path).map_err(|error| refuse(error.to_string()))?;
-    if file.len() > MAX_FILE_BYTES {
-        let why = format!("{} bytes, more than {MAX_FILE_BYTES}", file.len());
-        return Err(refuse(why));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
-    let text = text.trim_start_matches('\u{feff}');
-    let set: KeySet = serde_json::from_str(text).map_err(|error| refuse(error.to_string()))?;
+    let text = text_file::read(path, MAX_FILE_BYTES).map_err(|error| refuse(error.to_string()))?;
+    let set: KeySet = serde_json::from_str(&text).map_err(|error| refuse(error.to_string()))?;
     let usable = set.keys.into_iter().filter_map(|jwk| {
         let jwk = serde_json::from_value(jwk).ok().filter(is_for_signatures)?;
         algorithms(&jwk)?;
