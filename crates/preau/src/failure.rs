@@ -28,7 +28,7 @@ impl Failure {
     fn new(kind: Kind, message: impl Into<String>) -> Self {
         Self {
             kind,
-            message: message.into(),
+            message: input::echo::message(&message.into()),
             reason: None,
         }
     }
@@ -60,7 +60,7 @@ impl Failure {
     /// Adds a line that says what to do.
     #[must_use]
     pub fn hint(mut self, hint: &str) -> Self {
-        self.message += &format!("\nhint: {hint}");
+        self.message += &format!("\nhint: {}", input::echo::message(hint));
         self
     }
 
@@ -114,9 +114,8 @@ impl From<Status> for Failure {
                 // A message with advice of its own has it after a semicolon, or names a command.
                 let advises = message.contains("; ") || message.contains("preau ");
                 let failure = Self {
-                    kind: kind(row),
-                    message,
                     reason,
+                    ..Self::new(kind(row), message)
                 };
                 if advises {
                     failure

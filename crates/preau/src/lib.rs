@@ -2,14 +2,14 @@
 //!
 //! `cli.rs` lists the commands. The code of each is here:
 //!
-//! - `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of that name;
-//!   `config check` is in `serve/`.
+//! - `run`, `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of
+//!   that name; `config check` is in `serve/`.
 //! - `plan` and `completion` have a file of that name.
 //! - Every other command is in `commands/`.
 //!
 //! The commands share `cluster/` (calls to a cluster), `budget_file/` (files of pools and regions), `output/` (tables
 //! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a
-//! cluster.
+//! cluster. `flag_values/` and `toml_file.rs` read what operators type.
 
 mod bench;
 mod budget_file;
@@ -21,6 +21,7 @@ mod console;
 mod dev;
 mod diagnosis;
 mod failure;
+mod flag_values;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
@@ -43,10 +44,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;
 
 use clap::Parser as _;
+use clap::error::ErrorKind;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let cli = cli::Cli::parse();
+    let cli = match cli::Cli::try_parse() {
+        Ok(cli) => cli,
+        Err(error) => return refuse(&error),
+    };
     // A panic must not take the end of the log with it.
     match catch_unwind(AssertUnwindSafe(|| cli.run())) {
         Ok(Ok(())) => {
@@ -59,4 +64,13 @@ pub fn main() -> ExitCode {
             resume_unwind(panic)
         }
     }
+}
+
+/// Prints the help, or an error in the flags. Clap itself would repeat a value as it is.
+fn refuse(error: &clap::Error) -> ExitCode {
+    if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        error.exit();
+    }
+    log::finish(&input::echo::message(&error.to_string()));
+    ExitCode::from(2)
 }

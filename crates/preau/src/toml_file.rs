@@ -1,51 +1,42 @@
 //! Reads TOML files. Each error names the line, the field, the value given and what was expected.
 
-use std::collections::HashSet;
-use std::io::Read as _;
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+use std::fs::File;
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 
+use input::{echo, name, number};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::failure::Failure;
-use crate::output::bytes;
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
-/// Errors show at most this many characters of a value.
-const MAX_SHOWN_CHARS: usize = 140;
 
 /// Reads the file at `path`, or stdin if it is `-`, and parses it. Without a path, parses an empty text.
 pub fn load<T>(
     path: Option<&str>,
     parse: impl FnOnce(&str) -> Result<T, String>,
 ) -> Result<T, Failure> {
-    let (name, text) = match path {
-        None => ("configuration", String::new()),
-        Some("-") => ("stdin", read("stdin", std::io::stdin().lock())?),
-        Some(path) => {
-            let file = std::fs::File::open(path).map_err(|e| cannot_read(path, &e))?;
-            (path, read(path, file)?)
-        }
+    let read = |file: &mut dyn std::io::Read| text_file::bytes(file, MAX_FILE_BYTES);
+    let (name, bytes) = match path {
+        None => ("configuration", Ok(Vec::new())),
+        Some("-") => ("stdin", read(&mut std::io::stdin().lock())),
+        Some(path) => (path, File::open(path).and_then(|mut file| read(&mut file))),
     };
+    let text = bytes.and_then(|bytes| text_file::decode(&bytes));
+    let text = text.map_err(|error| Failure::usage(format!("can't read {name}: {error}")))?;
     parse(&text).map_err(|why| Failure::usage(format!("{name}: {why}")))
 }
 
-fn read(name: &str, file: impl std::io::Read) -> Result<String, Failure> {
-    let mut text = String::new();
-    file.take(MAX_FILE_BYTES + 1)
-        .read_to_string(&mut text)
-        .map_err(|e| cannot_read(name, &e))?;
-    if text.len() as u64 > MAX_FILE_BYTES {
-        let most = bytes(MAX_FILE_BYTES);
-        return Err(Failure::usage(format!(
-            "{name}: the file is too large, expected at most {most}"
-        )));
+/// Returns a whole number, also one in quotes such as `"1 000"`.
+pub fn whole(value: &DeValue<'_>) -> Option<u64> {
+    match value {
+        DeValue::Integer(int) => u64::from_str_radix(int.as_str(), int.radix()).ok(),
+        DeValue::String(text) => number::whole(text),
+        _ => None,
     }
-    Ok(text)
-}
-
-fn cannot_read(name: &str, error: &std::io::Error) -> Failure {
-    Failure::usage(format!("can't read {name}: {error}"))
 }
 
 /// A TOML table. Take its fields one by one, then call [`TomlTable::finish`], which refuses unknown fields.
@@ -57,6 +48,8 @@ pub struct TomlTable<'i> {
     name: String,
     table: DeTable<'i>,
     known: Vec<&'static str>,
+    /// How values were read that have another reading. All tables of a file share them.
+    notes: Rc<RefCell<Vec<String>>>,
 }
 
 impl<'i> TomlTable<'i> {
@@ -65,17 +58,26 @@ impl<'i> TomlTable<'i> {
     /// # Errors
     /// Where the text is not TOML.
     pub fn parse(text: &'i str) -> Result<Self, String> {
-        let table = DeTable::parse(text).map_err(|e| e.to_string().trim_end().to_owned())?;
-        Ok(Self::new(text, String::new(), table.into_inner()))
+        Ok(Self {
+            text,
+            name: String::new(),
+            table: input::toml::parse(text)?.into_inner(),
+            known: Vec::new(),
+            notes: Rc::default(),
+        })
     }
 
-    fn new(text: &'i str, name: String, table: DeTable<'i>) -> Self {
-        Self {
-            text,
-            name,
-            table,
-            known: Vec::new(),
-        }
+    /// Notes how a field was read.
+    pub fn note(&self, field: &str, reading: &str) {
+        let note = format!("{}: {reading}", self.path(field));
+        self.notes.borrow_mut().push(note);
+    }
+
+    /// Takes the notes of the whole file.
+    pub fn take_notes(&self) -> Vec<String> {
+        let mut notes = self.notes.take();
+        notes.dedup();
+        notes
     }
 
     /// Sets the table's name in errors.
@@ -90,7 +92,15 @@ impl<'i> TomlTable<'i> {
 
     /// Returns the error for a field that must be set.
     pub fn missing(&self, field: &str, expected: &str) -> String {
-        self.invalid(field, "nothing", expected)
+        let error = self.invalid(field, "nothing", expected);
+        let mut keys = self.table.keys();
+        match keys.find(|key| !name::suggestion(key.get_ref(), [field]).is_empty()) {
+            Some(key) => {
+                let (line, key) = (self.line(key.span().start), echo::value(key.get_ref()));
+                format!("{error}; line {line} has {key}, did you mean {field}?")
+            }
+            None => error,
+        }
     }
 
     /// Returns the error for a second `what` of the same name.
@@ -100,15 +110,10 @@ impl<'i> TomlTable<'i> {
     }
 
     fn invalid_value(&self, field: &str, value: &Spanned<DeValue<'_>>, expected: &str) -> String {
-        let source: String = self.text[value.span()]
-            .chars()
-            .take(MAX_SHOWN_CHARS)
-            .collect();
         let given = match value.get_ref() {
             DeValue::Table(_) => "a table".to_owned(),
             DeValue::Array(_) => "an array".to_owned(),
-            _ if source.len() < value.span().len() => format!("{source}…"),
-            _ => source,
+            _ => echo::value(&self.text[value.span()]),
         };
         let line = self.line(value.span().start);
         format!("line {line}: {}", self.invalid(field, &given, expected))
@@ -145,13 +150,12 @@ impl<'i> TomlTable<'i> {
         let Some(value) = self.take(field) else {
             return Ok(None);
         };
-        let number = match value.get_ref() {
-            DeValue::Integer(int) => u64::from_str_radix(int.as_str(), int.radix()).ok(),
-            _ => None,
-        };
-        match number.filter(|number| range.contains(number)) {
+        match whole(value.get_ref()).filter(|number| range.contains(number)) {
             Some(number) => Ok(Some(number)),
-            None => Err(self.invalid_value(field, &value, &number_in(&range))),
+            None => {
+                let cure = number::cure(self.text[value.span()].trim_matches(['"', '\'']));
+                Err(self.invalid_value(field, &value, &(number_in(&range) + &cure)))
+            }
         }
     }
 
@@ -165,7 +169,10 @@ impl<'i> TomlTable<'i> {
         match self.table.get(field).map(Spanned::get_ref) {
             Some(DeValue::String(_)) => {
                 let expected = format!("{}, or {word:?}", number_in(&range));
-                self.parsed(field, &expected, |text| (text == word).then_some(number))
+                self.parsed(field, &expected, |text| match name::plain(text) == word {
+                    true => Some(number),
+                    false => number::whole(text).filter(|number| range.contains(number)),
+                })
             }
             _ => self.number(field, range),
         }
@@ -185,16 +192,13 @@ impl<'i> TomlTable<'i> {
     /// Takes the name of a pool, region, holder, class or calendar entry, which must be set.
     pub fn required_name(&mut self) -> Result<String, String> {
         let most = quota::limits::MAX_NAME_BYTES;
-        let expected =
-            format!("1 to {most} bytes of printable text without white space at either end");
+        let expected = format!("1 to {most} bytes of printable text");
         let Some(value) = self.take("name") else {
             return Err(self.missing("name", &expected));
         };
         match value.get_ref() {
             DeValue::String(name)
-                if (1..=most).contains(&name.len())
-                    && name.trim() == name
-                    && !name.chars().any(char::is_control) =>
+                if (1..=most).contains(&name.len()) && !name.chars().any(char::is_control) =>
             {
                 Ok(name.to_string())
             }
@@ -253,12 +257,51 @@ impl<'i> TomlTable<'i> {
         };
         let parsed = match value.get_ref() {
             DeValue::String(text) => parse(text),
+            // TOML has dates and times without quotes too.
+            DeValue::Datetime(_) => parse(&self.text[value.span()]),
             _ => None,
         };
         match parsed {
             Some(parsed) => Ok(Some(parsed)),
             None => Err(self.invalid_value(field, &value, expected)),
         }
+    }
+
+    /// Like [`TomlTable::parsed`], but also takes a list of texts, and joins them by commas.
+    pub fn parsed_list<T>(
+        &mut self,
+        field: &'static str,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<Option<T>, String> {
+        if let Some(value) = self.table.get_mut(field).map(Spanned::get_mut)
+            && let DeValue::Array(items) = value
+            && let Some(texts) = items
+                .iter()
+                .map(|it| it.get_ref().as_str())
+                .collect::<Option<Vec<_>>>()
+        {
+            *value = DeValue::String(texts.join(",").into());
+        }
+        self.parsed(field, expected, parse)
+    }
+
+    /// Takes one of the `known` names, in any spelling, and returns its position.
+    pub fn one_of(
+        &mut self,
+        field: &'static str,
+        expected: &str,
+        known: &[&str],
+    ) -> Result<Option<usize>, String> {
+        let mut near = String::new();
+        let found = self.parsed(field, expected, |given| {
+            let meant = name::find(given, known.iter().copied());
+            if meant.is_none() {
+                near = name::suggestion(given, known.iter().copied());
+            }
+            known.iter().position(|name| Some(*name) == meant)
+        });
+        found.map_err(|error| error + &near)
     }
 
     /// Takes `true` or `false`; `false` is the default.
@@ -321,11 +364,18 @@ impl<'i> TomlTable<'i> {
         take: impl Fn(&mut TomlTable<'i>) -> Result<T, String>,
         name: impl Fn(&T) -> &str,
     ) -> Result<Vec<T>, String> {
-        let (mut names, mut all) = (HashSet::new(), Vec::new());
+        let (mut names, mut spellings, mut all) = (HashSet::new(), HashMap::new(), Vec::new());
         for mut table in self.tables(field, max)? {
             let one = take(&mut table)?;
             if !names.insert(name(&one).to_owned()) {
                 return Err(table.duplicate(name(&one), what));
+            }
+            // Stored names may differ only by case, so a file may have both.
+            if let Some(other) = spellings.insert(name::key(name(&one)), name(&one).to_owned()) {
+                table.note(
+                    "name",
+                    &format!("a second {what} beside {other:?}; did you mean it?"),
+                );
             }
             table.finish()?;
             all.push(one);
@@ -335,7 +385,13 @@ impl<'i> TomlTable<'i> {
 
     fn child(&self, name: &str, value: Spanned<DeValue<'i>>) -> Option<TomlTable<'i>> {
         match value.into_inner() {
-            DeValue::Table(table) => Some(Self::new(self.text, self.path(name), table)),
+            DeValue::Table(table) => Some(Self {
+                text: self.text,
+                name: self.path(name),
+                table,
+                known: Vec::new(),
+                notes: Rc::clone(&self.notes),
+            }),
             _ => None,
         }
     }
@@ -346,10 +402,11 @@ impl<'i> TomlTable<'i> {
             return Ok(());
         };
         Err(format!(
-            "line {}: {}: unknown field; expected one of {}",
+            "line {}: {}: unknown field; expected one of {}{}",
             self.line(key.span().start),
-            self.path(key.get_ref()),
-            self.known.join(", ")
+            self.path(&echo::value(key.get_ref())),
+            self.known.join(", "),
+            name::suggestion(key.get_ref(), self.known.iter().copied())
         ))
     }
 

@@ -139,7 +139,7 @@ fn an_apply_that_fails_changes_nothing() {
         .failed(1);
     assert!(err.contains("region \"a\" of pool \"ent\" can't be removed: front-ends hold 5 of its slots\nhint: Set its nominal and ceiling to 0"), "{err}");
     let err = cluster
-        .run_with(&["apply", "-f", "-", "--prune"], "")
+        .run_with(&["apply", "-f", "-", "--prune", "--allow-empty"], "")
         .failed(1);
     assert!(
         err.contains(
@@ -206,7 +206,7 @@ fn pools_and_regions_are_set_by_flags_and_wrong_values_are_refused() {
             "pool \"ent\": the nominals of its regions add up to 60, over its capacity of 59 [NOMINALS_OVER_CAPACITY]",
         ),
         (
-            &["pool", "set", " x", "--capacity", "1"],
+            &["pool", "set", "x\ty", "--capacity", "1"],
             1,
             "[INVALID_FIELD]",
         ),

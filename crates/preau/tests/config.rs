@@ -90,8 +90,8 @@ fn each_error_names_field_value_and_what_was_expected() {
             "node_id: \"-1\" given, expected a whole number",
         ),
         (
-            "node_id = \"1\"\ndata_dir = \"d\"".into(),
-            "line 1: node_id: \"1\" given, expected a whole number",
+            "node_id = \"one\"\ndata_dir = \"d\"".into(),
+            "node_id: \"one\" given, expected a whole number",
         ),
         (
             "node_id = 1.0\ndata_dir = \"d\"".into(),

@@ -236,6 +236,14 @@ fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
         (&json!(7), &json!(7))
     );
 
+    for (typed, slots) in [("1\u{202f}200", 1_200), ("1.300", 1_300), (" 1,400", 1_400)] {
+        console.post("/api/change", &order(json!({ "capacity": typed }), 0));
+        let show = ["region", "show", "ent", "normandie"];
+        assert_eq!(console.cluster.json(&show)["ceiling"], slots);
+    }
+    let unreadable = console.post("/api/change", &order(json!({ "capacity": "2.5" }), 0));
+    assert_eq!(unreadable.status, 422, "{}", unreadable.body);
+
     let too_much = json!({ "capacity": 1_000_000_000_001_u64 });
     let refused = console.post("/api/change", &order(too_much, 0));
     assert_eq!(refused.status, 400, "{}", refused.body);

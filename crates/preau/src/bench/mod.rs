@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 
 use crate::cluster;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::local::children::Children;
 use crate::local::leader::Leaders;
 use crate::local::{Home, Ports};
@@ -72,33 +73,33 @@ Examples:
 struct Lease {
     /// Number of concurrent holders.
     #[arg(long, value_name = "N", default_value_t = 64,
-          value_parser = clap::value_parser!(u32).range(1..=100_000))]
+          value_parser = whole::<u32>(1..=100_000))]
     holders: u32,
     /// Length of the measurement, in seconds.
     #[arg(long, value_name = "S", default_value_t = 10,
-          value_parser = clap::value_parser!(u32).range(1..=86_400))]
+          value_parser = whole::<u32>(1..=86_400))]
     seconds: u32,
     /// Nodes of an existing cluster, comma separated, each host:port. The command creates a pool
     /// `bench` there, and removes it at the end.
     #[arg(long, value_name = "ADDR,…", value_delimiter = ',', conflicts_with_all = ["data", "group_commands"])]
     nodes: Vec<String>,
     /// Report waiting users with each renewal. They arrived in up to this many different seconds.
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=128))]
+    #[arg(long, value_name = "SECONDS", value_parser = whole::<u32>(1..=128))]
     report: Option<u32>,
     /// Number of connections to the cluster. Default: one for every 64 holders, up to 16.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
+    #[arg(long, value_name = "N", value_parser = whole::<u8>(1..=64))]
     connections: Option<u8>,
     /// Average number of slots that a holder wants.
     #[arg(long, value_name = "N", default_value_t = 100,
-          value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+          value_parser = whole::<u64>(1..=1_000_000))]
     slots: u64,
     /// Time to live of the leases, in milliseconds.
     #[arg(long, value_name = "MS", default_value_t = 10_000,
-          value_parser = clap::value_parser!(u64).range(1_000..=3_600_000))]
+          value_parser = whole::<u64>(1_000..=3_600_000))]
     ttl_ms: u64,
     /// Maximum commands that a node of the command's own cluster puts into one log entry; 1 turns
     /// grouping off.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_096))]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>(1..=4_096))]
     group_commands: Option<u32>,
     /// Write every request and its answer to this file, as one JSON object per line.
     #[arg(long, value_name = "FILE")]

@@ -23,7 +23,9 @@ pub fn role_name(role: Role) -> &'static str {
 
 /// Returns the role with this name.
 pub fn parse_role(name: &str) -> Option<Role> {
-    let found = ROLES.iter().find(|(known, _)| *known == name);
+    let found = ROLES
+        .iter()
+        .find(|(known, _)| *known == input::name::key(name));
     found.map(|(_, role)| *role)
 }
 
@@ -32,9 +34,10 @@ pub fn take(table: &mut TomlTable<'_>) -> Result<AccessEntry, String> {
     let expected = format!("1 to {MAX_CALLER_BYTES} bytes without white space");
     let name = table
         .parsed("name", &expected, |name| {
+            let name = input::name::of_caller(name);
             let is_valid = (1..=MAX_CALLER_BYTES).contains(&name.len())
                 && !name.contains(|c: char| c.is_whitespace() || c.is_control());
-            is_valid.then(|| name.to_owned())
+            is_valid.then_some(name)
         })?
         .ok_or_else(|| table.missing("name", &expected))?;
     table.set_name(format!("access {name:?}"));

@@ -7,6 +7,7 @@ use quota::limits::{MAX_ACCESS, MAX_POOLS};
 use super::access;
 use super::pool::Pool;
 use crate::failure::Failure;
+use crate::output::note;
 use crate::toml_file::{self, TomlTable};
 
 /// The pools and roles of a file, in its order.
@@ -15,12 +16,19 @@ pub struct Budget {
     pub pools: Vec<Pool>,
     /// Who has which role. If the file has none, `preau apply` leaves them alone.
     pub access: Vec<AccessEntry>,
+    /// How values were read that have another reading.
+    notes: Vec<String>,
 }
 
 impl Budget {
     /// Reads the file at `path`, or stdin if it is `-`.
     pub fn read(path: &str) -> Result<Self, Failure> {
-        toml_file::load(Some(path), Self::parse)
+        toml_file::load(Some(path), Self::parse).inspect(Self::print_notes)
+    }
+
+    /// Prints how values were read that have another reading.
+    pub fn print_notes(&self) {
+        self.notes.iter().for_each(|text| note(text));
     }
 
     /// Parses the text of a file.
@@ -32,8 +40,13 @@ impl Budget {
         let pools = file.named_tables(("pool", MAX_POOLS), "pool", Pool::take, |it| &it.name)?;
         let tables = ("access", MAX_ACCESS);
         let access = file.named_tables(tables, "caller", access::take, |it| &it.name)?;
+        let notes = file.take_notes();
         file.finish()?;
-        Ok(Self { pools, access })
+        Ok(Self {
+            pools,
+            access,
+            notes,
+        })
     }
 
     /// Returns the changes that create every pool of the file, without its roles.

@@ -2,13 +2,11 @@
 
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
-use jiff::Timestamp;
-use jiff::civil::DateTime;
+use input::date;
 use node::calendar::{DEFAULT_ZONE, zone};
 use quota::limits::{MAX_CALENDAR, MAX_REASON_BYTES, MAX_SLOTS};
 
 use super::region::{Region, ZONE_EXPECTED, zone_name};
-use crate::output::calendar::DAYS;
 use crate::toml_file::TomlTable;
 
 const AT_EXPECTED: &str = "a date and time, such as \"2027-04-06 08:45\"";
@@ -56,13 +54,12 @@ fn take_entry(
     rules: &v1::Rules,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
     let name = table.required_name()?;
-    let region = table.parsed("region", "a region of this pool in the file", |name| {
-        regions.iter().find(|region| region.name == name)
-    })?;
-    let class = table.parsed("class", "a class of this pool in the file", |name| {
-        let mut classes = rules.classes.iter();
-        classes.find(|class| class.name == name)
-    })?;
+    let names: Vec<&str> = regions.iter().map(|it| it.name.as_str()).collect();
+    let region = table.one_of("region", "a region of this pool in the file", &names)?;
+    let region = region.map(|at| &regions[at]);
+    let names: Vec<&str> = rules.classes.iter().map(|it| it.name.as_str()).collect();
+    let class = table.one_of("class", "a class of this pool in the file", &names)?;
+    let class = class.map(|at| &rules.classes[at]);
     let for_each = table.flag("for_each_region")?;
     if for_each && region.is_some() {
         return Err(table.invalid("for_each_region", "true", "either this or region, not both"));
@@ -88,10 +85,7 @@ fn take_entry(
                 let zone = [zone.as_str(), region_zone]
                     .into_iter()
                     .find(|zone| !zone.is_empty());
-                let unix_s = unix_time(at, zone.unwrap_or(DEFAULT_ZONE));
-                When::AtUnixS(
-                    unix_s.ok_or_else(|| table.invalid("at", &format!("{at:?}"), AT_EXPECTED))?,
-                )
+                When::AtUnixS(read_date(table, at, zone.unwrap_or(DEFAULT_ZONE))?)
             }
             LocalTime::Weekly { days, minute } => When::Weekly(v1::Weekly {
                 days: *days,
@@ -110,9 +104,20 @@ fn take_entry(
     targets.into_iter().map(entry).collect()
 }
 
+/// Parses `at` into Unix time. Notes a date such as `06/04/2027` in words.
+fn read_date(table: &TomlTable<'_>, at: &str, zone_name: &str) -> Result<i64, String> {
+    let refuse = |cure| table.invalid("at", &format!("{at:?}"), &format!("{AT_EXPECTED}{cure}"));
+    let zone = zone(zone_name).ok_or_else(|| refuse(date::Cure::default()))?;
+    let time = date::moment(at, &zone).map_err(refuse)?;
+    if !date::is_iso(at) {
+        table.note("at", &format!("{at:?} is {}", date::in_words(time, &zone)));
+    }
+    Ok(time.as_second())
+}
+
 fn take_time(table: &mut TomlTable<'_>) -> Result<LocalTime, String> {
     let at = table.text("at", 64)?;
-    let days = table.parsed("days", DAYS_EXPECTED, parse_days)?;
+    let days = table.parsed_list("days", DAYS_EXPECTED, input::days::parse)?;
     let minute = table.parsed("time", TIME_EXPECTED, parse_minute)?;
     match (at, days, minute) {
         (Some(at), None, None) => Ok(LocalTime::Once(at)),
@@ -132,9 +137,7 @@ fn take_time(table: &mut TomlTable<'_>) -> Result<LocalTime, String> {
 
 fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, String> {
     let expected = format!("one of {}", ACTIONS.join(", "));
-    let action = table.parsed("action", &expected, |name| {
-        ACTIONS.into_iter().find(|known| *known == name)
-    })?;
+    let action = table.one_of("action", &expected, &ACTIONS)?;
     let action = action.ok_or_else(|| table.missing("action", &expected))?;
     let mut reason = || {
         let reason = table.text("reason", MAX_REASON_BYTES)?;
@@ -142,7 +145,7 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
             .filter(|reason| !reason.is_empty())
             .ok_or_else(|| table.missing("reason", "a message that tells users why"))
     };
-    Ok(match action {
+    Ok(match ACTIONS[action] {
         "close" => Action::Close(v1::CloseAction { reason: reason()? }),
         "pause" => Action::Pause(v1::PauseAction { reason: reason()? }),
         "resume" => Action::Resume(v1::ResumeAction {}),
@@ -155,45 +158,10 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
     })
 }
 
-/// Parses days such as `mon-fri` into one bit each, from Monday.
-pub fn parse_days(text: &str) -> Option<u32> {
-    let day = |name: &str| DAYS.iter().position(|known| *known == name);
-    let mut days = 0;
-    for part in text.split(',').map(str::trim) {
-        match part.split_once('-') {
-            Some((from, to)) => {
-                let (from, to) = (day(from)?, day(to)?);
-                for day in (from <= to).then_some(from..=to)? {
-                    days |= 1 << day;
-                }
-            }
-            None => days |= 1 << day(part)?,
-        }
-    }
-    Some(days)
-}
-
-/// Parses a time such as `08:45` into a minute of the day.
+/// Parses a time such as `08:45` or `8h45` into a minute of the day.
 pub fn parse_minute(text: &str) -> Option<u32> {
-    let (hour, minute) = text.split_once(':')?;
-    let number = |text: &str, most: u32| {
-        let digits = text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
-        text.parse().ok().filter(|&n: &u32| digits && n <= most)
-    };
-    Some(number(hour, 23)? * 60 + number(minute, 59)?)
-}
-
-/// Parses a date and time of a zone into Unix time. A text with its own offset ignores the zone.
-pub fn unix_time(text: &str, zone_name: &str) -> Option<i64> {
-    if let Ok(absolute) = text.parse::<Timestamp>() {
-        return Some(absolute.as_second());
-    }
-    let at: DateTime = text.parse().ok()?;
-    let at = zone(zone_name)?
-        .to_ambiguous_timestamp(at)
-        .compatible()
-        .ok()?;
-    Some(at.as_second())
+    let time = input::time::of_day(text).filter(|time| time.second() == 0)?;
+    u32::try_from(i32::from(time.hour()) * 60 + i32::from(time.minute())).ok()
 }
 
 #[cfg(test)]
@@ -202,49 +170,23 @@ mod tests {
     use crate::output::calendar::{days_text, local_time};
 
     #[test]
-    fn days_and_times_are_printed_as_they_are_parsed() {
-        for (text, expected) in [
-            ("mon-fri", Some(0b001_1111)),
-            ("mon-sun", Some(0b111_1111)),
-            ("wed,sat,sun", Some(0b110_0100)),
-            ("mon", Some(1)),
-            ("mon,tue", Some(3)),
-            ("", None),
-            ("fri-mon", None),
-            ("Mon", None),
-            ("mon-", None),
-        ] {
-            assert_eq!(parse_days(text), expected, "{text}");
-            if let Some(days) = expected {
-                assert_eq!(days_text(days), text);
-            }
+    fn days_and_dates_are_parsed_as_they_are_printed() {
+        for days in 1..128 {
+            assert_eq!(input::days::parse(&days_text(days)), Some(days));
         }
-        for (text, expected) in [
-            ("08:45", Some(525)),
-            ("00:00", Some(0)),
-            ("23:59", Some(1_439)),
-            ("24:00", None),
-            ("8:45", None),
-            ("08:60", None),
-            ("+8:45", None),
-            ("0845", None),
-        ] {
-            assert_eq!(parse_minute(text), expected, "{text}");
+        let table = TomlTable::parse("").unwrap();
+        let paris = read_date(&table, "2027-04-06 08:45", "Europe/Paris").unwrap();
+        let text = local_time(paris, "Indian/Reunion");
+        assert_eq!(text, "Tue 2027-04-06 10:45:00 Indian/Reunion");
+        for same in [&text, "2027-04-06T06:45:00Z", "2027-04-06T06:45"] {
+            assert_eq!(read_date(&table, same, "UTC"), Ok(paris));
         }
     }
 
     #[test]
-    fn a_date_and_time_is_local_to_its_zone() {
-        let paris = unix_time("2027-04-06 08:45", "Europe/Paris");
-        assert_eq!(paris, unix_time("2027-04-06T06:45:00Z", "Indian/Reunion"));
-        assert_eq!(
-            unix_time("2027-04-06T08:45:10", "UTC"),
-            unix_time("2027-04-06T10:45:10", "Europe/Paris")
-        );
-        for wrong in ["", "tomorrow", "2027-13-01 08:45"] {
-            assert_eq!(unix_time(wrong, "Europe/Paris"), None, "{wrong}");
-        }
-        let text = local_time(paris.unwrap_or_default(), "Indian/Reunion");
-        assert_eq!(text, "Tue 2027-04-06 10:45:00 Indian/Reunion");
+    fn a_weekly_time_has_whole_minutes() {
+        assert_eq!(parse_minute("23:59"), Some(1_439));
+        assert_eq!(parse_minute("8:45:00"), Some(525));
+        assert_eq!(parse_minute("8:45:30"), None);
     }
 }

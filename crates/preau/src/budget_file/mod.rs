@@ -11,6 +11,7 @@ mod pool;
 pub mod portal;
 mod region;
 pub mod rules;
+mod spelling;
 pub mod values;
 
 #[cfg(test)]
@@ -18,4 +19,4 @@ mod tests;
 
 pub use budget::Budget;
 pub use pool::Pool;
-pub use region::{Region, Terms, option_values};
+pub use region::{Region, Terms, option_values, zone_name};

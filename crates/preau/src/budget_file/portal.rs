@@ -40,10 +40,10 @@ pub fn values(portal: &PortalSettings) -> Values {
 
 /// Parses the value of a flag.
 pub fn parse_slots(text: &str) -> Result<FixedSlots, String> {
-    let slots = match text {
+    let slots = match input::name::plain(text).as_str() {
         AUTO => return Ok(FixedSlots(None)),
         ALL => Some(MAX_SLOTS),
-        _ => text.parse().ok(),
+        _ => input::number::whole(text),
     };
     match slots {
         Some(1..=MAX_SLOTS) => Ok(FixedSlots(slots)),

@@ -232,5 +232,10 @@ pub fn option_values(option: Option<v1::RegionOption>) -> Values {
 
 /// Returns the name if it is that of a time zone.
 pub fn zone_name(name: &str) -> Option<String> {
-    node::calendar::zone(name).map(|_| name.to_owned())
+    if node::calendar::zone(name).is_some() {
+        return Some(name.to_owned());
+    }
+    // `Indian/Réunion` has no accent in the database.
+    let zone = node::calendar::zone(&input::name::plain(name))?;
+    zone.iana_name().map(str::to_owned)
 }

@@ -2,6 +2,8 @@
 
 use api::v1;
 use api::v1::ClassPriority;
+use input::name::plain;
+use input::number::{split_list, whole};
 use quota::limits::{
     DEFAULT_PRIORITY_AFTER_S, MAX_CLASSES, MAX_NAME_BYTES, MAX_WEIGHT, PRIORITY_AFTER_S,
     RECLAIM_AFTER_S, SESSION_S,
@@ -56,7 +58,7 @@ pub fn take(table: &mut TomlTable<'_>) -> Result<v1::Rules, String> {
     let reclaim = table.parsed("reclaim", "\"wait\" or \"shorten\"", |name| {
         [v1::Reclaim::Wait, v1::Reclaim::Shorten]
             .into_iter()
-            .find(|reclaim| reclaim_name(*reclaim) == name)
+            .find(|reclaim| reclaim_name(*reclaim) == plain(name))
     })?;
     rules.set_reclaim(reclaim.unwrap_or(v1::Reclaim::Wait));
     let reclaim_after = table.number("reclaim_after_s", 1..=MAX_RECLAIM_AFTER_S.into())?;
@@ -183,12 +185,12 @@ fn parse_priority(name: &str) -> Option<ClassPriority> {
         ClassPriority::Last,
     ]
     .into_iter()
-    .find(|priority| priority_name(*priority) == name)
+    .find(|priority| priority_name(*priority) == plain(name))
 }
 
 /// Parses a class in a flag: `NAME[,weight=N][,priority=first|normal|last]`.
 pub fn parse_class(text: &str) -> Result<v1::Class, String> {
-    let mut parts = text.split(',');
+    let mut parts = split_list(text).into_iter();
     let name = parts.next().unwrap_or_default();
     if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
         return Err(format!(
@@ -202,7 +204,7 @@ pub fn parse_class(text: &str) -> Result<v1::Class, String> {
     };
     for part in parts {
         let weight = part.strip_prefix("weight=");
-        let weight = weight.and_then(|weight| weight.parse().ok());
+        let weight = weight.and_then(|weight| u32::try_from(whole(weight)?).ok());
         let priority = part.strip_prefix("priority=").and_then(parse_priority);
         match (weight, priority) {
             (Some(weight @ 1..=MAX_WEIGHT), _) => class.weight = Some(weight),

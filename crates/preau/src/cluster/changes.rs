@@ -1,4 +1,4 @@
-//! Changes to pools and regions.
+//! Changes to a cluster: its founding, and its pools and regions.
 
 use api::status::Reason;
 use api::v1;
@@ -6,7 +6,7 @@ use api::v1::change::Change;
 use serde::Serialize;
 
 use super::connection::Cluster;
-use super::services::{budget, request_id};
+use super::services::{budget, cluster, request_id};
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
@@ -27,6 +27,15 @@ pub struct Changed {
 }
 
 impl Cluster {
+    /// Founds a cluster.
+    pub async fn init(&self, request: v1::InitRequest) -> Result<(), Failure> {
+        let founded = self.call(|channel| {
+            let request = request.clone();
+            async move { cluster(channel).init(request).await }
+        });
+        founded.await.map(drop)
+    }
+
     /// Makes all changes or none. An `expected_revision` other than 0 refuses them if the budget has changed since.
     pub async fn configure(
         &self,

@@ -9,6 +9,7 @@ use tls::Files;
 
 use super::connection::Cluster;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 
 /// Addresses of the nodes that `preau dev` starts.
 pub const DEFAULT_NODES: &str = "127.0.0.1:4501,127.0.0.1:4502,127.0.0.1:4503";
@@ -56,7 +57,7 @@ pub struct Args {
         env = "PREAU_TIMEOUT_MS",
         value_name = "MS",
         default_value_t = 5_000,
-        value_parser = clap::value_parser!(u64).range(1..=600_000)
+        value_parser = whole::<u64>(1..=600_000)
     )]
     timeout_ms: u64,
 }

@@ -4,6 +4,7 @@ mod changes;
 mod connection;
 mod flags;
 mod history;
+mod names;
 mod reads;
 mod services;
 
@@ -12,4 +13,5 @@ pub use connection::{Cluster, host_port};
 pub use flags::Args;
 #[cfg(test)]
 pub use flags::DEFAULT_NODES;
+pub use names::Names;
 pub use services::{budget, cluster, lease, maintenance, request_id};

@@ -4,12 +4,13 @@ use api::v1;
 use api::v1::AccessEntry;
 use api::v1::change::Change;
 use clap::Subcommand;
+use input::name;
 use serde::Serialize;
 
 use crate::budget_file::access::{ROLES, parse_role, role_name};
 use crate::cluster;
 use crate::failure::Failure;
-use crate::output::{Output, table};
+use crate::output::{Output, note, table};
 
 /// Give roles to callers, take them away, and list them.
 ///
@@ -46,7 +47,7 @@ enum Command {
 Example:
   preau access grant gate.normandie front-end --pool ent --region normandie")]
 struct Grant {
-    /// The caller's name, as in its certificate.
+    /// The caller's name, as in its certificate. Capitals count only in a URI.
     name: String,
     /// The caller's new role.
     #[arg(value_parser = ROLES.map(|(name, _)| name))]
@@ -57,6 +58,9 @@ struct Grant {
     /// Give the role in this region only. Repeat for each.
     #[arg(long = "region", value_name = "REGION")]
     regions: Vec<String>,
+    /// Accept a pool or region that does not exist yet.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -100,27 +104,8 @@ struct Listed {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     match &args.command {
-        Command::Grant(args) => {
-            let entry = AccessEntry {
-                name: args.name.clone(),
-                role: parse_role(&args.role).unwrap_or_default().into(),
-                pools: args.pools.clone(),
-                regions: args.regions.clone(),
-            };
-            let done = format!("{:?} has the role {}", args.name, args.role);
-            let cluster = args.cluster.cluster_to_change().await?;
-            let changed = cluster.configure(vec![Change::SetAccess(entry)], 0).await?;
-            output.show(&changed, |changed| changed.text(&done))
-        }
-        Command::Revoke(args) => {
-            let change = Change::RemoveAccess(v1::RemoveAccess {
-                name: args.name.clone(),
-            });
-            let done = format!("{:?} has no role any more", args.name);
-            let cluster = args.cluster.cluster_to_change().await?;
-            let changed = cluster.configure(vec![change], 0).await?;
-            output.show(&changed, |changed| changed.text(&done))
-        }
+        Command::Grant(args) => grant(args, output).await,
+        Command::Revoke(args) => revoke(args, output).await,
         Command::List(args) => {
             let entries = args.cluster.cluster()?.access().await?;
             let access = entries.into_iter().map(|entry| Entry {
@@ -134,6 +119,74 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             };
             output.show(&listed, Listed::text)
         }
+    }
+}
+
+async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
+    let cluster = args.cluster.cluster_to_change().await?;
+    let names = cluster.names(false).await?;
+    let pools = args.existing("pool", &args.pools, &names.pools())?;
+    let regions = match pools.as_slice() {
+        [] => names.regions(""),
+        pools => pools.iter().flat_map(|pool| names.regions(pool)).collect(),
+    };
+    let entry = AccessEntry {
+        name: name::of_caller(&args.name),
+        role: parse_role(&args.role).unwrap_or_default().into(),
+        regions: args.existing("region", &args.regions, &regions)?,
+        pools,
+    };
+    let done = format!("{:?} has the role {}", entry.name, role_name(entry.role()));
+    let changed = cluster.configure(vec![Change::SetAccess(entry)], 0).await?;
+    output.show(&changed, |changed| changed.text(&done))
+}
+
+async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {
+    let cluster = args.cluster.cluster_to_change().await?;
+    let stored = cluster.access().await?;
+    let stored = stored.iter().map(|entry| entry.name.as_str());
+    // An older `Jean.Dupont` may be stored beside the `jean.dupont` that lets him in.
+    let caller = name::of_caller(&args.name);
+    let spellings = stored.clone().filter(|it| name::of_caller(it) == caller);
+    let mut names: Vec<String> = spellings.map(str::to_owned).collect();
+    if names.is_empty() {
+        let near = name::suggestion(&caller, stored);
+        if !near.is_empty() {
+            note(&format!("{caller:?} has no role{near}"));
+        }
+        names.push(caller.clone());
+    }
+    let remove = |name| Change::RemoveAccess(v1::RemoveAccess { name });
+    let changes = names.into_iter().map(remove).collect();
+    let changed = cluster.configure(changes, 0).await?;
+    let done = format!("{caller:?} has no role any more");
+    output.show(&changed, |changed| changed.text(&done))
+}
+
+impl Grant {
+    /// Returns the cluster's names for pools or regions. Refuses an unknown one, unless the cluster
+    /// has none yet: roles may come before the budget.
+    fn existing(
+        &self,
+        what: &str,
+        given: &[String],
+        known: &[&str],
+    ) -> Result<Vec<String>, Failure> {
+        let one = |given: &String| match name::find(given, known.iter().copied()) {
+            Some(meant) => Ok(meant.to_owned()),
+            None if self.force || known.is_empty() => {
+                note(&format!("the cluster has no {what} {given:?} so far"));
+                Ok(given.clone())
+            }
+            None => {
+                let near = name::suggestion(given, known.iter().copied());
+                let why = format!("--{what}: {given:?} given, expected a {what} that exists{near}");
+                Err(Failure::usage(why).hint(&format!(
+                    "`preau {what} list` names them. For one that you create later, pass --force."
+                )))
+            }
+        };
+        given.iter().map(one).collect()
     }
 }
 

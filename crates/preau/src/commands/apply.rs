@@ -4,11 +4,11 @@ use serde::Serialize;
 
 use crate::budget_file::Budget;
 use crate::budget_file::diff::Diff;
-use crate::cluster;
+use crate::cluster::{self, Names};
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
-use crate::output::{Output, print_line, thousands};
+use crate::output::{Output, note, print_line, thousands};
 
 /// Change pools, regions and roles to match a file.
 ///
@@ -80,6 +80,9 @@ pub struct Args {
     /// Remove pools and regions that are not in the file. If it has [[access]] tables, remove all other roles too.
     #[arg(long)]
     prune: bool,
+    /// Let --prune remove every pool if the file has none.
+    #[arg(long, requires = "prune")]
+    allow_empty: bool,
     /// Say that this cluster replaces one whose data is lost. Front-ends keep the slots that they have from there. The other
     /// slots are free once the leases of the lost cluster have expired (`ttl_ms`).
     #[arg(long)]
@@ -104,17 +107,38 @@ struct Applied<'a> {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let budget = Budget::read(&args.file)?;
+    let mut budget = Budget::read(&args.file)?;
+    let removes_all = args.prune && !args.allow_empty && budget.pools.is_empty();
+    let refuse = |content: &str| {
+        let why = format!(
+            "{}: the file {content}, so --prune would remove every pool",
+            args.file
+        );
+        Err(Failure::usage(why).hint("If you mean that, pass --allow-empty too."))
+    };
+    if budget.pools.is_empty() && budget.access.is_empty() {
+        if removes_all {
+            return refuse("is empty");
+        }
+        if !args.allow_empty {
+            note(&format!("{}: the file is empty", args.file));
+        }
+    }
     let cluster = match args.dry_run {
         true => args.cluster.cluster()?,
         false => args.cluster.cluster_to_change().await?,
     };
     let now = cluster.pools("", false).await?;
+    if removes_all && !now.pools.is_empty() {
+        return refuse("has no pool");
+    }
+    let names = Names(now.pools);
+    budget.respell(&names).iter().for_each(|text| note(text));
     let access = match budget.access.is_empty() {
         true => Vec::new(),
         false => cluster.access().await?,
     };
-    let mut diff = Diff::between(&now.pools, &access, &budget, args.prune)?;
+    let mut diff = Diff::between(&names.0, &access, &budget, args.prune)?;
     if args.recover {
         diff.recover()?;
     }

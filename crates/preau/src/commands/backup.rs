@@ -49,7 +49,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         .call(|channel| async { budget(channel).backup(v1::BackupRequest {}).await })
         .await?;
     let content = Content::read(&answer.backup).map_err(Failure::operation)?;
-    write(&args.file, &answer.backup).map_err(|error| {
+    write_private(&args.file, &answer.backup).map_err(|error| {
         let file = args.file.display();
         Failure::operation(format!("can't write {file}: {error}"))
     })?;
@@ -90,7 +90,7 @@ impl Content {
 }
 
 /// Replaces a file atomically. Only its owner can read it.
-fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let dir = match path.parent() {
         Some(dir) if !dir.as_os_str().is_empty() => dir,
         _ => Path::new("."),

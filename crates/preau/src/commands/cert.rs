@@ -11,6 +11,7 @@ use tls::CertificateDer;
 use tls::authority::{Authority, Subject};
 
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::Output;
 
 /// Create certificates for nodes, front-ends and operators.
@@ -48,7 +49,8 @@ struct Ca {
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// How long the authority is valid.
-    #[arg(long, value_name = "DAYS", default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    #[arg(long, value_name = "DAYS", default_value_t = 3_650)]
+    #[arg(value_parser = whole::<u32>(1..=36_500))]
     days: u32,
 }
 
@@ -79,7 +81,8 @@ struct New {
     #[arg(long, value_name = "DNS NAME", default_value = DEFAULT_PEER_NAME, requires = "node")]
     peer_name: String,
     /// How long the certificate is valid.
-    #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    #[arg(long, value_name = "DAYS", default_value_t = 365)]
+    #[arg(value_parser = whole::<u32>(1..=36_500))]
     days: u32,
 }
 
@@ -201,7 +204,7 @@ fn write_list(
 fn load(dir: &Path) -> Result<Authority, Failure> {
     let read = |name: &str| {
         let path = dir.join(name);
-        std::fs::read_to_string(&path).map_err(|error| {
+        text_file::read(&path, 1 << 20).map_err(|error| {
             Failure::usage(format!(
                 "--ca: can't read {}: {error}; `preau cert ca` makes an authority",
                 path.display()

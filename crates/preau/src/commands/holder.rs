@@ -98,7 +98,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 async fn list(args: &List, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let listed = cluster.leases(&args.filter.request(), |_| false).await?;
+    let filter = args.filter.request(&cluster).await?;
+    let listed = cluster.leases(&filter, |_| false).await?;
     let mut holders = BTreeMap::new();
     for lease in listed.leases {
         let closing = lease.state() == v1::LeaseState::Closing;
@@ -138,13 +139,14 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
 }
 
 async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
+    let cluster = args.cluster.cluster_to_change().await?;
+    let pool = args.pool.as_deref().unwrap_or_default();
     let request = v1::RemoveHolderRequest {
         holder: args.holder.clone(),
-        pool: args.pool.clone().unwrap_or_default(),
+        pool: cluster.pool_name(pool, false).await?,
         request_id: request_id(),
         stopped: args.stopped,
     };
-    let cluster = args.cluster.cluster_to_change().await?;
     let answer = cluster
         .call(|channel| {
             let request = request.clone();

@@ -4,7 +4,7 @@ use api::v1;
 use serde::Serialize;
 
 use super::member::Member;
-use crate::cluster::{self, cluster as service, host_port};
+use crate::cluster::{self, host_port};
 use crate::failure::Failure;
 use crate::output::Output;
 
@@ -62,12 +62,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             .or(args.cluster.cluster_name.clone())
             .unwrap_or_default(),
     };
-    cluster
-        .call(|channel| {
-            let request = request.clone();
-            async move { service(channel).init(request).await }
-        })
-        .await?;
+    cluster.init(request).await?;
     let created = Created {
         cluster_id: cluster.status().await?.cluster_id,
         members,

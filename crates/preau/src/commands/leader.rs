@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::cluster::{self, cluster as service};
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::Output;
 
 /// Move leadership to another node.
@@ -28,7 +29,7 @@ Examples:
   preau leader transfer --to 2")]
 struct Transfer {
     /// Id of the new leader, which must be a voter [default: the most up-to-date voter].
-    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "ID", value_parser = whole::<u64>(1..))]
     to: Option<u64>,
     #[command(flatten)]
     cluster: cluster::Args,

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::cluster::{self, Cluster, lease};
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::{Output, table, thousands};
 
 /// List, take, renew and return leases by hand.
@@ -43,13 +44,13 @@ struct Take {
     /// Name of the holder.
     holder: String,
     /// Slots that the holder can use now.
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     wanted: u64,
     /// Number of this run of the holder; a higher one supersedes lower ones [default: milliseconds since 1970].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..))]
     epoch: Option<u64>,
     /// Number of this request within the epoch. A retry has the same number.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = whole::<u64>(1..))]
     seq: u64,
     /// Take over the slots of the holder's earlier runs. Only if all of them have stopped.
     #[arg(long)]
@@ -66,15 +67,16 @@ Examples:
   preau lease renew 42 --kept 100 --wanted 500")]
 struct Renew {
     /// Id of the lease, as `preau lease list` shows it.
+    #[arg(value_parser = whole::<u64>(..))]
     lease: u64,
     /// Slots to keep; the rest is given back [default: all].
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     kept: Option<u64>,
     /// Slots that the holder can use now [default: as before].
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     wanted: Option<u64>,
     /// Number of this request within the epoch [default: the next one].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..))]
     seq: Option<u64>,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -87,9 +89,10 @@ Example:
   preau lease return 42")]
 struct Return {
     /// Id of the lease, as `preau lease list` shows it.
+    #[arg(value_parser = whole::<u64>(..))]
     lease: u64,
     /// Number of this request within the epoch [default: the next one].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..))]
     seq: Option<u64>,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -137,15 +140,16 @@ pub struct Filter {
 
 impl Filter {
     /// Returns the request for these leases.
-    pub fn request(&self) -> v1::ListLeasesRequest {
-        let name = |name: &Option<String>| name.clone().unwrap_or_default();
-        v1::ListLeasesRequest {
-            pool: name(&self.pool),
-            region: name(&self.region),
-            holder: name(&self.holder),
+    pub async fn request(&self, cluster: &Cluster) -> Result<v1::ListLeasesRequest, Failure> {
+        let given = [&self.pool, &self.region].map(|name| name.as_deref().unwrap_or_default());
+        let (pool, region) = cluster.region_name(given.into(), self.stale).await?;
+        Ok(v1::ListLeasesRequest {
+            pool,
+            region,
+            holder: self.holder.clone().unwrap_or_default(),
             stale: self.stale,
             ..Default::default()
-        }
+        })
     }
 }
 
@@ -216,16 +220,19 @@ async fn take(args: &Take, output: Output) -> Result<(), Failure> {
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
     let now_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
+    let cluster = args.cluster.cluster_to_change().await?;
+    let (pool, region) = cluster
+        .region_name((&args.pool, &args.region), false)
+        .await?;
     let request = v1::LeaseRequest {
-        pool: args.pool.clone(),
-        region: args.region.clone(),
+        pool,
+        region,
         holder: args.holder.clone(),
         epoch: args.epoch.unwrap_or(now_ms.max(1)),
         seq: args.seq,
         wanted: args.wanted,
         kept: 0,
     };
-    let cluster = args.cluster.cluster_to_change().await?;
     let answer = cluster.call(|channel| {
         let request = request.clone();
         async move {
@@ -294,7 +301,8 @@ async fn give_back(args: &Return, output: Output) -> Result<(), Failure> {
 
 async fn list(args: &List, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let listed = cluster.leases(&args.filter.request(), |_| false).await?;
+    let filter = args.filter.request(&cluster).await?;
+    let listed = cluster.leases(&filter, |_| false).await?;
     let leases = Leases {
         cluster_time_ms: listed.cluster_time_ms,
         leases: listed.leases.into_iter().map(Lease::from).collect(),

@@ -7,10 +7,10 @@ use client::tokens::PassCode;
 use quota::limits::MAX_PASS_USERS;
 use serde::Serialize;
 
-use crate::cluster::{self, Cluster};
+use crate::cluster::{self, Names};
 use crate::failure::Failure;
+use crate::flag_values::{TypedTime, parse_end, whole};
 use crate::output::calendar::local_time;
-use crate::output::time::parse_end;
 use crate::output::{Output, table, thousands};
 
 /// Give a group of users a class without a login.
@@ -46,10 +46,11 @@ struct Add {
     #[arg(long, value_name = "CLASS")]
     class: String,
     /// End of the pass: a time such as 18:00 or "2027-04-09 18:00", or a duration from now such as 2h or 3d.
+    /// 18h is a duration, and 18h00 a time.
     #[arg(long, value_name = "TIME", value_parser = parse_end)]
-    until: i64,
+    until: TypedTime,
     /// Most users. Several gates can exceed this by the users of the last 2 seconds.
-    #[arg(long, value_name = "USERS", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_PASS_USERS)))]
+    #[arg(long, value_name = "USERS", value_parser = whole::<u32>(1..=u64::from(MAX_PASS_USERS)))]
     most: u32,
     /// Region in which the pass is valid [default: all regions].
     #[arg(long, value_name = "NAME")]
@@ -109,6 +110,7 @@ struct Added {
     code: String,
     /// Begins with the path if the portal's address is unknown.
     link: String,
+    until_unix_s: i64,
 }
 
 #[derive(Debug, Serialize)]
@@ -132,19 +134,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     match &args.command {
         Command::Add(args) => add(args, output).await,
         Command::List(args) => {
+            let cluster = args.cluster.cluster()?;
             let pool = args.pool.as_deref().unwrap_or_default();
-            let pools = args.cluster.cluster()?.pools(pool, false).await?.pools;
+            let pool = cluster.pool_name(pool, false).await?;
+            let pools = cluster.pools(&pool, false).await?.pools;
             let passes = pools.into_iter().flat_map(passes).collect();
             output.show(&Listed { passes }, Listed::text)
         }
         Command::Remove(args) => {
             let cluster = args.cluster.cluster_to_change().await?;
-            let change = Change::RemovePass(v1::RemovePass {
-                pool: args.pool.name(&cluster).await?,
-                name: args.name.clone(),
-            });
+            let names = cluster.names(false).await?;
+            let pool = args.pool.name(&names)?;
+            let name = names.pass(&pool, &args.name);
+            let done = format!("pass {name:?} removed");
+            let change = Change::RemovePass(v1::RemovePass { pool, name });
             let changed = cluster.configure(vec![change], 0).await?;
-            let done = format!("pass {:?} removed", args.name);
             output.show(&changed, |changed| changed.text(&done))
         }
     }
@@ -152,16 +156,17 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 async fn add(args: &Add, output: Output) -> Result<(), Failure> {
     let code = PassCode::random().map_err(|why| Failure::operation(why.to_string()))?;
+    let cluster = args.cluster.cluster_to_change().await?;
+    let names = cluster.names(false).await?;
+    let pool = args.pool.name(&names)?;
     let pass = v1::Pass {
         name: args.name.clone(),
         code_hash: code.hash(),
-        region: args.region.clone().unwrap_or_default(),
-        class: args.class.clone(),
-        until_unix_s: args.until,
+        region: names.region(&pool, args.region.as_deref().unwrap_or_default()),
+        class: names.class(&pool, &args.class),
+        until_unix_s: args.until.unix_s(),
         max_users: args.most,
     };
-    let cluster = args.cluster.cluster_to_change().await?;
-    let pool = args.pool.name(&cluster).await?;
     let decide = |known: Option<&v1::Pool>| {
         let mut passes = known.into_iter().flat_map(|pool| &pool.passes);
         let name = |status: &v1::PassStatus| status.pass.as_ref().map(|pass| pass.name.clone());
@@ -177,10 +182,12 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
         })])
     };
     cluster.change_pool(&pool, decide).await?;
+    args.until.print_reading("--until");
     let portal = args.portal.trim_end_matches('/');
     let added = Added {
         link: format!("{portal}/preau/pass?code={code}"),
         code: code.to_string(),
+        until_unix_s: pass.until_unix_s,
     };
     output.show(&added, |added| {
         let before = match portal {
@@ -193,15 +200,12 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
 
 impl PoolArg {
     /// Returns the pool that the operator means.
-    async fn name(&self, cluster: &Cluster) -> Result<String, Failure> {
+    fn name(&self, names: &Names) -> Result<String, Failure> {
         if let Some(name) = &self.pool {
-            return Ok(name.clone());
+            return Ok(names.pool(name));
         }
-        let pools = cluster.pools("", false).await?.pools;
-        let names = pools.into_iter().filter_map(|pool| Some(pool.status?.name));
-        let names: Vec<String> = names.collect();
-        match <[String; 1]>::try_from(names) {
-            Ok([only]) => Ok(only),
+        match <[&str; 1]>::try_from(names.pools()) {
+            Ok([only]) => Ok(only.to_owned()),
             Err(names) => Err(Failure::usage(format!(
                 "--pool: nothing given, expected one of the pools {names:?}"
             ))),

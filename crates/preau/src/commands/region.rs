@@ -10,6 +10,7 @@ use crate::budget_file;
 use crate::budget_file::portal::{FixedSlots, parse_slots};
 use crate::cluster;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::Output;
 use crate::output::pool_tables::{REGION_COLUMNS, regions_table};
 use crate::output::pools::Pools;
@@ -81,23 +82,23 @@ struct Set {
     /// Name of the region.
     region: String,
     /// Slots guaranteed to the region. The nominals of a pool must fit into its capacity [new region: 0].
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     nominal: Option<u64>,
     /// Most slots that the region may hold, at least its nominal [new region: no ceiling].
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     ceiling: Option<u64>,
     /// Remove the ceiling.
     #[arg(long, conflicts_with = "ceiling")]
     no_ceiling: bool,
     /// Part in the slots that are lent, 1 to 1,000,000: a region of weight 2 gets twice as many as one of weight 1
     /// [new region: 1].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_WEIGHT)))]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>(1..=u64::from(MAX_WEIGHT)))]
     weight: Option<u32>,
     /// IANA time zone for the calendar, such as Europe/Paris; empty for none.
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
     /// Slots set aside for the region's front-ends, which share them when they are cut off from the cluster; 0 for none.
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     reserve: Option<u64>,
     /// Slots set aside for one front-end when it is cut off; 0 for none. Repeat for each front-end.
     #[arg(long, value_name = "HOLDER=SLOTS", value_parser = parse_holder_reserve)]
@@ -107,11 +108,12 @@ struct Set {
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots)]
     portal_slots: Option<FixedSlots>,
     /// An answer of the portal that takes longer is slow, in milliseconds, 10 to 60,000 [new region: 2,000].
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(i64::from(*SLOW_MS.start())..=i64::from(*SLOW_MS.end())))]
+    #[arg(long, value_name = "MS")]
+    #[arg(value_parser = whole::<u32>(u64::from(*SLOW_MS.start())..=u64::from(*SLOW_MS.end())))]
     portal_slow_ms: Option<u32>,
     /// Gates that must report. With fewer, `preau doctor` and an alert say so [new region: 0].
     #[arg(long, value_name = "N")]
-    #[arg(value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_MIN_GATES)))]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_MIN_GATES)))]
     min_gates: Option<u32>,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -136,30 +138,36 @@ struct Remove {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     match &args.command {
         Command::List(args) => {
+            let cluster = args.cluster.cluster()?;
             let pool = args.pool.as_deref().unwrap_or_default();
-            let pools = Pools::from(args.cluster.cluster()?.pools(pool, args.stale).await?);
+            let pool = cluster.pool_name(pool, args.stale).await?;
+            let pools = Pools::from(cluster.pools(&pool, args.stale).await?);
             output.show(&pools, |pools| regions_table(&pools.pools).trim_fmt())
         }
         Command::Show(args) => {
-            let mut pool = read_pool(&args.cluster.cluster()?, &args.pool, args.stale).await?;
-            pool.regions.retain(|region| region.name == args.region);
+            let cluster = args.cluster.cluster()?;
+            let (pool, name) = cluster
+                .region_name((&args.pool, &args.region), args.stale)
+                .await?;
+            let mut pool = read_pool(&cluster, &pool, args.stale).await?;
+            pool.regions.retain(|region| region.name == name);
             let Some(region) = pool.regions.first() else {
                 return Err(Failure::operation(format!(
                     "region {:?} does not exist in pool {:?}; list its regions with: preau region list {}",
-                    args.region, args.pool, args.pool
+                    name, pool.name, pool.name
                 )));
             };
             output.show(region, |_| regions_table([&pool]).trim_fmt())
         }
         Command::Set(args) => set(args, output).await,
         Command::Remove(args) => {
-            let change = Change::RemoveRegion(v1::RemoveRegion {
-                pool: args.pool.clone(),
-                name: args.region.clone(),
-            });
             let cluster = args.cluster.cluster_to_change().await?;
+            let (pool, name) = cluster
+                .region_name((&args.pool, &args.region), false)
+                .await?;
+            let done = format!("region {name:?} of pool {pool:?} removed");
+            let change = Change::RemoveRegion(v1::RemoveRegion { pool, name });
             let changed = cluster.configure(vec![change], 0).await?;
-            let done = format!("region {:?} of pool {:?} removed", args.region, args.pool);
             output.show(&changed, |c| c.text(&done))
         }
     }
@@ -167,18 +175,23 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
-    let decide = |pool: Option<&v1::Pool>| {
-        let found = pool
-            .and_then(|pool| pool.regions.iter().find(|r| r.name == args.region))
+    let (pool, name) = cluster
+        .region_name((&args.pool, &args.region), false)
+        .await?;
+    let decide = |now: Option<&v1::Pool>| {
+        let found = now
+            .and_then(|pool| pool.regions.iter().find(|r| r.name == name))
             .map(budget_file::Region::from);
         let mut region = found
             .clone()
-            .unwrap_or_else(|| budget_file::Region::new(&args.region));
+            .unwrap_or_else(|| budget_file::Region::new(&name));
         let terms = &mut region.terms;
         terms.nominal = args.nominal.unwrap_or(terms.nominal);
         terms.ceiling = args.ceiling.or(terms.ceiling.filter(|_| !args.no_ceiling));
         terms.weight = args.weight.unwrap_or(terms.weight);
-        region.zone = args.zone.clone().unwrap_or(region.zone);
+        if let Some(zone) = &args.zone {
+            region.zone = budget_file::zone_name(zone).unwrap_or_else(|| zone.clone());
+        }
         region.reserve = args.reserve.unwrap_or(region.reserve);
         region.min_gates = args.min_gates.unwrap_or(region.min_gates);
         let portal = &mut region.portal;
@@ -188,18 +201,18 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         }
         region.holders.extend(args.holder_reserve.iter().cloned());
         region.holders.retain(|_, slots| *slots > 0);
-        Ok(region.changes(&args.pool, found.as_ref()))
+        Ok(region.changes(&pool, found.as_ref()))
     };
-    let changed = cluster.change_pool(&args.pool, decide).await?;
-    let done = format!("region {:?} of pool {:?} set", args.region, args.pool);
+    let changed = cluster.change_pool(&pool, decide).await?;
+    let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))
 }
 
 fn parse_holder_reserve(text: &str) -> Result<(String, u64), String> {
     let expected = || format!("expected HOLDER=SLOTS, with 0 to {MAX_SLOTS} slots");
     let (holder, slots) = text.rsplit_once('=').ok_or_else(expected)?;
-    let slots = slots.parse().ok().filter(|&slots| slots <= MAX_SLOTS);
-    match (holder, slots) {
+    let slots = input::number::whole(slots).filter(|&slots| slots <= MAX_SLOTS);
+    match (holder.trim(), slots) {
         ("", _) | (_, None) => Err(expected()),
         (holder, Some(slots)) => Ok((holder.to_owned(), slots)),
     }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use api::v1;
-use quota::limits::MAX_RESTORE_PART_BYTES;
+use quota::limits::{MAX_BACKUP_BYTES, MAX_RESTORE_PART_BYTES};
 
 use super::apply::RECOVERS;
 use super::backup::Content;
@@ -33,7 +33,8 @@ pub struct Args {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let file = args.file.display();
-    let backup = std::fs::read(&args.file)
+    let backup = std::fs::File::open(&args.file)
+        .and_then(|file| text_file::bytes(file, MAX_BACKUP_BYTES as u64))
         .map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
     let content =
         Content::read(&backup).map_err(|error| Failure::usage(format!("{file}: {error}")))?;

@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use crate::cluster::{self, Cluster, lease};
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::{Output, thousands};
 
 /// Verify tickets and seats, the tokens that users carry.
@@ -46,7 +47,7 @@ struct Show {
     #[arg(long, value_name = "NAME")]
     region: String,
     /// Verify the token at this second of cluster time [default: now].
-    #[arg(long, value_name = "S")]
+    #[arg(long, value_name = "S", value_parser = whole::<u32>(0..=u32::MAX.into()))]
     now: Option<u32>,
     #[command(flatten)]
     cluster: cluster::Args,

@@ -9,6 +9,7 @@ use tokio::time::MissedTickBehavior;
 
 use crate::cluster::{self, Cluster};
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::calendar::local_time;
 use crate::output::pool_tables::{pools_table, regions_table};
 use crate::output::pools::Pools;
@@ -29,10 +30,11 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
     /// Interval between updates, in milliseconds.
-    #[arg(long, value_name = "MS", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(100..=3_600_000))]
+    #[arg(long, value_name = "MS", default_value_t = 1_000)]
+    #[arg(value_parser = whole::<u64>(100..=3_600_000))]
     interval_ms: u64,
     /// Stop after this many updates [default: never].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..))]
     count: Option<u64>,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -50,6 +52,7 @@ struct Update {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let pool = args.pool.as_deref().unwrap_or_default();
+    let pool = &cluster.pool_name(pool, false).await?;
     let live = output == Output::Table && std::io::stdout().is_terminal();
     let mut ticks = tokio::time::interval(Duration::from_millis(args.interval_ms));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -2,9 +2,12 @@
 
 use api::v1;
 use api::v1::change::Change;
+use input::number;
 use quota::limits::{MAX_REASON_BYTES, MAX_SLOTS};
 use quota::{RegionRequest, share};
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
 use crate::budget_file::Terms;
 use crate::cluster::{Changed, Cluster};
@@ -33,7 +36,21 @@ enum Action {
     Pause,
     Open,
     /// Sets how many slots the pool or region may hold. `None`: no limit.
+    #[serde(deserialize_with = "typed_slots")]
     Capacity(Option<u64>),
+}
+
+/// Reads a number, or the text that the operator has typed.
+fn typed_slots<'de, D: Deserializer<'de>>(field: D) -> Result<Option<u64>, D::Error> {
+    let typed = match Value::deserialize(field)? {
+        Value::Null => return Ok(None),
+        Value::String(text) => text,
+        other => other.to_string(),
+    };
+    // Here `1.500` counts as thousands: the operator sees its effect before they confirm.
+    let slots = number::whole(&typed.replace('.', ","));
+    let why = "capacity: expected a whole number, such as 2,600,000";
+    slots.map(Some).ok_or_else(|| D::Error::custom(why))
 }
 
 /// Effects of a change.

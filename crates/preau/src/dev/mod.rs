@@ -18,6 +18,7 @@ use client::Options;
 use crate::cluster::Cluster;
 use crate::console::{Began, Console};
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::local::embedded::Embedded;
 use crate::local::{FIRST_PORT, Home, Ports};
 use crate::output::{Output, print_line};
@@ -32,7 +33,7 @@ const SCALE: u64 = 1_000;
 /// Default of --speed.
 const SPEED: u64 = 60;
 /// Largest --crowd. Each simulated browser needs a share of the CPU that the cluster runs on.
-const MAX_CROWD: usize = 10_000;
+const MAX_CROWD: u64 = 10_000;
 const CONFIGURE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Run a demo: a cluster under the load of a school morning.
@@ -54,22 +55,28 @@ Examples:
   preau dev --no-load --data ./cluster     # then, in another shell: preau status")]
 pub struct Args {
     /// Stop after this many seconds [default: run until Ctrl-C].
-    #[arg(long, value_name = "S", value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    #[arg(long, value_name = "S", value_parser = whole::<u32>(1..=86_400))]
     seconds: Option<u32>,
     /// Start only the cluster, for commands from other shells.
     #[arg(long)]
     no_load: bool,
     /// Simulated users who queue at the demo portal before you, up to 10,000.
-    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "no_load", value_parser = parse_crowd)]
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 0,
+        conflicts_with = "no_load"
+    )]
+    #[arg(value_parser = whole::<usize>(0..=MAX_CROWD))]
     crowd: usize,
     /// Budget file to load [default: a budget for France].
     #[arg(long, value_name = "FILE")]
     file: Option<String>,
     /// Divide the budget and the number of pupils by this [default: 1000, or 1 with --no-load].
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..=100_000))]
     scale: Option<u64>,
     /// Simulated seconds that pass in one second.
-    #[arg(long, value_name = "N", default_value_t = SPEED, value_parser = clap::value_parser!(u64).range(1..=600))]
+    #[arg(long, value_name = "N", default_value_t = SPEED, value_parser = whole::<u64>(1..=600))]
     speed: u64,
     /// Seed for random choices. The same seed makes the same pupils arrive at the same times.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -188,9 +195,4 @@ async fn end(seconds: Option<u32>, signals: &mut Signals) {
         () = time_is_up => {}
         _ = signals.next() => {}
     }
-}
-
-fn parse_crowd(text: &str) -> Result<usize, String> {
-    let size = text.parse().ok().filter(|size| *size <= MAX_CROWD);
-    size.ok_or_else(|| format!("expected 0 to {MAX_CROWD}"))
 }

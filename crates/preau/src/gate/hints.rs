@@ -7,10 +7,11 @@ use gate::Config;
 /// # Errors
 /// The parser's message with the line, and how to mend the usual slips.
 pub fn parse(text: &str) -> Result<Config, String> {
-    toml::from_str(text).map_err(|error: toml::de::Error| {
-        let message = error.to_string();
-        let lines = [Some(message.trim_end()), hint(error.message())];
-        lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+    input::toml::deserialize(text).map_err(|error| {
+        match hint(error.lines().next().unwrap_or_default()) {
+            Some(hint) => format!("{error}\nhint: {hint}"),
+            None => error,
+        }
     })
 }
 
@@ -19,8 +20,8 @@ fn hint(message: &str) -> Option<&'static str> {
         let alone = toml::from_str::<Config>(&format!("{key} = 0"));
         !alone.is_err_and(|error| error.message().starts_with("unknown field"))
     };
-    let unknown = message.strip_prefix("unknown field `");
-    let unknown = unknown.and_then(|rest| rest.split('`').next());
+    let unknown = message.split_once("unknown field `");
+    let unknown = unknown.and_then(|(_, rest)| rest.split('`').next());
     if unknown.is_some_and(is_top_level) {
         Some("Move this setting to the top of the file, above the first [table].")
     } else if message.contains("map, expected a sequence") {

@@ -1,6 +1,7 @@
 //! `preau gate`: a waiting room in front of a portal.
 
 mod hints;
+mod names;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -32,7 +33,7 @@ Configuration file (pool, region and nodes are required):
   nodes = [\"node-1.example:4501\", \"node-2.example:4501\", \"node-3.example:4501\"]
   name = \"gate-1\"
   keys = \"/etc/preau/keys\"                 # made by: preau key new
-  lease_file = \"/var/lib/preau/gate-1\"
+  lease_file = \"/var/lib/preau-gate/lease\"
   upstream = \"http://127.0.0.1:8000\"
   [page]
   service = \"Mon ENT\"
@@ -118,13 +119,23 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         filter: args.log_filter.clone(),
         format: args.log_format,
     };
-    serve(config, server::prepare(log)?).await
+    let mut hangups = server::prepare(log)?;
+    let mut signals = Signals::new()?;
+    let gate = start(config.clone()).await?;
+    tokio::spawn(names::check(config));
+    notify_ready();
+    serve_until_signal(gate, &mut hangups, &mut signals).await
+}
+
+/// Reads a gate's file. Without a path, returns the defaults.
+pub fn read_config(path: Option<&str>) -> Result<Config, Failure> {
+    toml_file::load(path, hints::parse)
 }
 
 impl Args {
     /// Reads the file, and applies the flags.
     fn config(&self) -> Result<Config, Failure> {
-        let mut config = toml_file::load(self.config.as_deref(), hints::parse)?;
+        let mut config = read_config(self.config.as_deref())?;
         if let Some(pool) = &self.pool {
             config.pool.clone_from(pool);
         }
@@ -147,8 +158,8 @@ impl Args {
     }
 }
 
-async fn serve(config: Config, mut hangups: Hangups) -> Result<(), Failure> {
-    let mut signals = Signals::new()?;
+/// Starts a gate, with as many open files as its connections need.
+pub async fn start(config: Config) -> Result<Gate, Failure> {
     // While connections close, up to an eighth more are open.
     let connections = config.limits.connections as u64;
     let connections = connections.saturating_add(connections / 8);
@@ -158,7 +169,15 @@ async fn serve(config: Config, mut hangups: Hangups) -> Result<(), Failure> {
     let gate = Gate::start(config).await?;
     let (listen, admin) = (gate.listen(), gate.admin());
     tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
-    notify_ready();
+    Ok(gate)
+}
+
+/// Waits for a signal, then stops the gate.
+pub async fn serve_until_signal(
+    gate: Gate,
+    hangups: &mut Hangups,
+    signals: &mut Signals,
+) -> Result<(), Failure> {
     let signal = tokio::select! {
         why = gate.stopped() => {
             return Err(Failure::operation(format!("the gate has stopped: {why}")));

@@ -9,7 +9,7 @@ use client::Options;
 use tempfile::TempDir;
 
 use super::leader::Leaders;
-use crate::cluster::{self, Cluster};
+use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 /// Nodes of a local cluster: the fewest that survive the loss of one.
@@ -105,12 +105,7 @@ impl Home {
                 members: members.collect(),
                 ..v1::InitRequest::default()
             };
-            first
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { cluster::cluster(channel).init(request).await }
-                })
-                .await?;
+            first.init(request).await?;
         }
         Leaders::with(&addresses, &self.options)?
             .wait(FORM_TIMEOUT)
@@ -214,7 +209,7 @@ mod tests {
     #[test]
     fn a_home_takes_three_ports_from_the_one_given() {
         let home = Home::new(None, Ports::From(FIRST_PORT)).unwrap();
-        assert_eq!(home.addresses().join(","), cluster::DEFAULT_NODES);
+        assert_eq!(home.addresses().join(","), crate::cluster::DEFAULT_NODES);
         for port in [0, 65_534] {
             let message = Home::new(None, Ports::From(port)).unwrap_err().to_string();
             assert!(message.contains(&format!("--port: {port} given, expected 1 to 65533")));

@@ -2,9 +2,10 @@
 
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
+use jiff::tz::TimeZone;
 use serde::Deserialize;
 
-use crate::budget_file::calendar::{parse_days, parse_minute, unix_time};
+use crate::budget_file::calendar::parse_minute;
 
 #[derive(Debug, Deserialize)]
 pub struct Entry {
@@ -41,13 +42,14 @@ impl Entry {
     fn when(&self) -> Option<When> {
         Some(match self.when.split(' ').collect::<Vec<_>>()[..] {
             [days, time, zone] => When::Weekly(v1::Weekly {
-                days: parse_days(days)?,
+                days: input::days::parse(days)?,
                 minute: parse_minute(time)?,
                 zone: if zone == "local" { "" } else { zone }.into(),
             }),
             // One hour of each year comes twice, and only the number tells them apart.
-            [_, date, time, zone] => {
-                let printed = unix_time(&format!("{date}T{time}"), zone);
+            [_, _, _, _] => {
+                let printed = input::date::moment(&self.when, &TimeZone::UTC);
+                let printed = printed.ok().map(|at| at.as_second());
                 When::AtUnixS(self.next_unix_s.or(printed)?)
             }
             _ => return None,
@@ -60,10 +62,7 @@ impl Entry {
             .split_once([' ', ','])
             .unwrap_or((&self.action, ""));
         Some(match word {
-            "capacity" => {
-                let digits = rest.split(" (").next()?.replace(',', "");
-                Action::SetCapacity(digits.parse().ok()?)
-            }
+            "capacity" => Action::SetCapacity(input::number::whole(rest.split(" (").next()?)?),
             "open" => Action::Open(v1::OpenAction {}),
             "resume" => Action::Resume(v1::ResumeAction {}),
             "close" => Action::Close(v1::CloseAction {

@@ -9,7 +9,7 @@ use node::calendar::{DEFAULT_ZONE, zone};
 use super::numbers::thousands;
 
 /// Days of the week, as budget files write them.
-pub const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
 /// Returns when an entry takes effect: `mon-fri 08:45 local`.
 pub fn when_text(entry: &v1::CalendarEntry) -> String {

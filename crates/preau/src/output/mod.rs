@@ -46,6 +46,12 @@ pub fn json<T: Serialize>(data: &T) -> Result<String, Failure> {
     serde_json::to_string(data).map_err(|e| Failure::operation(format!("can't write JSON: {e}")))
 }
 
+/// Tells the operator on stderr how their input was read.
+pub fn note(text: &str) {
+    // A closed stderr is no reason to stop.
+    let _ = writeln!(std::io::stderr(), "note: {}", input::echo::message(text));
+}
+
 /// Prints text to stdout, with one line break at its end.
 pub fn print_line(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();

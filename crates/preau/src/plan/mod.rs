@@ -5,6 +5,7 @@ pub mod demands;
 use std::collections::BTreeMap;
 
 use api::v1;
+use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
 use quota::{Batch, Command, Configure, Mode, PoolView, RegionRequest, RegionView, State, share};
@@ -12,7 +13,8 @@ use serde::Serialize;
 
 use crate::budget_file::Budget;
 use crate::failure::Failure;
-use crate::output::time::{parse_moment, zoned_text};
+use crate::flag_values::{TypedTime, parse_moment};
+use crate::output::time::zoned_text;
 use crate::output::{Output, table, thousands};
 use crate::toml_file;
 use demands::{Demands, HEADINGS};
@@ -58,11 +60,14 @@ pub struct Args {
     pool: Option<String>,
     /// Follow the file's calendar up to this time, such as 9:00 or "2027-04-06 09:00" [default: ignore the calendar].
     #[arg(long, value_name = "TIME", value_parser = parse_moment)]
-    at: Option<i64>,
+    at: Option<TypedTime>,
     /// Slots that a region asks for. REGION/CLASS says how many of them are for one class: they don't count while it is closed.
-    #[arg(long, value_name = "REGION[/CLASS]=SLOTS", value_delimiter = ',', value_parser = parse_demand)]
-    demand: Vec<(String, u64)>,
+    #[arg(long, value_name = "REGION[/CLASS]=SLOTS", value_parser = parse_demands)]
+    demand: Vec<DemandList>,
 }
+
+/// Slots by `REGION` or `REGION/CLASS`, from one flag.
+type DemandList = Vec<(String, u64)>;
 
 /// Result of the sharing rules.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -111,29 +116,59 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
 }
 
 fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failure> {
-    let state = configured(budget, args.at).map_err(Failure::usage)?;
+    let at_s = args.at.as_ref().map(TypedTime::unix_s);
+    let state = configured(budget, at_s).map_err(Failure::usage)?;
     let pool = find_pool(&state, args.pool.as_deref()).map_err(Failure::usage)?;
-    let mut demands = BTreeMap::new();
-    for (of, slots) in &args.demand {
-        if demands.insert(of.clone(), *slots).is_some() {
-            let why = format!("--demand: {of:?} given twice, expected one number for each");
-            return Err(Failure::usage(why));
-        }
-    }
     let regions = state.regions(&pool.name);
-    let plan = Plan::new(&pool, &regions, demands, args.at).map_err(Failure::usage)?;
+    let demands = demands_by_name(&args.demand.concat(), &pool, &regions)?;
+    let plan = Plan::new(&pool, &regions, demands, at_s).map_err(Failure::usage)?;
+    budget.print_notes();
+    if let Some(at) = &args.at {
+        at.print_reading("--at");
+    }
     output.show(&plan, Plan::table)
 }
 
-fn parse_demand(text: &str) -> Result<(String, u64), String> {
-    let (of, slots) = text.rsplit_once('=').unwrap_or((text, ""));
-    let slots = slots.replace('_', "").parse().ok();
-    match slots.filter(|slots| *slots <= MAX_SLOTS) {
-        Some(slots) => Ok((of.to_owned(), slots)),
-        None => Err(format!(
-            "expected REGION=SLOTS or REGION/CLASS=SLOTS, with 0 to {MAX_SLOTS} slots"
-        )),
+fn parse_demands(text: &str) -> Result<DemandList, String> {
+    let parse = |demand: &str| {
+        let (of, slots) = demand.rsplit_once('=').unwrap_or((demand, ""));
+        match number::whole(slots).filter(|slots| *slots <= MAX_SLOTS) {
+            Some(slots) => Ok((of.to_owned(), slots)),
+            None => Err(format!(
+                "expected REGION=SLOTS or REGION/CLASS=SLOTS, with 0 to {MAX_SLOTS} slots{}",
+                number::cure(slots)
+            )),
+        }
+    };
+    number::split_list(text).into_iter().map(parse).collect()
+}
+
+/// Returns the demands under the names that the file has.
+fn demands_by_name(
+    given: &[(String, u64)],
+    pool: &PoolView,
+    regions: &[RegionView],
+) -> Result<BTreeMap<String, u64>, Failure> {
+    let mut known = Vec::new();
+    for region in regions {
+        known.push(region.name.clone());
+        let classes = pool.rules.classes.iter();
+        known.extend(classes.map(|class| format!("{}/{}", region.name, class.name)));
     }
+    let known = known.iter().map(String::as_str);
+    let mut demands = BTreeMap::new();
+    for (of, slots) in given {
+        let why = match name::find(of, known.clone()) {
+            Some(meant) if demands.insert(meant.to_owned(), *slots).is_none() => continue,
+            Some(_) => " twice, expected one number for each".into(),
+            None => {
+                let near = name::suggestion(of, known);
+                format!(", expected a region of the pool, or REGION/CLASS{near}")
+            }
+        };
+        return Err(Failure::usage(format!("--demand: {of:?} given{why}")));
+    }
+    Ok(demands)
 }
 
 /// Returns the state of a new cluster with this budget, after the calendar entries until `at_s`.
@@ -174,7 +209,10 @@ fn find_pool(state: &State, name: Option<&str>) -> Result<PoolView, String> {
     let names: Vec<&str> = pools.iter().map(|pool| pool.name.as_str()).collect();
     let expected = format!("expected a pool of the file: {}", names.join(", "));
     let found = match name {
-        Some(name) => names.iter().position(|known| *known == name),
+        Some(given) => {
+            let meant = name::find(given, names.iter().copied());
+            names.iter().position(|known| Some(*known) == meant)
+        }
         None if pools.len() == 1 => Some(0),
         None => None,
     };
@@ -227,10 +265,6 @@ impl Plan {
                 false => total.map(|total| total - kept_out),
             };
             asked.push((demand, closed));
-        }
-        if let Some((unknown, _)) = demands.pop_first() {
-            let expected = "expected a region of the pool, or REGION/CLASS";
-            return Err(format!("--demand: {unknown:?} given, {expected}"));
         }
         let requests = regions.iter().zip(&asked);
         let requests = requests.map(|(region, (demand, _))| RegionRequest {

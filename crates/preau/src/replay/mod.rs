@@ -9,6 +9,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use sim::{Morning, PolicyKind, Results, Scenario};
 
 use crate::failure::Failure;
+use crate::flag_values::{decimal, whole};
 use crate::output::Output;
 
 /// Simulate a school morning under one or more admission policies.
@@ -46,10 +47,10 @@ pub struct Args {
     #[arg(long, default_value_t = 1, value_name = "N")]
     seed: u64,
     /// Multiply the scenario's users, capacity and front-ends by this.
-    #[arg(long, default_value_t = 1.0, value_name = "X")]
+    #[arg(long, default_value_t = 1.0, value_name = "X", value_parser = decimal)]
     scale: f64,
     /// Give each region this many gates, in place of the scenario's front-ends.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=64))]
+    #[arg(long, value_name = "N", value_parser = whole::<u8>(1..=64))]
     gates: Option<u8>,
     /// Write a report with plots to this file.
     #[arg(long, value_name = "FILE.html")]

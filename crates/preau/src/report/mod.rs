@@ -14,8 +14,8 @@ use api::v1;
 
 use crate::cluster::{self, Cluster};
 use crate::failure::Failure;
+use crate::flag_values::{TypedTime, parse_time};
 use crate::output::Output;
-use crate::output::time::parse_time;
 use events::events;
 use figures::Figures;
 use language::Language;
@@ -35,10 +35,10 @@ Examples:
 pub struct Args {
     /// Begin here: a time such as 8:00 or "2027-04-06 08:00", or an age such as 2h.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    from: u64,
+    from: TypedTime,
     /// End here, given in the same way: 0s is now.
     #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "0s")]
-    to: u64,
+    to: TypedTime,
     /// Write the page to this file [default: print the figures only].
     #[arg(short = 'o', long, value_name = "FILE.html")]
     file: Option<PathBuf>,
@@ -53,17 +53,19 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    if args.to <= args.from {
+    // Before any refusal: `--from 8h --to 12h` are two ages, and the notes say so.
+    args.from.print_reading("--from");
+    args.to.print_reading("--to");
+    if args.to.unix_ms() <= args.from.unix_ms() {
         return Err(Failure::usage("--to: expected a time after --from"));
     }
     let cluster = args.cluster.cluster()?;
     let pool = match &args.pool {
-        Some(pool) => pool.clone(),
+        Some(pool) => cluster.pool_name(pool, true).await?,
         None => only_pool(&cluster).await?,
     };
-    let seconds = |ms: u64| i64::try_from(ms / 1_000).unwrap_or(i64::MAX);
     let minutes = cluster
-        .history(&pool, seconds(args.from), seconds(args.to))
+        .history(&pool, args.from.unix_s(), args.to.unix_s())
         .await?;
     if minutes.is_empty() {
         return Err(Failure::operation(format!(
@@ -71,8 +73,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         )));
     }
     let trail = cluster.audit(v1::ListAuditRequest {
-        since_unix_ms: args.from,
-        until_unix_ms: args.to,
+        since_unix_ms: args.from.unix_ms(),
+        until_unix_ms: args.to.unix_ms(),
         ..v1::ListAuditRequest::default()
     });
     let trail = match trail.await {
@@ -83,7 +85,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         }
     };
     let events = trail.map(|trail| events(&trail, &pool, args.language));
-    let figures = Figures::new(&pool, (seconds(args.from), seconds(args.to)), &minutes);
+    let figures = Figures::new(&pool, (args.from.unix_s(), args.to.unix_s()), &minutes);
     if let Some(path) = &args.file {
         let html =
             page::html(&figures, events.as_deref(), args.language).map_err(Failure::operation)?;

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use input::{echo, name, number};
 use node::{Config, DEFAULT_PEER_NAME, NewCluster, Tls};
 use toml::de::DeValue;
 
@@ -9,10 +10,11 @@ use super::flags::{Given, GivenSettings, Overrides};
 use super::settings::{DEFAULT_LISTEN, DEFAULT_LOG_FILTER, SETTINGS, Setting, Value, WHOLE_NUMBER};
 use crate::failure::Failure;
 use crate::log::{Log, LogFormat, parse_filter};
+use crate::output::note;
 use crate::toml_file::{self, TomlTable};
 
-/// Errors show at most this many characters of a value.
-const MAX_SHOWN_CHARS: usize = 140;
+/// Settings whose environment variables also give an operator's commands their certificate.
+const SHARED_WITH_OPERATORS: [&str; 3] = ["tls.ca", "tls.cert", "tls.key"];
 
 #[derive(Debug, clap::Args)]
 pub struct ConfigArgs {
@@ -28,13 +30,53 @@ pub struct ConfigArgs {
 pub struct Settings {
     pub node: Config,
     pub log: Log,
+    /// Warnings about certificates that both the environment and the file name.
+    pub warnings: Vec<String>,
 }
 
 impl ConfigArgs {
     /// Reads the file, the environment and the flags.
     pub fn read(&self) -> Result<Settings, Failure> {
-        toml_file::load(self.config.as_deref(), |text| read(text, &self.overrides))
+        toml_file::load(self.config.as_deref(), |text| {
+            read_beside_operator(text, &self.overrides)
+        })
     }
+
+    /// Like [`ConfigArgs::read`], for a command without a log. Prints the warnings.
+    pub fn read_node(&self) -> Result<Config, Failure> {
+        let settings = self.read()?;
+        settings.warnings.iter().for_each(|warning| note(warning));
+        Ok(settings.node)
+    }
+}
+
+/// Like [`read`], in a shell that may have an operator's certificate in its environment.
+/// A variable replaces the file's certificate only if a node can use it, and never silently.
+fn read_beside_operator(file: &str, overrides: &Overrides) -> Result<Settings, String> {
+    let in_file = from_file(file)?;
+    let mut others = overrides.clone();
+    let mut variables = Vec::new();
+    others.0.retain(|key, given| {
+        let replaces = SHARED_WITH_OPERATORS.contains(key)
+            && given.is_from_environment()
+            && in_file.get(key).is_some_and(|own| own.value != given.value);
+        variables.extend(replaces.then(|| given.origin.clone()));
+        !replaces
+    });
+    let mut settings = read(file, overrides)?;
+    if variables.is_empty() {
+        return Ok(settings);
+    }
+    let (variables, from_file) = (variables.join(", "), read(file, &others)?);
+    let warning = match node::check(&settings.node) {
+        Ok(()) => format!("using {variables} in place of the file's [tls]; unset to use the file"),
+        Err(why) => {
+            settings = from_file;
+            format!("using the file's [tls], because a node can't use {variables}: {why}")
+        }
+    };
+    settings.warnings.push(warning);
+    Ok(settings)
 }
 
 /// Puts the settings of a file's text together with the overrides.
@@ -47,7 +89,7 @@ pub fn read(file: &str, overrides: &Overrides) -> Result<Settings, String> {
     let values = Values(given);
 
     let node_id = values
-        .parsed("node_id", WHOLE_NUMBER)?
+        .number("node_id")?
         .ok_or_else(|| missing("node_id", "a number, at least 1"))?;
     let data_dir = values
         .text("data_dir")
@@ -57,14 +99,14 @@ pub fn read(file: &str, overrides: &Overrides) -> Result<Settings, String> {
     config.advertise = values.text("advertise");
     config.admin = values.parsed("admin", "IP:PORT, such as 127.0.0.1:9181")?;
     config.tls = tls(&values)?;
-    config.first_admin = values.text("first_admin");
+    config.first_admin = values.text("first_admin").map(|it| name::of_caller(&it));
     config.new_cluster = new_cluster(&values)?;
     config.insecure = values
         .parsed("insecure", Value::Bool.expected())?
         .unwrap_or(false);
     for setting in SETTINGS {
         if let Value::Number(field) = setting.value
-            && let Some(number) = values.parsed(setting.key, setting.value.expected())?
+            && let Some(number) = values.number(setting.key)?
         {
             *field(&mut config) = number;
         }
@@ -75,6 +117,7 @@ pub fn read(file: &str, overrides: &Overrides) -> Result<Settings, String> {
     Ok(Settings {
         node: config,
         log: log(&values)?,
+        warnings: Vec::new(),
     })
 }
 
@@ -149,6 +192,14 @@ impl Values {
         }
     }
 
+    fn number(&self, key: &str) -> Result<Option<u64>, String> {
+        let parse = |Given { value, .. }: &Given| {
+            let expected = || format!("{WHOLE_NUMBER}{}", number::cure(value));
+            number::whole(value).ok_or_else(|| self.invalid(key, value, &expected()))
+        };
+        self.0.get(key).map(parse).transpose()
+    }
+
     fn invalid(&self, key: &str, given: &str, expected: &str) -> String {
         self.with_origin(key, format!("{key}: {given:?} given, expected {expected}"))
     }
@@ -176,25 +227,26 @@ pub fn from_file(text: &str) -> Result<GivenSettings, String> {
         let line = 1 + text[..value.span().start].matches('\n').count();
         let Some(setting) = Setting::find(&key) else {
             let known: Vec<_> = SETTINGS.iter().map(|setting| setting.key).collect();
-            let known = known.join(", ");
+            let near = name::suggestion(&key, known.iter().copied());
+            let (key, known) = (echo::value(&key), known.join(", "));
             return Err(format!(
-                "line {line}: {key}: unknown key; expected one of {known}"
+                "line {line}: {key}: unknown key; expected one of {known}{near}"
             ));
         };
         let value = match (value.get_ref(), setting.value) {
-            (DeValue::String(text), Value::Text(_)) => text.to_string(),
+            (DeValue::String(text), Value::Text(_) | Value::Number(_)) => text.to_string(),
             (DeValue::Boolean(yes), Value::Bool) => yes.to_string(),
-            (DeValue::Integer(int), Value::Number(_)) => {
-                // TOML also writes numbers as 1_000 and 0xff.
-                match u64::from_str_radix(int.as_str(), int.radix()) {
-                    Ok(number) => number.to_string(),
-                    Err(_) => int.to_string(),
-                }
+            // TOML also writes numbers as 1_000 and 0xff.
+            (int @ DeValue::Integer(source), Value::Number(_)) => {
+                toml_file::whole(int).map_or(source.to_string(), |number| number.to_string())
             }
             _ => {
-                let source = text[value.span()].chars().take(MAX_SHOWN_CHARS);
-                let source: String = source.collect();
-                let expected = setting.value.expected();
+                let source = echo::value(&text[value.span()]);
+                let cure = match setting.value {
+                    Value::Number(_) => number::cure(&source),
+                    Value::Text(_) | Value::Bool => String::new(),
+                };
+                let expected = format!("{}{cure}", setting.value.expected());
                 return Err(format!(
                     "line {line}: {key}: {source} given, expected {expected}"
                 ));

@@ -44,7 +44,7 @@ struct Checked {
 
 pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let Command::Check(check) = &args.command;
-    let config = check.config.read()?.node;
+    let config = check.config.read_node()?;
     node::check(&config).map_err(|error| Failure::usage(error.to_string()))?;
     let checked = Checked {
         ok: true,

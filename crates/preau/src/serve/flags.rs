@@ -14,6 +14,13 @@ pub struct Given {
     pub origin: String,
 }
 
+impl Given {
+    /// Whether the value is from an environment variable.
+    pub fn is_from_environment(&self) -> bool {
+        self.origin.starts_with("PREAU_")
+    }
+}
+
 /// Settings by their key.
 pub type GivenSettings = BTreeMap<&'static str, Given>;
 

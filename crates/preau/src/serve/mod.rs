@@ -46,16 +46,14 @@ pub struct Args {
 pub async fn run(args: &Args) -> Result<(), Failure> {
     let mut settings = args.config.read()?;
     let mut hangups = server::prepare(settings.log)?;
+    for warning in &settings.warnings {
+        tracing::warn!("{warning}");
+    }
     let connections = &mut settings.node.limits.connections;
     *connections = open_files::make_room(*connections).max(16);
     let mut signals = Signals::new()?;
     let node_id = settings.node.node_id;
-    let node = Node::start(settings.node)
-        .await
-        .map_err(|error| match error {
-            StartError::Config(_) | StartError::Tls(_) => Failure::usage(error.to_string()),
-            error => Failure::operation(format!("node {node_id} can't start: {error}")),
-        })?;
+    let node = start_node(settings.node).await?;
     let admin = node.admin().map(tracing::field::display);
     tracing::info!(node_id, address = %node.address(), admin, "node is serving");
     notify_ready();
@@ -75,4 +73,13 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             "node {node_id} stopped before it had finished, because of a second {signal}"
         ))),
     }
+}
+
+/// Starts a node.
+pub async fn start_node(config: node::Config) -> Result<Node, Failure> {
+    let node_id = config.node_id;
+    Node::start(config).await.map_err(|error| match error {
+        StartError::Config(_) | StartError::Tls(_) => Failure::usage(error.to_string()),
+        error => Failure::operation(format!("node {node_id} can't start: {error}")),
+    })
 }

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::config::ConfigArgs;
 use crate::commands::apply::RECOVERS;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::time::local_text;
 use crate::output::{Output, thousands};
 
@@ -25,7 +26,7 @@ Examples:
   preau recover --config /etc/preau/node.toml --lost 2,3")]
 pub struct Args {
     /// Ids of all other members.
-    #[arg(long, value_name = "ID,…", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "ID,…", value_delimiter = ',', value_parser = whole::<u64>(1..))]
     lost: Vec<u64>,
     #[command(flatten)]
     config: ConfigArgs,
@@ -41,7 +42,7 @@ struct Recovered {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let config = args.config.read()?.node;
+    let config = args.config.read_node()?;
     let lost: BTreeSet<u64> = args.lost.iter().copied().collect();
     let continued = node::continue_alone(&config, &lost)
         .await

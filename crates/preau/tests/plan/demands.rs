@@ -98,7 +98,7 @@ fn each_error_names_region_and_field() {
     let region = |fields: &str| format!("capacity = 120\n[[region]]\n{fields}\n");
     let a = |fields: &str| region(&format!("name = \"a\"\ndemand = 5\n{fields}"));
     let slots = "expected a whole number, 0 to 1000000000000";
-    let name = "expected 1 to 128 bytes of printable text without white space at either end";
+    let name = "expected 1 to 128 bytes of printable text";
     let cases = [
         (
             "[[region]]".into(),
@@ -113,8 +113,8 @@ fn each_error_names_region_and_field() {
             format!("line 1: capacity: 1.5 given, {slots}"),
         ),
         (
-            "capacity = \"9\"".into(),
-            format!("line 1: capacity: \"9\" given, {slots}"),
+            "capacity = \"9,5\"".into(),
+            format!("line 1: capacity: \"9,5\" given, {slots}"),
         ),
         (
             "capacity = 1000000000001".into(),
@@ -137,8 +137,8 @@ fn each_error_names_region_and_field() {
             format!("line 3: region 1: name: \"\" given, {name}"),
         ),
         (
-            region("name = \" a\"\ndemand = 1"),
-            format!("region 1: name: \" a\" given, {name}"),
+            region("name = \" \"\ndemand = 1"),
+            format!("region 1: name: \" \" given, {name}"),
         ),
         (
             region("name = 7\ndemand = 1"),

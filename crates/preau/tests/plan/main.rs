@@ -167,7 +167,7 @@ fn each_error_names_the_flag_or_the_field() {
         ),
         (
             BUDGET,
-            &["--at", "2h"],
+            &["--at", "2d"],
             "expected a time such as 9:00 or \"2027-04-06 09:00\"",
         ),
         (

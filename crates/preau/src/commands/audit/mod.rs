@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::cluster;
 use crate::failure::Failure;
-use crate::output::time::{local_text, parse_time, utc_text};
+use crate::flag_values::{TypedTime, parse_time};
+use crate::output::time::{local_text, utc_text};
 use crate::output::{Output, table};
 pub use event::Event;
 
@@ -27,10 +28,10 @@ Examples:
 pub struct Args {
     /// Show only changes since this time: an age such as 90s, 15m, 1h or 2d, or a time such as "2027-04-06 08:00".
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    since: Option<u64>,
+    since: Option<TypedTime>,
     /// Show only changes up to this time, given in the same way.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    until: Option<u64>,
+    until: Option<TypedTime>,
     /// Show only changes by this caller.
     #[arg(long, value_name = "NAME")]
     who: Option<String>,
@@ -66,16 +67,22 @@ struct Record {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let name = |name: &Option<String>| name.clone().unwrap_or_default();
+    let cluster = args.cluster.cluster()?;
+    let [who, pool, region] =
+        [&args.who, &args.pool, &args.region].map(|name| name.as_deref().unwrap_or_default());
+    let (pool, region) = cluster.region_name((pool, region), false).await?;
     let filter = v1::ListAuditRequest {
-        since_unix_ms: args.since.unwrap_or(0),
-        until_unix_ms: args.until.unwrap_or(0),
-        caller: name(&args.who),
-        pool: name(&args.pool),
-        region: name(&args.region),
+        since_unix_ms: args.since.as_ref().map_or(0, TypedTime::unix_ms),
+        until_unix_ms: args.until.as_ref().map_or(0, TypedTime::unix_ms),
+        caller: input::name::of_caller(who),
+        pool,
+        region,
         ..v1::ListAuditRequest::default()
     };
-    let records = args.cluster.cluster()?.audit(filter).await?;
+    let records = cluster.audit(filter).await?;
+    for (flag, time) in [("--since", &args.since), ("--until", &args.until)] {
+        time.iter().for_each(|time| time.print_reading(flag));
+    }
     let trail = Trail {
         records: records.into_iter().map(Into::into).collect(),
     };

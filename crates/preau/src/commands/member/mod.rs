@@ -14,6 +14,7 @@ use tokio::time::sleep;
 use crate::cluster::{self, Cluster, cluster as service};
 use crate::diagnosis::NO_CLUSTER;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::{Output, table, thousands};
 
 pub use address::Member;
@@ -77,7 +78,7 @@ Example:
   preau member promote 4")]
 struct Promote {
     /// Id of the node.
-    #[arg(value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(value_name = "ID", value_parser = whole::<u64>(1..))]
     node_id: u64,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -93,7 +94,7 @@ Example:
   preau member replace 3 13=10.0.0.3:4501")]
 struct Replace {
     /// Id of the node that leaves.
-    #[arg(value_name = "OLD", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(value_name = "OLD", value_parser = whole::<u64>(1..))]
     old: u64,
     /// The new node's id, and the address that other nodes and front-ends connect to. It may be the old node's address.
     #[arg(value_name = "NEW=HOST:PORT")]
@@ -109,7 +110,7 @@ Example:
   preau member remove 1")]
 struct Remove {
     /// Id of the node.
-    #[arg(value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(value_name = "ID", value_parser = whole::<u64>(1..))]
     node_id: u64,
     #[command(flatten)]
     cluster: cluster::Args,

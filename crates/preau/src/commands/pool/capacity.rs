@@ -2,6 +2,7 @@
 
 use api::v1;
 use api::v1::change::Change;
+use input::number;
 use quota::limits::MAX_SLOTS;
 
 use crate::budget_file;
@@ -14,7 +15,7 @@ use crate::output::{Output, thousands};
 /// No session is cut: slots above the new capacity come back as sessions end. If the nominals of the regions no longer fit into
 /// the pool, each region is guaranteed its proportional part. For a region, this sets the ceiling, and lowers a higher nominal to
 /// it. With `no-limit` everyone gets in at once. To go back to the budget file: preau apply -f budget.toml
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Examples:
   preau pool capacity ent 2600000
@@ -38,17 +39,23 @@ pub struct Args {
 struct Slots(Option<u64>);
 
 fn parse_slots(text: &str) -> Result<Slots, String> {
-    match text {
-        "no-limit" => Ok(Slots(None)),
-        number => match number.parse() {
-            Ok(slots) if slots <= MAX_SLOTS => Ok(Slots(Some(slots))),
-            _ => Err("expected 0 to 1000000000000, or no-limit".into()),
-        },
+    if input::name::key(text) == "no-limit" {
+        return Ok(Slots(None));
+    }
+    match number::whole(text) {
+        Some(slots) if slots <= MAX_SLOTS => Ok(Slots(Some(slots))),
+        _ => Err(format!(
+            "expected 0 to {MAX_SLOTS}, or no-limit{}",
+            number::cure(text)
+        )),
     }
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
+    let (names, mut args) = (cluster.names(false).await?, args.clone());
+    args.name = names.pool(&args.name);
+    args.region = args.region.map(|region| names.region(&args.name, &region));
     let (mut before, mut nominal) = (None, 0);
     let decide = |pool: Option<&v1::Pool>| match &args.region {
         Some(region) => {

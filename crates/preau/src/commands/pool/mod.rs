@@ -115,18 +115,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             output.show(&pools, |pools| pools_table(&pools.pools).trim_fmt())
         }
         Command::Show(args) => {
-            let pool = read_pool(&args.cluster.cluster()?, &args.name, args.stale).await?;
+            let cluster = args.cluster.cluster()?;
+            let name = cluster.pool_name(&args.name, args.stale).await?;
+            let pool = read_pool(&cluster, &name, args.stale).await?;
             output.show(&pool, Pool::text)
         }
         Command::Set(args) => set::run(args, output).await,
         Command::Capacity(args) => capacity::run(args, output).await,
         Command::Remove(args) => {
-            let change = Change::RemovePool(v1::RemovePool {
-                name: args.name.clone(),
-            });
             let cluster = args.cluster.cluster_to_change().await?;
+            let name = cluster.pool_name(&args.name, false).await?;
+            let done = format!("pool {name:?} removed");
+            let change = Change::RemovePool(v1::RemovePool { name });
             let changed = cluster.configure(vec![change], 0).await?;
-            let done = format!("pool {:?} removed", args.name);
             output.show(&changed, |c| c.text(&done))
         }
         Command::Open(args) => mode::run(args, v1::Mode::Open, output).await,

@@ -4,12 +4,12 @@ use api::v1;
 use api::v1::change::Change;
 use quota::limits::MAX_REASON_BYTES;
 
-use crate::cluster;
+use crate::cluster::{self, Names};
 use crate::failure::Failure;
 use crate::output::Output;
 use crate::output::pools::mode_name;
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct Args {
     /// Name of the pool.
     name: String,
@@ -34,6 +34,8 @@ pub struct Args {
 /// Sets the mode of a pool, region or class.
 pub async fn run(args: &Args, mode: v1::Mode, output: Output) -> Result<(), Failure> {
     args.check_reason(mode)?;
+    let cluster = args.cluster.cluster_to_change().await?;
+    let args = args.spelled(&cluster.names(false).await?);
     let region = args.region.as_deref().unwrap_or_default();
     let class = args.class.as_deref().unwrap_or_default();
     let mut still_limited = String::new();
@@ -51,7 +53,6 @@ pub async fn run(args: &Args, mode: v1::Mode, output: Output) -> Result<(), Fail
             reason: args.reason.clone(),
         })])
     };
-    let cluster = args.cluster.cluster_to_change().await?;
     let changed = cluster.change_pool(&args.name, decide).await?;
     let item = place_text(&args.name, region, class);
     output.show(&changed, |c| {
@@ -125,6 +126,17 @@ fn place_text(pool: &str, region: &str, class: &str) -> String {
 }
 
 impl Args {
+    /// Returns the same flags with the cluster's names.
+    fn spelled(&self, names: &Names) -> Self {
+        let name = names.pool(&self.name);
+        Self {
+            region: self.region.as_ref().map(|it| names.region(&name, it)),
+            class: self.class.as_ref().map(|it| names.class(&name, it)),
+            name,
+            ..self.clone()
+        }
+    }
+
     fn check_reason(&self, mode: v1::Mode) -> Result<(), Failure> {
         if self.reason.is_empty() && mode != v1::Mode::Open {
             return Err(Failure::usage(

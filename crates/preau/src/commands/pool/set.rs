@@ -11,6 +11,7 @@ use crate::budget_file::rules::{
 };
 use crate::cluster;
 use crate::failure::Failure;
+use crate::flag_values::whole;
 use crate::output::Output;
 
 /// Create a pool, or change one. Flags that you leave out change nothing.
@@ -27,17 +28,18 @@ pub struct Args {
     /// Name of the pool.
     name: String,
     /// Slots, 0 to 1,000,000,000,000; required for a new pool.
-    #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(0..=MAX_SLOTS))]
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     capacity: Option<u64>,
     /// Lifetime of a lease without renewal, 1,000 to 3,600,000 milliseconds [new pool: 1,500,000, which is 25 minutes].
     ///
     /// Front-ends renew their leases once a second. One that can't reach the cluster keeps its users in, and admits others
     /// as they leave, for as long as its lease lives. One that dies blocks its slots for as long, unless someone says that
     /// it has stopped: `preau holder remove NAME --stopped`.
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(TTL_MS))]
+    #[arg(long, value_name = "MS", value_parser = whole::<u64>(TTL_MS))]
     ttl_ms: Option<u64>,
     /// Largest difference between the rates of two clocks, 0 to 200,000 parts per million [new pool: 10,000].
-    #[arg(long, value_name = "PPM", value_parser = clap::value_parser!(u32).range(i64::from(*DRIFT_PPM.start())..=i64::from(*DRIFT_PPM.end())))]
+    #[arg(long, value_name = "PPM")]
+    #[arg(value_parser = whole::<u32>(u64::from(*DRIFT_PPM.start())..=u64::from(*DRIFT_PPM.end())))]
     drift_ppm: Option<u32>,
     #[command(flatten)]
     rules: Rules,
@@ -58,29 +60,34 @@ struct Rules {
     classes: Vec<v1::Class>,
     /// After waiting this many seconds, a user goes before all later arrivals of every class, 1 to 86,400
     /// [new pool: 600].
-    #[arg(long, value_name = "S", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_PRIORITY_AFTER_S)))]
+    #[arg(long, value_name = "S", value_parser = whole::<u32>(1..=u64::from(MAX_PRIORITY_AFTER_S)))]
     priority_after_s: Option<u32>,
     /// Maximum length of a session, in seconds, up to 604,800; 0 for no limit [new pool: 0].
-    #[arg(long = "session-max-s", value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_LIMIT_S)))]
+    #[arg(long = "session-max-s", value_name = "S")]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     max_s: Option<u32>,
     /// End a session after this many seconds without activity; 0 for no limit [new pool: 0].
-    #[arg(long = "session-idle-s", value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_LIMIT_S)))]
+    #[arg(long = "session-idle-s", value_name = "S")]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     idle_s: Option<u32>,
     /// Maximum length of a session while other users wait, in seconds; 0 for no limit [new pool: 0].
-    #[arg(long = "session-when-waiting-s", value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_LIMIT_S)))]
+    #[arg(long = "session-when-waiting-s", value_name = "S")]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     when_waiting_s: Option<u32>,
     /// Warn users this many seconds before a limit ends their session [new pool: 0].
-    #[arg(long = "session-warning-s", value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_LIMIT_S)))]
+    #[arg(long = "session-warning-s", value_name = "S")]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     warning_s: Option<u32>,
     /// Never shorten a session below this many seconds [new pool: 0].
-    #[arg(long = "session-min-s", value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_LIMIT_S)))]
+    #[arg(long = "session-min-s", value_name = "S")]
+    #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     min_s: Option<u32>,
     /// How a region gives back slots that it had borrowed [new pool: wait].
     #[arg(long, value_enum)]
     reclaim: Option<Reclaim>,
     /// How long a front-end may keep slots that other regions need, in seconds, up to 604,800. 0 stands for the maximum
     /// length of a session, or 3,600 without one [new pool: 0].
-    #[arg(long, value_name = "S", value_parser = clap::value_parser!(u32).range(0..=i64::from(MAX_RECLAIM_AFTER_S)))]
+    #[arg(long, value_name = "S", value_parser = whole::<u32>(0..=u64::from(MAX_RECLAIM_AFTER_S)))]
     reclaim_after_s: Option<u32>,
     /// Make the browser of each newcomer compute for a moment before the user gets a place. That slows down a flood of
     /// bots. Apps and browsers without JavaScript get in more slowly [new pool: off].
@@ -97,15 +104,17 @@ enum Reclaim {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let cluster = args.cluster.cluster_to_change().await?;
+    let name = cluster.pool_name(&args.name, false).await?;
     let decide = |found: Option<&v1::Pool>| {
         let found = found.map(Pool::from);
         let mut pool = match (&found, args.capacity) {
             (Some(found), _) => found.clone(),
-            (None, Some(capacity)) => Pool::new(&args.name, capacity),
+            (None, Some(capacity)) => Pool::new(&name, capacity),
             (None, None) => {
                 return Err(Failure::usage(format!(
                     "--capacity: nothing given, expected a number of slots, because pool {:?} is new",
-                    args.name
+                    name
                 )));
             }
         };
@@ -115,9 +124,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         args.rules.apply(&mut pool.rules)?;
         Ok(pool.changes(found.as_ref()))
     };
-    let cluster = args.cluster.cluster_to_change().await?;
-    let changed = cluster.change_pool(&args.name, decide).await?;
-    output.show(&changed, |c| c.text(&format!("pool {:?} set", args.name)))
+    let changed = cluster.change_pool(&name, decide).await?;
+    output.show(&changed, |c| c.text(&format!("pool {name:?} set")))
 }
 
 impl Rules {

@@ -8,6 +8,8 @@ import { t } from './texts/index.js';
 const MAX_REASON = 256;
 const TYPING_MS = 300;
 const CONFLICT = 409;
+// The server reads the number that the operator has typed, and answers so if it is none.
+const UNREADABLE = 422;
 
 // Opens the dialog. `kind` is `pause`, `open` or `capacity`, `region` is null for the whole pool, and `done` is called after
 // a change.
@@ -31,9 +33,9 @@ export function openChange(kind, pool, region, done) {
 
   // Returns what the server needs, or null with a message if a field is wrong.
   function order() {
-    const slots = capacity && number(capacity.input.value);
+    const slots = capacity && (capacity.input.value.trim() || null);
     // Only a region can do without a limit here. An empty field must not let the whole country in.
-    const isWrong = Number.isNaN(slots) || (slots === null && !region);
+    const isWrong = slots === null && !region;
     say(error, isWrong ? t.notANumber : '');
     if (isWrong) return null;
     const action = capacity ? { capacity: slots } : kind;
@@ -52,7 +54,7 @@ export function openChange(kind, pool, region, done) {
       ({ revision } = answer);
       showEffects(effects, kind, answer, region, pool);
     } catch (failure) {
-      if (mine === asked) say(error, failure.message);
+      if (mine === asked) say(error, explain(failure));
     }
   }
 
@@ -72,7 +74,7 @@ export function openChange(kind, pool, region, done) {
       done(t.done(title.textContent));
     } catch (failure) {
       if (failure.status === CONFLICT) await forecast();
-      say(error, failure.status === CONFLICT ? t.changedMeanwhile : failure.message);
+      say(error, failure.status === CONFLICT ? t.changedMeanwhile : explain(failure));
     }
     confirm.disabled = false;
   }
@@ -96,12 +98,7 @@ function field(label, value, hint = '') {
   return { input, row: create('label', {}, create('span', {}, label), input, ...(hint ? [create('small', {}, hint)] : [])) };
 }
 
-// Returns the number that someone has typed. `null` for none, and NaN for something else. Any separator may stand between
-// thousands; `2.5` is no number of sessions.
-function number(text) {
-  if (!text.trim()) return null;
-  return /^\d{1,3}([\s.,’'_]?\d{3}){0,4}$/.test(text.trim()) ? Number(text.replace(/\D/g, '')) : NaN;
-}
+const explain = (failure) => (failure.status === UNREADABLE ? t.notANumber : failure.message);
 
 function showEffects(effects, kind, { regions, over_by: overBy, mode }, region, pool) {
   const [list, table] = effects.children;

@@ -1,6 +1,15 @@
 //! The command line itself: help, completion, exit codes.
 
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests"
+)]
+
+#[path = "../common/mod.rs"]
 mod common;
+mod input;
 
 use common::{command, preau, preau_with};
 
