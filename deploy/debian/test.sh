@@ -80,13 +80,21 @@ fi
 step "install: nothing starts"
 install_package "$package"
 on_machine preau --version
-for unit in preau-node preau-gate; do
+for unit in preau-node preau-gate preau-run; do
     expect "$unit after the installation" inactive "$(state $unit)"
     expect "$unit at boot" disabled "$(on_machine systemctl is-enabled $unit || true)"
     on_machine systemd-analyze verify "$unit.service"
     # From 0.0, with no access to anything, to 10.0.
     on_machine systemd-analyze security --no-pager --threshold=20 "$unit.service" | tail -n 1
 done
+
+step "one service protects a portal, and keeps its user through kill -9"
+echo 'FLAGS=--upstream http://127.0.0.1:8000 --capacity 1' >>"$machine/etc/preau/run.env"
+on_machine systemctl start preau-run
+nsenter --target "$(leader)" --net python3 "$(dirname "$0")/one_school.py" \
+    nsenter --target "$(leader)" --all systemctl kill --signal=KILL preau-run
+on_machine preau pool show ent | grep --quiet ecole
+on_machine systemctl stop preau-run
 
 step "a node without its settings says what is missing, and stays stopped"
 if on_machine systemctl start preau-node; then
@@ -159,4 +167,5 @@ test -s "$machine/etc/preau/node.toml"
 on_machine apt-get purge --quiet --quiet --yes preau
 test ! -e "$machine/var/lib/preau"
 test ! -e "$machine/var/lib/preau-gate"
+test ! -e "$machine/var/lib/preau-run"
 test ! -e "$machine/etc/preau"

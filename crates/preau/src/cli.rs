@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::migrate;
 use crate::output::Output;
 use crate::serve::{config_check, recover};
-use crate::{bench, completion, console, dev, gate, plan, replay, report, serve};
+use crate::{bench, completion, console, dev, gate, plan, replay, report, run, serve};
 
 /// Share a budget of user sessions fairly between regions.
 #[derive(Debug, Parser)]
@@ -24,6 +24,7 @@ use crate::{bench, completion, console, dev, gate, plan, replay, report, serve};
     arg_required_else_help = true,
     after_help = "\
 New here? `preau dev` starts a cluster on this machine and shows it at work.
+`preau run` protects one portal.
 
 Exit codes:
   0  success
@@ -53,6 +54,7 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     Dev(dev::Args),
+    Run(run::Args),
     Serve(serve::Args),
     Gate(Box<gate::Args>),
     Config(config_check::Args),
@@ -91,6 +93,7 @@ impl Cli {
         let output = self.output;
         match &self.command {
             Command::Dev(args) => block_on(dev::run(args, output)),
+            Command::Run(args) => block_on(run::run(args, output)),
             Command::Serve(args) => block_on(serve::run(args)),
             Command::Gate(args) => block_on(gate::run(args)),
             Command::Config(args) => config_check::run(args, output),

@@ -33,6 +33,7 @@ mod output;
 mod plan;
 mod replay;
 mod report;
+mod run;
 mod serve;
 mod server;
 mod signals;

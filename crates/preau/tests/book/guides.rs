@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use crate::pages::page;
 
 const TUTORIAL: &str = "tutorial";
+const SCHOOL: &str = "how-to/school";
 
 /// Guides that follow one another on the same machines.
 const GUIDES: &[&str] = &[
@@ -39,7 +40,7 @@ const GUIDES: &[&str] = &[
 
 /// Whether the tests here run the commands of this page.
 pub fn runs(page: &str) -> bool {
-    page == TUTORIAL || page == "fr/installation" || GUIDES.contains(&page)
+    [TUTORIAL, SCHOOL, "fr/installation"].contains(&page) || GUIDES.contains(&page)
 }
 
 /// Set for the process that runs inside the namespaces.
@@ -61,6 +62,7 @@ const OPERATOR: &str = "operator";
 
 /// Programs that run until Ctrl-C, each with what it prints once it is ready. All of them listen by then.
 const SERVERS: &[(&str, &str)] = &[
+    ("preau run", "Préau admits"),
     ("preau serve", "node is serving"),
     ("preau gate --config", ""),
     ("preau console", "http://127.0.0.1:"),
@@ -87,6 +89,12 @@ fn guides_work_as_printed() {
     run("guides_work_as_printed", GUIDES);
 }
 
+#[test]
+#[ignore = "long: needs namespaces, because it uses the default ports"]
+fn one_school_works_as_printed() {
+    run("one_school_works_as_printed", &[SCHOOL]);
+}
+
 /// The installation in French has the commands of the English guides, which the test above runs. Comments may differ.
 #[test]
 fn the_french_installation_has_the_same_commands() {
@@ -104,7 +112,12 @@ fn the_french_installation_has_the_same_commands() {
             .map(|block| without_comments(block.commands))
             .collect()
     };
-    let guides = ["how-to/cluster", "how-to/access", "how-to/waiting-room"];
+    let guides = [
+        SCHOOL,
+        "how-to/cluster",
+        "how-to/access",
+        "how-to/waiting-room",
+    ];
     let tested: Vec<String> = guides.into_iter().flat_map(commands).collect();
     for block in commands("fr/installation") {
         assert!(tested.contains(&block), "not in {guides:?}:\n{block}");

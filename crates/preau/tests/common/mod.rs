@@ -4,9 +4,30 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 pub mod cluster;
+pub mod web;
 
 use std::io::Write as _;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+/// A process that is killed when it is dropped.
+pub struct Process(pub Child);
+
+impl Process {
+    /// Sends SIGTERM, and returns the exit code.
+    pub fn terminate(&mut self) -> Option<i32> {
+        kill_process(Pid::from_child(&self.0), Signal::TERM).unwrap();
+        self.0.wait().unwrap().code()
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
 
 /// Result of a run.
 #[derive(Debug)]
@@ -71,8 +92,14 @@ pub fn preau(args: &[&str]) -> Ran {
 
 /// Runs `preau` with `args` and `input` on its stdin.
 pub fn preau_with(args: &[&str], input: &str) -> Ran {
-    let mut child = command()
-        .args(args)
+    let mut command = command();
+    command.args(args);
+    run_with(command, input)
+}
+
+/// Runs a command with `input` on its stdin.
+pub fn run_with(mut command: Command, input: &str) -> Ran {
+    let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

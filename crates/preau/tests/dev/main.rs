@@ -1,6 +1,10 @@
 //! `preau dev`: a simulated morning, and an idle cluster.
 
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+#[path = "../common/mod.rs"]
 mod common;
+mod run;
 
 use common::{number, preau, preau_with};
 use serde_json::Value;

@@ -1,0 +1,116 @@
+//! The cluster and the pool of `preau run`.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use api::v1;
+use api::v1::change::Change;
+
+use crate::budget_file::{Pool, Region};
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::output::{note, thousands};
+
+/// Limits of a new pool's sessions, as in `deploy/france.toml`.
+const SESSION: v1::SessionRules = v1::SessionRules {
+    max_s: Some(7_200),
+    idle_s: Some(1_200),
+    when_waiting_s: Some(2_400),
+    warning_s: 120,
+    min_s: 600,
+};
+const POLL_EVERY: Duration = Duration::from_millis(20);
+const LEADER_WITHIN: Duration = Duration::from_secs(60);
+/// A gate that has no lease after this time says why in its log.
+const LEASE_WITHIN: Duration = Duration::from_secs(10);
+
+/// Makes the node a cluster of its own, unless it is one already. Returns once it leads.
+///
+/// With `new_cluster`, the node would first wait 10 s for a call from an older cluster.
+pub async fn form(cluster: &Cluster, node: SocketAddr) -> Result<(), Failure> {
+    let status = cluster.status().await?;
+    if status.cluster_id.is_empty() {
+        let members = vec![v1::MemberAddress {
+            node_id: status.node_id,
+            address: node.to_string(),
+        }];
+        let name = String::new();
+        cluster.init(v1::InitRequest { members, name }).await?;
+    }
+    let leads = async || Ok(cluster.status().await?.leader_id != 0);
+    wait(LEADER_WITHIN, leads).await
+}
+
+/// Creates the pool and its region if they are missing, and returns the pool's capacity.
+///
+/// A pool that exists keeps what operators have set. Only a `capacity` that `is_new` replaces it.
+pub async fn load(
+    cluster: &Cluster,
+    (pool, region): (&str, &str),
+    capacity: u64,
+    is_new: bool,
+) -> Result<u64, Failure> {
+    let mut in_force = capacity;
+    let decide = |found: Option<&v1::Pool>| {
+        let mut changes = Vec::new();
+        match found.map(Pool::from) {
+            None => {
+                let mut new = Pool::new(pool, capacity);
+                new.rules.session = Some(SESSION);
+                changes = new.changes(None);
+            }
+            Some(_) if is_new => changes.push(Change::SetCapacity(v1::SetCapacity {
+                pool: pool.into(),
+                capacity,
+            })),
+            Some(found) => in_force = found.capacity,
+        }
+        let regions = found.map_or(&[][..], |found| &found.regions);
+        let from = regions
+            .iter()
+            .find(|it| it.name == region)
+            .map(Region::from);
+        let mut own = from.clone().unwrap_or_else(|| Region::new(region));
+        // A lone region gets the whole capacity as its nominal.
+        if regions.iter().all(|it| it.name == region) && (is_new || from.is_none()) {
+            let most = own.terms.ceiling.unwrap_or(in_force);
+            own.terms.nominal = in_force.saturating_sub(own.reserves()).min(most);
+        }
+        changes.extend(own.changes(pool, from.as_ref()));
+        Ok(changes)
+    };
+    let cluster = cluster.with_comment("preau run")?;
+    cluster.change_pool(pool, decide).await?;
+    if in_force != capacity {
+        let (now, back) = (
+            thousands(in_force),
+            format!("preau pool capacity {pool} {capacity}"),
+        );
+        note(&format!(
+            "the capacity has been changed to {now}; to go back: {back}"
+        ));
+    }
+    Ok(in_force)
+}
+
+/// Waits until the gate has its lease, so that the first user finds the portal open.
+pub async fn wait_for_lease(cluster: &Cluster, pool: &str) -> Result<(), Failure> {
+    let filter = v1::ListLeasesRequest {
+        pool: pool.into(),
+        ..Default::default()
+    };
+    let has_lease = async || Ok(!cluster.leases(&filter, |_| true).await?.leases.is_empty());
+    wait(LEASE_WITHIN, has_lease).await
+}
+
+/// Waits until `holds`, or for `within`.
+async fn wait(
+    within: Duration,
+    holds: impl AsyncFn() -> Result<bool, Failure>,
+) -> Result<(), Failure> {
+    let began = Instant::now();
+    while !holds().await? && began.elapsed() < within {
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,94 @@
+//! The directory of `preau run`: the node's data, the gate's keys and lease, and the last start.
+
+use std::fs::DirBuilder;
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::commands::backup::write_private;
+use crate::failure::Failure;
+use crate::output::json;
+
+const LAST_START: &str = "last-start.json";
+
+/// The directory.
+#[derive(Debug)]
+pub struct Data(PathBuf);
+
+/// Flags of the last start.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LastStart {
+    pub port: u16,
+    pub capacity: u64,
+}
+
+impl Data {
+    /// Opens `dir`, or the usual directory, and creates it if it is missing.
+    pub fn open(dir: Option<&Path>) -> Result<Self, Failure> {
+        let dir = dir.map(Path::to_owned).or_else(usual_dir).ok_or_else(|| {
+            Failure::usage("--data: nothing given, expected a directory, because HOME is not set")
+        })?;
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&dir);
+        created
+            .map_err(|error| Failure::usage(format!("--data: can't create {dir:?}: {error}")))?;
+        Ok(Self(dir))
+    }
+
+    pub fn dir(&self) -> &Path {
+        &self.0
+    }
+
+    pub fn node_dir(&self) -> PathBuf {
+        self.0.join("node")
+    }
+
+    pub fn lease_file(&self) -> PathBuf {
+        self.0.join("lease")
+    }
+
+    /// Returns the key file, which the first start creates.
+    pub fn keys(&self) -> Result<PathBuf, Failure> {
+        if !self.0.join("keys").exists() {
+            let key =
+                client::keys::new_key(1).map_err(|why| Failure::operation(why.to_string()))?;
+            self.write("keys", &key)?;
+        }
+        Ok(self.0.join("keys"))
+    }
+
+    /// Returns the flags of the last start; `None` if this is the first.
+    pub fn last_start(&self) -> Result<Option<LastStart>, Failure> {
+        let file = self.0.join(LAST_START);
+        let read = text_file::read(&file, 4 << 10);
+        match read.and_then(|text| Ok(serde_json::from_str(&text)?)) {
+            Ok(last) => Ok(Some(last)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(Failure::usage(format!(
+                "--data: can't read {file:?}: {error}"
+            ))),
+        }
+    }
+
+    pub fn save(&self, start: &LastStart) -> Result<(), Failure> {
+        self.write(LAST_START, &json(start)?)
+    }
+
+    fn write(&self, name: &str, line: &str) -> Result<(), Failure> {
+        let file = self.0.join(name);
+        write_private(&file, format!("{line}\n").as_bytes())
+            .map_err(|error| Failure::usage(format!("--data: can't write {file:?}: {error}")))
+    }
+}
+
+/// Never the working directory: a start from another one would silently lose every session.
+fn usual_dir() -> Option<PathBuf> {
+    let variable = |name| {
+        let path = std::env::var_os(name).map(PathBuf::from);
+        path.filter(|path| path.is_absolute())
+    };
+    let home = || Some(variable("HOME")?.join(".local/state"));
+    let own = || Some(variable("XDG_STATE_HOME").or_else(home)?.join("preau"));
+    variable("STATE_DIRECTORY").or_else(own)
+}

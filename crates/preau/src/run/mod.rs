@@ -1,0 +1,230 @@
+//! `preau run`: a node, a gate and the console in one process, for one portal.
+//!
+//! `data.rs` keeps the directory, and `budget.rs` creates the cluster and its pool, and
+//! follows `--capacity`.
+
+mod budget;
+mod data;
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use client::Options;
+use gate::Gate;
+use quota::limits::MAX_SLOTS;
+use serde::Serialize;
+
+use crate::cluster::Cluster;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::flag_values::whole;
+use crate::local::FIRST_PORT;
+use crate::log::{Log, LogFormat, parse_filter};
+use crate::output::{Output, thousands};
+use crate::serve::start_node;
+use crate::signals::{Signals, notify_ready};
+use crate::{gate as gate_command, server};
+use data::{Data, LastStart};
+
+/// Names of the pool, the region and the gate, unless the configuration has others.
+const POOL: &str = "ent";
+const REGION: &str = "ecole";
+const GATE: &str = "gate-1";
+/// How long a call waits for the node, which first has to elect itself.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Protect one portal with one command: a node, a gate and the console in one process.
+///
+/// The gate admits up to --capacity users to the portal, and shows the others their place in the
+/// queue. Users keep their sessions and places over a restart or a crash.
+///
+/// The first start creates the pool `ent` with the region `ecole`. A session there ends after 20
+/// idle minutes, after 40 minutes while others wait, and after 2 hours. Change that with any
+/// operator's command, such as `preau pool set`. The node listens on 127.0.0.1 without TLS, so
+/// every user of this machine can do so.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  preau run --upstream http://127.0.0.1:8000 --capacity 500
+  preau run --upstream http://127.0.0.1:8000 --capacity 500 --listen 0.0.0.0:80 --data /srv/preau
+  preau run --config gate.toml --capacity 500 --output json")]
+pub struct Args {
+    /// URL of the portal; makes the gate its proxy.
+    #[arg(long, value_name = "URL", required_unless_present = "config")]
+    upstream: Option<String>,
+    /// Sessions that the portal can carry. A later start applies it only if it differs from the
+    /// start before, so that a restart never undoes `preau pool capacity`.
+    #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
+    capacity: u64,
+    /// Address for users [default: 0.0.0.0:8080].
+    #[arg(long, value_name = "IP:PORT")]
+    listen: Option<SocketAddr>,
+    /// Address for the gate's metrics and health checks [default: 127.0.0.1:9180].
+    #[arg(long, value_name = "IP:PORT")]
+    admin: Option<SocketAddr>,
+    /// Directory for the budget, the keys and the lease [default: systemd's StateDirectory, else
+    /// ~/.local/state/preau].
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Further settings of the gate (TOML), such as `rules`, `page` and `https`.
+    #[arg(short, long, value_name = "FILE")]
+    config: Option<String>,
+    /// Port of the node on 127.0.0.1, for the first start [default: 4501, where commands look].
+    #[arg(long, value_name = "PORT", value_parser = whole::<u16>(1..=65_535))]
+    port: Option<u16>,
+    /// Log filter, such as warn or info,gate=debug.
+    #[arg(
+        long,
+        env = "PREAU_LOG_FILTER",
+        value_name = "FILTER",
+        default_value = "warn"
+    )]
+    #[arg(value_parser = parse_filter)]
+    log_filter: String,
+    /// Log format.
+    #[arg(long, env = "PREAU_LOG_FORMAT", value_name = "FORMAT")]
+    #[arg(value_enum, default_value_t)]
+    log_format: LogFormat,
+}
+
+#[derive(Debug, Serialize)]
+struct Started {
+    /// Address for users.
+    listen: SocketAddr,
+    admin: SocketAddr,
+    /// Address of the console, with the secret that opens it.
+    console: String,
+    node: SocketAddr,
+    data: PathBuf,
+    pool: String,
+    region: String,
+    capacity: u64,
+}
+
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let mut config = args.gate_config()?;
+    let data = Data::open(args.data.as_deref())?;
+    let last = data.last_start()?;
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, args.node_port(last.as_ref())?));
+    config.nodes = vec![address.to_string()];
+    config.lease_file.get_or_insert_with(|| data.lease_file());
+    if config.keys.is_none() {
+        config.keys = Some(data.keys()?);
+    }
+    Gate::check(&config)?;
+    let mut hangups = server::prepare(Log {
+        filter: args.log_filter.clone(),
+        format: args.log_format,
+    })?;
+    let mut signals = Signals::new()?;
+    let mut node = node::Config::new(1, data.node_dir(), address);
+    // The gate needs the open files, and the node has few callers.
+    node.limits.connections = 256;
+    let node = start_node(node).await.map_err(|failure| {
+        failure.hint("Each `preau run` on a machine needs its own --data and --port.")
+    })?;
+    let serve = async {
+        let (gate, _console) = tokio::select! {
+            parts = start(args, config, (&data, last), address, output) => parts?,
+            _ = signals.next() => return Ok(()),
+        };
+        notify_ready();
+        gate_command::serve_until_signal(gate, &mut hangups, &mut signals).await
+    };
+    let outcome = tokio::select! {
+        outcome = serve => outcome,
+        why = node.stopped() => Err(Failure::operation(format!("the node has stopped: {why}"))),
+    };
+    node.shutdown().await;
+    outcome
+}
+
+/// Loads the budget into the running node, starts the gate and the console, and says so.
+async fn start(
+    args: &Args,
+    config: gate::Config,
+    (data, last): (&Data, Option<LastStart>),
+    node: SocketAddr,
+    output: Output,
+) -> Result<(Gate, Console), Failure> {
+    let cluster = Cluster::new(&config.nodes, Options::default(), TIMEOUT)
+        .map_err(|error| Failure::operation(error.to_string()))?;
+    budget::form(&cluster, node).await?;
+    let (pool, region) = (config.pool.clone(), config.region.clone());
+    let is_new = last.is_none_or(|last| last.capacity != args.capacity);
+    let capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
+    data.save(&LastStart {
+        port: node.port(),
+        capacity: args.capacity,
+    })?;
+    let takes_lease = !config.observe;
+    let gate = gate_command::start(config).await?;
+    if takes_lease {
+        budget::wait_for_lease(&cluster, &pool).await?;
+    }
+    let console = Console::start(cluster.with_timeout(Duration::from_secs(5)), None, None).await?;
+    let started = Started {
+        listen: gate.listen(),
+        admin: gate.admin(),
+        console: console.address().to_owned(),
+        data: data.dir().to_owned(),
+        node,
+        pool,
+        region,
+        capacity,
+    };
+    output.show(&started, Started::text)?;
+    Ok((gate, console))
+}
+
+impl Args {
+    /// Reads the gate's file, if there is one, and applies the flags and the default names.
+    fn gate_config(&self) -> Result<gate::Config, Failure> {
+        let mut config = gate_command::read_config(self.config.as_deref())?;
+        if !config.nodes.is_empty() || config.tls.is_some() || config.cluster.is_some() {
+            let why = "--config: a file with nodes, cluster or tls given, expected none of them";
+            return Err(Failure::usage(why).hint("For a gate of a cluster, use `preau gate`."));
+        }
+        for (name, default) in [(&mut config.pool, POOL), (&mut config.region, REGION)] {
+            if name.is_empty() {
+                default.clone_into(name);
+            }
+        }
+        config.name.get_or_insert_with(|| GATE.into());
+        config.upstream = self.upstream.clone().or(config.upstream);
+        config.listen = self.listen.unwrap_or(config.listen);
+        config.admin = self.admin.unwrap_or(config.admin);
+        Ok(config)
+    }
+
+    /// The cluster knows its only node by its address, so the port stays that of the first start.
+    fn node_port(&self, last: Option<&LastStart>) -> Result<u16, Failure> {
+        match (self.port, last.map(|last| last.port)) {
+            (Some(given), Some(first)) if given != first => Err(Failure::usage(format!(
+                "--port: {given} given, expected {first}, as at the first start with this --data"
+            ))),
+            (given, first) => Ok(given.or(first).unwrap_or(FIRST_PORT)),
+        }
+    }
+}
+
+impl Started {
+    fn text(&self) -> String {
+        let nodes = match self.node.port() {
+            FIRST_PORT => String::new(),
+            _ => format!(" --nodes {}", self.node),
+        };
+        format!(
+            "Préau admits up to {} users at a time.\n  \
+             users     {}\n  \
+             console   {}  (keep it secret)\n  \
+             commands  preau status{nodes}\n  \
+             data      {}",
+            thousands(self.capacity),
+            self.listen,
+            self.console,
+            self.data.display()
+        )
+    }
+}
