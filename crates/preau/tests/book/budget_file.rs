@@ -1,5 +1,7 @@
 //! Checks the reference of the budget file, which is written by hand.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use crate::pages::page;
 
 /// Every kind of table, in a file that sets an unknown key there.
@@ -27,27 +29,31 @@ const TABLES: [(&str, &str); 8] = [
 ];
 
 #[test]
-fn budget_file_reference_has_every_key() {
+fn budget_file_reference_has_every_key_and_no_other() {
     let page = page("reference/budget-file");
+    let mut known: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for (table, text) in TABLES {
         let file = format!("[[pool]]\nname = \"ent\"\ncapacity = 1\n{text}\nno_such_key = 1");
         let error = preau::fuzzing::budget(&file).unwrap_err();
         let (_, keys) = error
             .split_once("no_such_key: unknown field; expected one of ")
             .unwrap_or_else(|| panic!("{table}: {error}"));
+        let own = known.entry(table).or_default();
+        own.extend(keys.split(", ").map(str::to_owned));
+    }
+    for (table, keys) in known {
         let heading = format!("## `{table}`\n");
         let (_, section) = page.text.split_once(&heading).expect(&heading);
         let section = section.split("\n## ").next().unwrap();
-        let listed: Vec<&str> = section
+        let rows = section
             .lines()
-            .filter_map(|line| line.split('|').nth(1))
-            .collect();
-        for key in keys.split(", ") {
-            let key = format!("`{key}`");
-            assert!(
-                listed.iter().any(|cell| cell.contains(&key)),
-                "{table}: {key}"
-            );
-        }
+            .skip_while(|line| !line.starts_with("| key |"));
+        let cells = rows.map_while(|line| line.split('|').nth(1));
+        let listed = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+        assert_eq!(
+            listed.map(str::to_owned).collect::<BTreeSet<_>>(),
+            keys,
+            "{table}"
+        );
     }
 }

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use gate::{Config, Https, IdentityConfig, NodeTls, Portal, SessionApi};
 use serde_json::Value;
 
-use crate::pages::page;
+use crate::commands::check_command;
+use crate::pages::{page, pages};
 
 /// Checks a configuration file, or a part of one, without the files that it names.
 pub fn check_file(text: &str) -> Result<(), String> {
@@ -95,6 +96,15 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
         "/identity/secret",
         "/session_api/portals",
     ];
+    let (_, settings) = page.text.split_once("## Settings").unwrap();
+    let settings = settings.split("\n## ").next().unwrap().lines();
+    for row in settings.filter_map(|line| line.strip_prefix("| `")) {
+        let key = row.split('`').next().unwrap();
+        let exists = config
+            .pointer(&format!("/{}", key.replace('.', "/")))
+            .is_some();
+        assert!(exists, "reference/gate.md: the gate has no setting {key}");
+    }
     for path in paths {
         let key = path[1..].replace('/', ".");
         let row = rows
@@ -126,4 +136,31 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
     let users = preau::test_support::thousands(client::queue::MAX_USERS as u64);
     let row = format!("| users at one gate, waiting and in | {users} |");
     assert!(page.text.contains(&row), "reference/gate.md: {row}");
+}
+
+/// The packaged file is valid with all of its examples, and each lease file can be written.
+#[test]
+fn packaged_settings_and_guides_fit_the_service() {
+    let packaged = include_str!("../../../../deploy/debian/gate.toml");
+    let lines = packaged.lines().map(|line| line.trim_start_matches("# "));
+    let is_setting = |line: &&str| line.starts_with('[') || line.contains(" = ");
+    check_file(&lines.filter(is_setting).collect::<Vec<_>>().join("\n")).unwrap();
+    for (at, _) in packaged.match_indices(" preau ") {
+        check_command(packaged[at..].lines().next().unwrap().trim()).unwrap();
+    }
+
+    let unit = include_str!("../../../../deploy/debian/preau-gate.service");
+    let state = unit
+        .lines()
+        .find_map(|line| line.strip_prefix("StateDirectory="));
+    let writable = format!("lease_file = \"/var/lib/{}/", state.unwrap());
+    let texts = pages().into_iter().map(|page| page.text);
+    for text in texts.chain([packaged.to_owned()]) {
+        for line in text
+            .lines()
+            .filter(|line| line.starts_with("lease_file = "))
+        {
+            assert!(line.starts_with(&writable), "{line}");
+        }
+    }
 }

@@ -10,6 +10,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod input;
+mod released;
 
 use common::{command, preau, preau_with};
 
