@@ -54,6 +54,37 @@ async function check(page, name) {
   if (screenshots) await page.screenshot({ path: join(screenshots, `${name}.png`), fullPage: true });
 }
 
+// Returns what is wrong with the page's texts. It runs in the page.
+async function faultsOfTexts() {
+  const texts = await import('/texts/index.js');
+  const { LEVELS } = await import('/headline.js');
+  const region = { region: 'corse', waiting: 2, longest_wait_s: 9, usable_percent: 50 };
+  // A problem of any kind: each field that has no value here is 2.
+  const given = { regions: [region], reason: '', error: 'ENGLISH' };
+  const problem = (mode) => new Proxy({ ...given, mode }, { get: (own, key) => own[key] ?? 2 });
+  const modes = ['paused', 'closed', 'draining', 'frozen'];
+  const keys = (texts) => Object.entries(texts).flatMap(([key, value]) =>
+    (value.constructor === Object ? keys(value).map((inner) => `${key}.${inner}`) : key));
+  const [en, fr] = ['en', 'fr'].map((language) => {
+    texts.choose(language);
+    const { t } = texts;
+    const said = modes.flatMap((mode) => [
+      t.mode(mode), t.stillStopped('x', mode), t.classMode('x', 'y', mode, 2),
+      ...Object.keys(LEVELS).flatMap((kind) =>
+        (typeof t[kind] === 'function' ? t[kind](problem(mode), () => 'x') : t[kind])),
+    ]);
+    return { keys: keys(t), said };
+  });
+  const isBroken = (text) => /undefined|NaN|\[object|\w_\w/.test(text);
+  const isEnglish = (text, at) => text && (text === en.said[at] || /ENGLISH/.test(text));
+  return [
+    ...en.keys.filter((key) => !fr.keys.includes(key)).map((key) => `no French for ${key}`),
+    ...fr.keys.filter((key) => !en.keys.includes(key)).map((key) => `no English for ${key}`),
+    ...[...en.said, ...fr.said].filter(isBroken).map((text) => `broken text: ${text}`),
+    ...fr.said.filter(isEnglish).map((text) => `English in French: ${text}`),
+  ];
+}
+
 async function kill() {
   console.log('kill');
   await lines.next();
@@ -64,13 +95,16 @@ async function operate(browser) {
   await says(lost, 'h1', /adresse est incomplète/);
   await check(lost, 'no-secret');
   step('without the secret, the page shows nothing');
+  complaints.push(...await lost.evaluate(faultsOfTexts));
+  step('every problem and mode has words in both languages');
 
   const page = await open(browser, { locale: 'fr-FR' });
   await says(page, 'h1', /^Normandie\s: complet. 30 personnes attendent/);
   expect(!page.url().includes('#'), `the secret is still in the address bar: ${page.url()}`);
   await says(page, NORMANDIE, /30 en file/);
   expect(await page.locator('#map li').count() === 19, 'the map lacks a region');
-  step('Normandie is full');
+  await says(page, '#lines .waiting .frame', /^01530$/);
+  step('Normandie is full, and the scale of its queue goes 0, 15, 30');
   for (const [name, size, colorScheme, locale] of LOOKS) {
     const other = await open(browser, { locale, colorScheme, viewport: SIZES[size] });
     await says(other, 'h1', /30/);
@@ -89,6 +123,10 @@ async function operate(browser) {
   await check(page, 'pause');
   await page.keyboard.press('Enter');
   await says(page, '.error', /Écrivez une phrase/);
+  await page.fill('#change input', 'é'.repeat(200));
+  await page.keyboard.press('Enter');
+  await says(page, '.error', /trop long/);
+  await page.fill('#change input', '');
   await page.keyboard.type('Le portail est en réparation');
   await page.keyboard.press('Enter');
   await says(page, NORMANDIE, /En pause/);
@@ -103,20 +141,27 @@ async function operate(browser) {
   step('the operator reopens it');
 
   await page.click('#actions button:nth-child(2)');
+  const refusal = page.waitForEvent('console', (message) => message.text().includes('400'));
+  await page.fill('#change input', '2 000 000 000 000');
+  await says(page, '.error', /^Ce changement est impossible/);
+  // The browser logs this refusal as an error.
+  complaints.splice(complaints.indexOf((await refusal).text()), 1);
+  await check(page, 'refused');
   await page.fill('#change input', '60');
   await says(page, '.effects', /1 région aura plus de places.*Normandie5060/);
   await check(page, 'capacity');
   await page.fill('#change label:nth-of-type(2) input', 'Un serveur de plus');
   await page.click('#change [type="submit"]');
   await says(page, NORMANDIE, /20 en file/);
+  await says(page, '#marks li span', /Normandie, plafond\s: 60\splaces \(avant\s: 50\splaces\)$/);
   step('the operator gives it ten more slots, and ten users enter');
 
   await kill();
-  await says(page, '#headline', /Le serveur \d ne répond pas/);
+  await says(page, '#headline', /Le nœud \d ne répond pas/);
   await check(page, 'node-down');
   step('a node dies');
   await kill();
-  await says(page, 'h1', /PAS DE MAJORITÉ\s: 1 serveur répond sur 3, il en faut 2/);
+  await says(page, 'h1', /PAS DE MAJORITÉ\s: 1 nœud répond sur 3, il en faut 2/);
   await says(page, NORMANDIE, /Normandie/);
   await check(page, 'no-majority');
   step('so does a second one: the page says so first, and keeps the last state');

@@ -9,7 +9,8 @@
 //!
 //! The commands share `cluster/` (calls to a cluster), `budget_file/` (files of pools and regions), `output/` (tables
 //! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a
-//! cluster. `flag_values/` and `toml_file.rs` read what operators type.
+//! cluster. `flag_values/` and `toml_file.rs` read what operators type. `words/` has the French and
+//! English that the console and the report share.
 
 mod bench;
 mod budget_file;
@@ -40,6 +41,7 @@ mod signals;
 #[doc(hidden)]
 pub mod test_support;
 mod toml_file;
+mod words;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;

@@ -1,5 +1,6 @@
 //! Polls the cluster for all open tabs together, and only while a tab asks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,7 @@ use crate::cluster::Cluster;
 use crate::diagnosis::{Problem, Status, Survey, diagnose};
 use crate::failure::Failure;
 use crate::output::json;
+use crate::words::region_names;
 
 /// Shortest time between two polls.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,6 +37,8 @@ struct Picture<'a> {
     status: &'a Status,
     /// Events of the last hours, oldest first.
     marks: &'a [Mark],
+    /// Real names of the régions of France, by their names in the budget.
+    region_names: &'a BTreeMap<&'a str, String>,
     demo: Option<&'a Demo>,
 }
 
@@ -104,6 +108,7 @@ impl Feed {
                 problems: problems.iter().map(Mendable::from).collect(),
                 status: &polled.status,
                 marks: &polled.timeline.marks,
+                region_names: region_names(),
                 demo: self.demo.as_ref(),
             })?;
             polled.picture = picture.into();

@@ -4,10 +4,12 @@ use api::v1;
 use api::v1::audit_record::Event;
 use api::v1::change::Change;
 use api::v1::members_changed;
-use serde::Serialize;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
 
 use crate::commands::audit::Event as AuditEvent;
 use crate::output::pools::mode_name;
+use crate::words::{Description, Language};
 
 /// Records of one caller within this time, about the same change, are one mark.
 const TOGETHER_MS: u64 = 2_000;
@@ -30,9 +32,26 @@ pub struct Mark {
     entry: Option<String>,
     #[serde(flatten)]
     what: What,
+    words: Words,
 }
 
-/// Kind of event.
+/// The event in each language of the page. In JSON, these are sentences.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Words {
+    fr: Description,
+    en: Description,
+}
+
+impl Serialize for Words {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(2))?;
+        map.serialize_entry("fr", &self.fr.sentence())?;
+        map.serialize_entry("en", &self.en.sentence())?;
+        map.end()
+    }
+}
+
+/// Kind of event, for programs. The page shows [`Words`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum What {
@@ -63,7 +82,11 @@ pub fn marks(mut records: Vec<v1::AuditRecord>) -> Vec<Mark> {
     let mut marks: Vec<Mark> = Vec::new();
     for mark in records.into_iter().filter(matters).map(Mark::from) {
         match marks.last_mut() {
-            Some(last) if last.includes(&mark) => last.regions.extend(mark.regions),
+            Some(last) if last.includes(&mark) => {
+                last.regions.extend(mark.regions);
+                last.words.fr.regions.clone_from(&last.regions);
+                last.words.en.regions.clone_from(&last.regions);
+            }
             _ => marks.push(mark),
         }
     }
@@ -98,6 +121,7 @@ impl Mark {
     fn includes(&self, other: &Self) -> bool {
         let is_same = self.what == other.what && !matches!(self.what, What::Other { .. });
         is_same
+            && self.words.en.is_like(&other.words.en)
             && !self.regions.is_empty()
             && !other.regions.is_empty()
             && (&self.pool, &self.who, &self.why, &self.entry)
@@ -113,40 +137,34 @@ impl From<v1::AuditRecord> for Mark {
             Some(Event::CalendarEntryRun(run)) => (run.after.clone(), Some(run.entry.clone())),
             _ => (None, None),
         };
-        let (pool, region, what) = match change.and_then(|change| change.change) {
-            Some(Change::SetMode(set)) => {
-                let mode = mode_name(set.mode());
-                let class = set.class;
-                (Some(set.pool), set.region, What::Mode { mode, class })
-            }
-            Some(Change::SetCapacity(v1::SetCapacity { pool, capacity }))
-            | Some(Change::SetPool(v1::SetPool {
-                name: pool,
-                capacity,
-                ..
-            })) => (
-                Some(pool),
-                String::new(),
-                What::Capacity { slots: capacity },
-            ),
-            Some(Change::SetRegion(set)) => {
-                let (nominal, ceiling) = (set.nominal, set.ceiling);
-                (Some(set.pool), set.name, What::Region { nominal, ceiling })
-            }
-            _ => (None, String::new(), other(&record)),
+        let what = match change.and_then(|change| change.change) {
+            Some(Change::SetMode(set)) => What::Mode {
+                mode: mode_name(set.mode()),
+                class: set.class,
+            },
+            Some(
+                Change::SetCapacity(v1::SetCapacity { capacity, .. })
+                | Change::SetPool(v1::SetPool { capacity, .. }),
+            ) => What::Capacity { slots: capacity },
+            Some(Change::SetRegion(v1::SetRegion {
+                nominal, ceiling, ..
+            })) => What::Region { nominal, ceiling },
+            _ => other(&record),
+        };
+        let words = Words {
+            fr: Description::new(record.event.as_ref(), Language::Fr),
+            en: Description::new(record.event.as_ref(), Language::En),
         };
         Self {
             number: record.number,
             unix_ms: record.unix_ms,
             who: record.caller,
             why: record.comment,
-            pool,
-            regions: Some(region)
-                .filter(|region| !region.is_empty())
-                .into_iter()
-                .collect(),
+            pool: words.en.pool.clone(),
+            regions: words.en.regions.clone(),
             entry,
             what,
+            words,
         }
     }
 }
@@ -159,5 +177,43 @@ fn other(record: &v1::AuditRecord) -> What {
     }
     What::Other {
         text: AuditEvent::new(record.event.clone()).what,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn paused(region: &str) -> v1::AuditRecord {
+        let mode = |mode: v1::Mode| v1::Change {
+            change: Some(Change::SetMode(v1::SetMode {
+                pool: "ent".into(),
+                region: region.into(),
+                mode: mode.into(),
+                ..v1::SetMode::default()
+            })),
+        };
+        v1::AuditRecord {
+            event: Some(Event::SettingChanged(v1::SettingChanged {
+                before: vec![mode(v1::Mode::Open)],
+                after: Some(mode(v1::Mode::Paused)),
+            })),
+            ..v1::AuditRecord::default()
+        }
+    }
+
+    #[test]
+    fn the_same_change_of_two_regions_is_one_mark_with_both_names() {
+        let marks = marks(vec![paused("corse"), paused("la-reunion")]);
+        let expected = serde_json::json!([{
+            "number": 0, "unix_ms": 0, "who": "", "why": "", "entry": null,
+            "pool": "ent", "regions": ["corse", "la-reunion"],
+            "kind": "mode", "mode": "paused", "class": "",
+            "words": {
+                "fr": "Corse et La Réunion\u{a0}: mise en pause",
+                "en": "Corse and La Réunion: paused",
+            },
+        }]);
+        assert_eq!(serde_json::to_value(marks).unwrap(), expected);
     }
 }

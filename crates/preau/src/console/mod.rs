@@ -11,6 +11,8 @@ mod demo;
 mod feed;
 mod marks;
 mod routes;
+#[cfg(test)]
+mod tests;
 mod timeline;
 
 use std::net::{Ipv4Addr, SocketAddr};

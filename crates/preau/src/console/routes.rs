@@ -31,6 +31,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("headline.js", JS, include_str!("page/headline.js")),
     ("map.js", JS, include_str!("page/map.js")),
     ("lines.js", JS, include_str!("page/lines.js")),
+    ("scale.js", JS, include_str!("page/scale.js")),
     ("change.js", JS, include_str!("page/change.js")),
     ("texts/index.js", JS, include_str!("page/texts/index.js")),
     ("texts/fr.js", JS, include_str!("page/texts/fr.js")),
@@ -41,7 +42,10 @@ const JS: &str = "text/javascript";
 /// An error as the page gets it.
 #[derive(Serialize)]
 struct Refused {
+    /// Details in English.
     error: String,
+    /// Key of the page's own words for the error.
+    cause: &'static str,
 }
 
 /// Whose lines to show.
@@ -112,7 +116,16 @@ impl IntoResponse for Failure {
         } else {
             StatusCode::BAD_GATEWAY
         };
+        let cause = if self.is(Reason::NotAllowed) || self.is(Reason::NoAccess) {
+            "not_allowed"
+        } else if self.is(Reason::NominalsOverCapacity) || self.is(Reason::ReservesOverCapacity) {
+            "over_capacity"
+        } else if self.is_usage() {
+            "invalid"
+        } else {
+            "failed"
+        };
         let error = self.to_string();
-        (status, Json(Refused { error })).into_response()
+        (status, Json(Refused { error, cause })).into_response()
     }
 }

@@ -7,12 +7,16 @@ use sim::page::{Area, COLOURS, Drawn, FONT, svg};
 
 use super::events::Event;
 use super::figures::{Figures, Minute};
-use super::language::Language;
+use crate::words::Language;
 
-const WIDTH: u32 = 960;
-const HEIGHT: u32 = 300;
-/// Most events that are marked: more numbers could not be read.
-const MAX_MARKS: usize = 30;
+/// Class, width and height of each drawing of a chart. Shrunk to a telephone, the wide one would
+/// have letters of 5 px.
+const SIZES: [(&str, u32, u32); 2] = [("for-wide", 960, 300), ("for-narrow", 400, 260)];
+/// Least distance between two times on the axis, in pixels.
+const TICK_PX: u32 = 100;
+/// Events that are closer than this share a label, in pixels.
+const MARK_PX: i32 = 44;
+const DAY_S: i64 = 86_400;
 
 /// A line of a chart.
 struct Line {
@@ -21,7 +25,7 @@ struct Line {
     value: fn(&Minute) -> Option<f64>,
 }
 
-/// The charts, as SVG images.
+/// The charts as HTML: a legend and SVG images.
 pub struct Charts {
     pub sessions: String,
     pub waiting: String,
@@ -34,10 +38,18 @@ impl Charts {
         events: &[Event],
         language: Language,
     ) -> Result<Self, Box<dyn std::error::Error>> {
-        let draw = |lines: &[Line]| {
-            svg(WIDTH, HEIGHT, |area| {
-                chart(&figures.minutes, events, lines, language, area)
-            })
+        let draw = |unit: &str, lines: &[Line]| {
+            let mut html = legend(lines);
+            let names: Vec<&str> = lines.iter().map(|line| line.name).collect();
+            let label = language.labelled(language.pick("Graphique", "Chart"), &names.join(", "));
+            for (class, width, height) in SIZES {
+                let image = svg(width, height, |area| {
+                    chart(&figures.minutes, events, lines, unit, language, area)
+                })?;
+                let tag = format!(r#"<svg class="{class}" role="img" aria-label="{label}""#);
+                html += &image.replacen("<svg", &tag, 1);
+            }
+            Ok::<_, Box<dyn std::error::Error>>(html)
         };
         let line = |french, english, colour: usize, value| Line {
             name: language.pick(french, english),
@@ -45,29 +57,66 @@ impl Charts {
             value,
         };
         Ok(Self {
-            sessions: draw(&[
-                line("capacité", "capacity", 6, |m| {
-                    m.limit().map(|slots| slots as f64)
-                }),
-                line("sessions ouvertes", "open sessions", 2, |m| {
-                    Some(m.in_use as f64)
-                }),
-            ])?,
-            waiting: draw(&[line("personnes en attente", "people waiting", 4, |m| {
-                Some(m.waiting as f64)
-            })])?,
-            waits: draw(&[
-                line("annoncée", "told", 0, |m| Some(m.told_s? / 60.0)),
-                line("réelle", "real", 4, |m| Some(m.waited_s? / 60.0)),
-            ])?,
+            sessions: draw(
+                "sessions",
+                &[
+                    line("capacité", "capacity", 6, |m| {
+                        m.limit().map(|slots| slots as f64)
+                    }),
+                    line("sessions ouvertes", "open sessions", 2, |m| {
+                        Some(m.in_use as f64)
+                    }),
+                ],
+            )?,
+            waiting: draw(
+                language.pick("personnes", "people"),
+                &[line("personnes en attente", "people waiting", 4, |m| {
+                    Some(m.waiting as f64)
+                })],
+            )?,
+            waits: draw(
+                "minutes",
+                &[
+                    line("attente annoncée", "announced wait", 0, |m| {
+                        Some(m.told_s? / 60.0)
+                    }),
+                    line("attente réelle", "real wait", 4, |m| {
+                        Some(m.waited_s? / 60.0)
+                    }),
+                ],
+            )?,
         })
     }
+}
+
+/// Returns the legend. Inside the image, it would cover the lines.
+fn legend(lines: &[Line]) -> String {
+    let keys = lines.iter().map(|line| {
+        let RGBColor(red, green, blue) = line.colour;
+        let name = line.name;
+        format!(r#"<span style="--key: rgb({red} {green} {blue})">{name}</span>"#)
+    });
+    format!(
+        r#"<p class="legend">{}</p>"#,
+        keys.collect::<Vec<_>>().join(" ")
+    )
+}
+
+/// Returns about `most` times from `from` to `to` that are round in a zone `offset_s` ahead of UTC.
+pub fn ticks(from: i64, to: i64, offset_s: i64, most: i64) -> Vec<i64> {
+    let steps = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map(|minutes| minutes * 60);
+    let step = steps.into_iter().find(|step| to - from <= step * most);
+    let step = step.unwrap_or(((to - from) / most / DAY_S + 1) * DAY_S);
+    let first = from + (-from - offset_s).rem_euclid(step);
+    let ticks = (0..).map(|nth| first + nth * step);
+    ticks.take_while(|&tick| tick <= to).collect()
 }
 
 fn chart(
     minutes: &[Minute],
     events: &[Event],
     lines: &[Line],
+    unit: &str,
     language: Language,
     area: &Area<'_>,
 ) -> Drawn {
@@ -79,29 +128,53 @@ fn chart(
         .iter()
         .flat_map(|minute| lines.iter().filter_map(|line| (line.value)(minute)));
     let most = 1.1 * values.fold(5.0, f64::max);
+    let zone = TimeZone::system();
+    let offset_s = zone.to_offset(Timestamp::from_second(from)?).seconds();
+    let most_ticks = area.dim_in_pixel().0 / TICK_PX;
+    let ticks = ticks(from, to, offset_s.into(), most_ticks.into());
+    let time = |unix_s: &i64| match Timestamp::from_second(*unix_s).map(|at| zone.to_datetime(at)) {
+        Ok(at) if (at.hour(), at.minute()) == (0, 0) => at.strftime("%d/%m").to_string(),
+        // After a change to or from summer time, steps of days miss midnight by an hour.
+        Ok(at) if to - from > 7 * DAY_S => at.strftime("%d/%m").to_string(),
+        _ => clock(*unix_s),
+    };
     let mut chart = ChartBuilder::on(area)
-        .margin(10)
-        .margin_top(22)
+        .margin_right(24)
+        .margin_top(28)
         .x_label_area_size(30)
         .y_label_area_size(84)
-        .build_cartesian_2d(from as f64..to as f64, 0.0..most)?;
+        .build_cartesian_2d((from..to).with_key_points(ticks), 0.0..most)?;
     chart
         .configure_mesh()
-        .x_labels(9)
-        .x_label_formatter(&|unix_s| clock(*unix_s as i64))
+        .x_label_formatter(&time)
+        // `most` is above 5, so these steps are whole numbers.
+        .y_labels(6)
         .y_label_formatter(&|value| language.number(value.round() as u64))
         .label_style((FONT, 15))
         .light_line_style(TRANSPARENT)
         .draw()?;
-    for (number, event) in (1..).zip(events.iter().take(MAX_MARKS)) {
-        let at = event.unix_s as f64;
-        if (from..=to).contains(&event.unix_s) {
+    area.draw(&Text::new(unit.to_owned(), (0, 4), (FONT, 14)))?;
+    // Position, first number and last number of each label.
+    let mut labels: Vec<(i32, usize, usize)> = Vec::new();
+    for (number, event) in (1..).zip(events) {
+        let at = event.unix_s;
+        if (from..=to).contains(&at) {
             let line = PathElement::new([(at, 0.0), (at, most)], BLACK.mix(0.35));
             chart.draw_series([line])?;
-            let (x, y) = chart.backend_coord(&(at, most));
-            let number = Text::new(format!("{number}"), (x - 4, y - 16), (FONT, 14));
-            area.draw(&number)?;
+            let (x, _) = chart.backend_coord(&(at, most));
+            match labels.last_mut() {
+                Some((left, _, last)) if x - *left < MARK_PX => *last = number,
+                _ => labels.push((x, number, number)),
+            }
         }
+    }
+    for (x, first, last) in labels {
+        let text = if first == last {
+            first.to_string()
+        } else {
+            format!("{first}–{last}")
+        };
+        area.draw(&Text::new(text, (x - 4, 12), (FONT, 14)))?;
     }
     for line in lines {
         let style = line.colour.stroke_width(3);
@@ -109,25 +182,17 @@ fn chart(
         let parts = minutes.chunk_by(|a, b| {
             b.unix_s - a.unix_s <= 60 && (line.value)(a).is_some() == (line.value)(b).is_some()
         });
-        for (i, part) in parts.enumerate() {
+        for part in parts {
             let points = part
                 .iter()
-                .filter_map(|minute| Some((minute.unix_s as f64, (line.value)(minute)?)));
-            let drawn = chart.draw_series(LineSeries::new(points, style))?;
-            if i == 0 {
-                drawn
-                    .label(line.name)
-                    .legend(move |(x, y)| PathElement::new([(x, y), (x + 18, y)], style));
+                .filter_map(|minute| Some((minute.unix_s, (line.value)(minute)?)));
+            // A line through a single point is invisible.
+            if part.len() == 1 {
+                chart.draw_series(points.map(|at| Circle::new(at, 3, line.colour.filled())))?;
+            } else {
+                chart.draw_series(LineSeries::new(points, style))?;
             }
         }
-    }
-    if lines.len() > 1 {
-        chart
-            .configure_series_labels()
-            .position(SeriesLabelPosition::UpperRight)
-            .background_style(WHITE.mix(0.85))
-            .label_font((FONT, 15))
-            .draw()?;
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
 use crate::output::{table, thousands};
+use crate::words::region_name;
 
 /// Length of a recorded minute, in seconds.
 const MINUTE_S: i64 = 60;
@@ -120,7 +121,7 @@ impl Figures {
         };
         for users in self.regions.iter().chain([&all]) {
             rows.add_row([
-                users.name.clone(),
+                region_name(&users.name).to_owned(),
                 thousands(users.admitted),
                 thousands(users.abandoned),
                 thousands(users.most_waiting),

@@ -3,7 +3,6 @@
 mod charts;
 mod events;
 mod figures;
-mod language;
 mod page;
 #[cfg(test)]
 mod tests;
@@ -16,9 +15,9 @@ use crate::cluster::{self, Cluster};
 use crate::failure::Failure;
 use crate::flag_values::{TypedTime, parse_time};
 use crate::output::Output;
+use crate::words::Language;
 use events::events;
 use figures::Figures;
-use language::Language;
 
 /// Write a report on a morning: who got in, who waited how long, and what happened.
 ///

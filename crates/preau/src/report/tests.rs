@@ -2,8 +2,8 @@ use api::v1;
 
 use super::events::events;
 use super::figures::{Figures, Users};
-use super::language::Language;
 use super::page;
+use crate::words::Language;
 
 /// One region with one class. Each minute has the users who were admitted and who gave up so far, those who wait, the longest
 /// wait and the wait that new users are told.
@@ -15,7 +15,7 @@ fn minutes(figures: &[(u64, u64, u64, u64, u64)]) -> Vec<v1::PoolMinute> {
             pool: "ent".into(),
             capacity: 100,
             regions: vec![v1::RegionMinute {
-                name: "Normandie".into(),
+                name: "normandie".into(),
                 in_use: 90,
                 classes: vec![v1::ClassMinute {
                     class: "pupils".into(),
@@ -56,7 +56,7 @@ fn waits_that_came_stand_beside_those_that_users_were_told() {
         name: name.into(),
         ..all.clone()
     };
-    assert_eq!(figures.regions, [named("Normandie")]);
+    assert_eq!(figures.regions, [named("normandie")]);
     assert_eq!(figures.classes, [named("pupils")]);
     assert_eq!(figures.missing_minutes, 0);
     assert_eq!(figures.used_while_waiting_percent, Some(90.0));
@@ -89,7 +89,7 @@ fn the_page_escapes_what_people_wrote_and_speaks_both_languages() {
     let figures = Figures::new("ent", (0, 120), &recorded);
     let paused = v1::SetMode {
         pool: "ent".into(),
-        region: "Normandie".into(),
+        region: "normandie".into(),
         class: String::new(),
         mode: v1::Mode::Paused.into(),
         reason: "<b>panne</b>".into(),
@@ -109,18 +109,48 @@ fn the_page_escapes_what_people_wrote_and_speaks_both_languages() {
         ..v1::AuditRecord::default()
     }];
     for (language, expected) in [
-        (Language::Fr, "Normandie : entrées suspendues"),
-        (Language::En, "Normandie : paused"),
+        (Language::Fr, "Normandie\u{a0}: mise en pause"),
+        (Language::En, "Normandie: paused"),
     ] {
         let of_others = events(&trail, "exam", language);
         assert_eq!(of_others, []);
         let events = events(&trail, "ent", language);
         let html = page::html(&figures, Some(&events), language).expect("a page");
         assert!(html.contains(expected), "{html}");
+        assert!(!html.contains("normandie"), "{html}");
         assert!(
             !html.contains("<script>") && !html.contains("<b>panne"),
             "{html}"
         );
         assert!(page::html(&figures, None, language).is_ok());
     }
+}
+
+#[test]
+fn a_change_without_a_caller_is_not_called_automatic() {
+    let capacity = v1::change::Change::SetCapacity(v1::SetCapacity {
+        pool: "ent".into(),
+        capacity: 5,
+    });
+    let changed = v1::SettingChanged {
+        before: Vec::new(),
+        after: Some(v1::Change {
+            change: Some(capacity),
+        }),
+    };
+    let trail = [v1::AuditRecord {
+        event: Some(v1::audit_record::Event::SettingChanged(changed)),
+        ..v1::AuditRecord::default()
+    }];
+    assert_eq!(
+        events(&trail, "ent", Language::En)[0].who,
+        "unnamed operator"
+    );
+}
+
+#[test]
+fn the_time_axis_has_round_times() {
+    // From 08:07 to 11:58 UTC, in a zone that is 5 h 30 min ahead.
+    let ticks = super::charts::ticks(29_220, 43_080, 19_800, 4);
+    assert_eq!(ticks, [30_600, 34_200, 37_800, 41_400]);
 }

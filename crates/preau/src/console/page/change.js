@@ -24,19 +24,36 @@ export function openChange(kind, pool, region, done) {
   set(reason.input, 'maxlength', MAX_REASON);
   const effects = create('div', { class: 'effects', 'aria-live': 'polite' }, create('ul', {}, create('li', {}, t.forecast)), create('table', { hidden: true }));
   const error = create('p', { class: 'error', role: 'alert' });
+  // The cluster's own message is in English, so it stays folded.
+  const said = create('p', { lang: 'en' });
+  const summary = create('summary', {}, t.detail);
+  const detail = create('details', { class: 'detail', hidden: true }, summary, said);
   const confirm = create('button', { type: 'submit' }, isCapacity ? t.capacity : t[kind]);
   const cancel = create('button', { type: 'button', click: () => dialog.close() }, t.cancel);
   const title = create('h2', { id: 'change-title' }, t[`${kind}Title`](where));
   const form = create('form', { submit }, title, ...(capacity ? [capacity.row] : []), effects, reason.row, error, create('p', { class: 'buttons' }, confirm, cancel));
+  error.after(detail);
   let revision = 0;
   let asked = 0;
+
+  function complain(text, message = '') {
+    say(error, text);
+    say(said, message);
+    detail.hidden = !message;
+  }
+
+  function refuse({ status, why, message }) {
+    if (status === UNREADABLE) complain(t.notANumber);
+    else if (status) complain(t.refused[why] ?? t.refused.failed, message);
+    else complain(t.lost.join('. '));
+  }
 
   // Returns what the server needs, or null with a message if a field is wrong.
   function order() {
     const slots = capacity && (capacity.input.value.trim() || null);
     // Only a region can do without a limit here. An empty field must not let the whole country in.
     const isWrong = slots === null && !region;
-    say(error, isWrong ? t.notANumber : '');
+    complain(isWrong ? t.notANumber : '');
     if (isWrong) return null;
     const action = capacity ? { capacity: slots } : kind;
     return { pool: pool.name, region: region?.name ?? null, action, reason: reason.input.value.trim(), revision };
@@ -54,7 +71,7 @@ export function openChange(kind, pool, region, done) {
       ({ revision } = answer);
       showEffects(effects, kind, answer, region, pool);
     } catch (failure) {
-      if (mine === asked) say(error, explain(failure));
+      if (mine === asked) refuse(failure);
     }
   }
 
@@ -62,8 +79,9 @@ export function openChange(kind, pool, region, done) {
     event.preventDefault();
     const wanted = order();
     if (!wanted) return;
-    if (!wanted.reason) {
-      say(error, t.required);
+    // `maxlength` counts letters, and an accented one has two bytes.
+    if (!wanted.reason || new TextEncoder().encode(wanted.reason).length > MAX_REASON) {
+      complain(wanted.reason ? t.tooLong : t.required);
       reason.input.focus();
       return;
     }
@@ -73,8 +91,12 @@ export function openChange(kind, pool, region, done) {
       dialog.close();
       done(t.done(title.textContent));
     } catch (failure) {
-      if (failure.status === CONFLICT) await forecast();
-      say(error, failure.status === CONFLICT ? t.changedMeanwhile : explain(failure));
+      if (failure.status === CONFLICT) {
+        await forecast();
+        complain(t.changedMeanwhile);
+      } else {
+        refuse(failure);
+      }
     }
     confirm.disabled = false;
   }
@@ -98,8 +120,6 @@ function field(label, value, hint = '') {
   return { input, row: create('label', {}, create('span', {}, label), input, ...(hint ? [create('small', {}, hint)] : [])) };
 }
 
-const explain = (failure) => (failure.status === UNREADABLE ? t.notANumber : failure.message);
-
 function showEffects(effects, kind, { regions, over_by: overBy, mode }, region, pool) {
   const [list, table] = effects.children;
   // A change of one region gives slots to others, or takes them.
@@ -113,7 +133,7 @@ function showEffects(effects, kind, { regions, over_by: overBy, mode }, region, 
     const room = (effect) => Math.max(0, Math.min(effect.waiting, effect.after - effect.in_use));
     lines = t.openEffect(people, sum(room));
     // The stricter mode of a pool and its region counts.
-    if (region && mode !== 'open') lines.push(t.stillStopped(pool.name, mode));
+    if (region && mode !== 'open') lines.push(t.stillStopped(wholeName(pool), mode));
     const stopped = region ? [] : regions.filter((effect) => effect.mode !== 'open');
     if (stopped.length) lines.push(t.stillStopped(t.where(stopped.map(({ name }) => named(name))), stopped[0].mode));
   } else {

@@ -4,7 +4,7 @@ import { named } from './map.js';
 import { t } from './texts/index.js';
 
 // How urgent each kind of problem is. Its colour, its sign and the words all say so.
-const LEVELS = {
+export const LEVELS = {
   unreachable: 'bad', no_cluster: 'bad', no_majority: 'bad', no_leader: 'bad', lost: 'bad', noSecret: 'bad',
   slow_portals: 'busy', full: 'busy', node_down: 'busy', node_behind: 'busy', certificate_expires: 'busy',
   no_commit: 'bad', gate_silent: 'bad', gates_missing: 'bad', state_differs: 'bad',
@@ -27,25 +27,35 @@ export function showProblems(problems, extra = '', shown = '') {
   const all = problems.length ? problems : [{ kind: 'fine' }];
   const worded = all.map((problem) => {
     const words = t[problem.kind];
-    const [title, said] = typeof words === 'function' ? words(problem, named) : words;
-    const advice = [said, problem.command && t.command(problem.command)].filter(Boolean).join(' ');
+    const [title, advice] = typeof words === 'function' ? words(problem, named) : words;
     const isElsewhere = problem.regions?.length && problem.pool !== shown;
-    return { title: isElsewhere ? t.inPool(problem.pool, title) : title, advice, level: LEVELS[problem.kind] };
+    const placed = isElsewhere ? t.inPool(problem.pool, title) : title;
+    return { title: placed, advice, command: problem.command, level: LEVELS[problem.kind] };
   });
   const [worst, ...others] = worded;
   set(get('headline'), 'class', worst.level);
   set(get('worst'), 'data-sign', SIGNS[worst.level]);
   say(get('worst'), worst.title);
-  say(get('advice'), [worst.advice, extra].filter(Boolean).join(' '));
-  each(get('others'), others, (_, at) => at, () => create('li', {}, create('strong'), create('span')), (item, { title, advice, level }) => {
+  advise(get('advice'), [worst.advice, extra].filter(Boolean).join(' '), worst.command);
+  const make = () => create('li', {}, create('strong'), create('span'));
+  each(get('others'), others, (_, at) => at, make, (item, problem) => {
+    const { title, advice, command, level } = problem;
     set(item, 'class', level);
     set(item, 'data-sign', SIGNS[level]);
-    say(item.children[0], advice ? `${title}.` : title);
-    say(item.children[1], advice && ` ${advice}`);
+    say(item.children[0], advice || command ? `${title}.` : title);
+    advise(item.children[1], advice && ` ${advice}`, command);
   });
   const title = `${worst.level === 'fine' ? '' : `(${all.length}) `}${worst.title}`;
   if (document.title !== title) document.title = title;
   announce(worded.map(({ title }) => title).join('. '), all.map(({ kind }) => kind).join());
+}
+
+// Sets the command apart from the words, so that an operator sees what to type.
+function advise(element, advice, command) {
+  const words = command ? `${advice} ${t.command} ` : advice;
+  // Replacing the same text each second would undo the operator's selection.
+  if (element.textContent === words + (command ?? '')) return;
+  element.replaceChildren(words, ...(command ? [create('code', {}, command)] : []));
 }
 
 // Lets screen readers read a new kind of problem at once, and new figures at most once a minute.

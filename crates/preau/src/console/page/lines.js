@@ -1,7 +1,7 @@
 // The last hours of a pool or region as lines, with what operators and calendars did.
 import { create, each, get, say, set, style } from './dom.js';
-import { named, ofClass } from './map.js';
-import { t } from './texts/index.js';
+import { roundCount, roundSeconds } from './scale.js';
+import { language, t } from './texts/index.js';
 
 // Size of a plot in its own units. It is stretched to the page's width.
 const WIDTH = 1_000;
@@ -18,6 +18,9 @@ const MARGIN = 0.03;
 // Steps between two times on the axis, in minutes.
 const STEPS_MIN = [1, 2, 5, 10, 15, 30, 60, 120];
 const MINUTE_MS = 60_000;
+
+// Gridlines, as parts of a plot's height.
+const GRID = [0, 0.5, 1];
 
 const PLOTS = [
   { id: 'in_use', title: () => t.inUse, text: (value, limit, isRegion) => (isRegion ? t.ofNominal : t.ofCapacity)(value, limit) },
@@ -42,19 +45,27 @@ export function showLines(lines, marks, isRegion, clock) {
     const figure = root.children[nth];
     const values = lines[plot.id];
     const limits = plot.id === 'in_use' ? lines.limit : [];
-    const top = Math.max(1, ...values, ...limits.filter(t.f.hasLimit));
-    const [head, svg] = figure.children;
+    const half = Math.max(...values, ...limits.filter(t.f.hasLimit), 0) / 2;
+    const isTime = plot.id === 'longest_wait_s';
+    // Durations are round in the shown time, which the demo speeds up.
+    const top = 2 * (isTime ? roundSeconds(half * clock.speed) / clock.speed : roundCount(half));
+    const label = (value) => (isTime && value ? t.f.short(value) : t.f.compact(value));
+    const [head, frame] = figure.children;
+    const [svg, ...labels] = frame.children;
+    labels.forEach((element, nth) => say(element, label(GRID[nth] * top)));
     const text = at < 0 ? '–' : plot.text(values[at], lines.limit[at], isRegion);
     say(head.children[0], plot.title());
     say(head.children[1], text);
     say(head.children[2], time);
-    set(svg, 'aria-label', `${plot.title()}: ${text}`);
-    const point = (value, at) => [part(lines.unix_ms[at]) * WIDTH, HEIGHT * (1 - Math.min(1, value / top / 1.05))];
+    head.children[3].hidden = !limits.some(t.f.hasLimit);
+    say(head.children[3], isRegion ? t.nominalLine : t.capacityLine);
+    set(svg, 'aria-label', t.plot(plot.title(), text, label(top)));
+    const point = (value, at) => [part(lines.unix_ms[at]) * WIDTH, HEIGHT * (1 - value / top)];
     const points = values.map(point);
-    const [area, line, limit] = svg.children;
+    const [area, , line, limit] = svg.children;
     set(line, 'd', path(points));
     set(area, 'd', points.length ? `${path(points)}L${points.at(-1)[0].toFixed(1)} ${HEIGHT}L${points[0][0].toFixed(1)} ${HEIGHT}z` : '');
-    set(limit, 'd', path(limits.map(point)));
+    set(limit, 'd', path(limits.map((slots, at) => t.f.hasLimit(slots) && point(slots, at))));
   }
   showAxis(root.children[PLOTS.length], lines, part, clock);
   showMarks(root.children[PLOTS.length + 1], marks.filter(({ unix_ms: at }) => at >= lines.from_unix_ms).slice(-MAX_MARKS), part, clock);
@@ -66,9 +77,18 @@ export function showLines(lines, marks, isRegion, clock) {
 function build(root) {
   for (const { id } of PLOTS) {
     const head = create('figcaption', {}, create('span'), create('strong'), create('small'));
+    head.append(create('small', { class: 'key' }));
     const svg = create('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img' });
-    svg.append(create('path', { class: 'area' }), create('path', { class: 'line' }), create('path', { class: 'limit' }));
-    root.append(create('figure', { class: id }, head, svg));
+    const grid = GRID.map((part) => `M0 ${part * HEIGHT}H${WIDTH}`).join('');
+    svg.append(create('path', { class: 'area' }), create('path', { class: 'grid', d: grid }));
+    svg.append(create('path', { class: 'line' }), create('path', { class: 'limit' }));
+    const labels = GRID.map((part) => {
+      const label = create('span', { 'aria-hidden': 'true' });
+      style(label, 'bottom', `${part * 100}%`);
+      return label;
+    });
+    const frame = create('div', { class: 'frame' }, svg, ...labels);
+    root.append(create('figure', { class: id }, head, frame));
   }
   root.append(create('div', { class: 'axis', 'aria-hidden': 'true' }), create('div', { class: 'signs', 'aria-hidden': 'true' }), create('div', { class: 'cursor', hidden: true }));
   const move = (event) => {
@@ -80,7 +100,11 @@ function build(root) {
   root.addEventListener('pointerleave', () => move(null));
 }
 
-const path = (points) => points.map(([x, y], at) => `${at ? 'L' : 'M'}${x.toFixed(1)} ${y.toFixed(1)}`).join('');
+// Returns a line through points. It has a gap where a point is `false`.
+const path = (points) => points
+  .map((point, at) => point && `${points[at - 1] ? 'L' : 'M'}${point.map((n) => n.toFixed(1))}`)
+  .filter(Boolean)
+  .join('');
 
 function nearest(times, wanted) {
   let best = -1;
@@ -124,10 +148,12 @@ function showMarks(signs, marks, part, clock) {
   });
   const numbered = marks.map((mark, at) => ({ mark, number: at + 1 })).reverse();
   each(get('marks'), numbered, ({ mark }) => mark.number, () => create('li', {}, create('b'), create('span'), create('small')), (item, { mark, number }) => {
-    const where = mark.regions.length ? t.where(mark.regions.map(named)) : mark.pool;
+    const words = mark.words[language];
+    // The reason for a pause is also its message, which the words quote.
+    const why = words.includes(t.quoted(mark.why)) ? '' : mark.why;
     const who = mark.entry ? t.byCalendar : mark.who;
     say(item.children[0], String(number));
-    say(item.children[1], `${t.f.time(clock(mark.unix_ms))}  ${t.marked(mark, ofClass(where, mark.class))}`);
-    say(item.children[2], [who, mark.why].filter(Boolean).join(' · '));
+    say(item.children[1], `${t.f.time(clock(mark.unix_ms))}  ${words}`);
+    say(item.children[2], [who, why].filter(Boolean).join(' · '));
   });
 }

@@ -3,7 +3,7 @@ import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
 import { showGates, showNodes, showProblems } from './headline.js';
 import { showLines } from './lines.js';
-import { named, ofClass, openQueues, showMap, wholeName } from './map.js';
+import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
 import { call, hasSecret } from './server.js';
 import { choose, language, names, setSpeed, t } from './texts/index.js';
 
@@ -29,7 +29,8 @@ function clockOf(demo) {
   if (!demo?.began) return Object.assign(real, { speed: demo?.speed ?? 1 });
   const length = (demo.to_min - demo.from_min) * MINUTE_MS;
   const simulated = (unixMs) => {
-    const into = ((unixMs - demo.began) * demo.speed % length + length) % length;
+    // Negative before the first morning, so that its axis doesn't start with the end of another.
+    const into = (unixMs - demo.began) * demo.speed % length;
     return new Date(new Date(2021, 3, 6).getTime() + demo.from_min * MINUTE_MS + into);
   };
   return Object.assign(simulated, { speed: demo.speed });
@@ -41,6 +42,7 @@ function show() {
   const time = t.f.time(clock(picture.unix_ms));
   const { demo } = picture;
   setSpeed(demo?.speed ?? 1);
+  setRegionNames(picture.region_names);
   // The id is the name with random digits. `preau` is the name of clusters that were given none.
   const cluster = picture.cluster_id.replace(/-[^-]*$/, '');
   say(get('cluster'), cluster === 'preau' ? 'Préau' : `Préau ${cluster}`);
@@ -109,8 +111,8 @@ function classModes(pool, region) {
   return all.map((own) => {
     const queues = regions.filter(({ name }) => !own.region || name === own.region).flatMap(({ queues }) => queues);
     const early = queues.filter((queue) => queue.class === own.class).reduce((sum, queue) => sum + queue.waiting, 0);
-    const where = own.region && !region ? `${named(own.region)}, ${own.class}` : own.class;
-    return t.classMode(where, own.mode, early);
+    const where = own.region && !region ? named(own.region) : '';
+    return t.classMode(t.className(own.class), where, own.mode, early);
   });
 }
 
@@ -126,7 +128,8 @@ function nextEvent(pool, region, clock) {
   const [, kind, slots] = /^(\w+) ?([\d,]*)/.exec(together[0].action);
   const mode = { open: 'open', resume: 'open', close: 'closed', pause: 'paused' }[kind];
   const mark = mode ? { kind: 'mode', mode } : { kind: 'capacity', slots: Number(slots.replaceAll(',', '')) };
-  return t.next(t.f.time(clock(first * 1_000)), t.marked(mark, ofClass(regions.length ? t.where(regions) : pool.name, together[0].class)));
+  const where = ofClass(regions.length ? t.where(regions) : wholeName(pool), together[0].class);
+  return t.next(t.f.time(clock(first * 1_000)), t.planned(mark, where));
 }
 
 function act(kind) {

@@ -2,33 +2,40 @@
 import { create, each, get, say, set, style } from './dom.js';
 import { t } from './texts/index.js';
 
-// Name, row and column of each region. A tile is two columns wide.
-const PLACES = {
-  'hauts-de-france': ['Hauts-de-France', 1, 5],
-  normandie: ['Normandie', 2, 3],
-  'ile-de-france': ['Île-de-France', 2, 5],
-  'grand-est': ['Grand Est', 2, 7],
-  bretagne: ['Bretagne', 3, 1],
-  'pays-de-la-loire': ['Pays de la Loire', 3, 3],
-  'centre-val-de-loire': ['Centre-Val de Loire', 3, 5],
-  'bourgogne-franche-comte': ['Bourgogne-Franche-Comté', 3, 7],
-  'nouvelle-aquitaine': ['Nouvelle-Aquitaine', 4, 4],
-  'auvergne-rhone-alpes': ['Auvergne-Rhône-Alpes', 4, 6],
-  occitanie: ['Occitanie', 5, 4],
-  'provence-alpes-cote-d-azur': ['Provence-Alpes-Côte d’Azur', 5, 6],
-  corse: ['Corse', 5, 9],
-  guadeloupe: ['Guadeloupe', 6, 1],
-  martinique: ['Martinique', 6, 3],
-  guyane: ['Guyane', 6, 5],
-  'la-reunion': ['La Réunion', 6, 7],
-  mayotte: ['Mayotte', 6, 9],
-};
-const ORDER = Object.keys(PLACES);
+// Row and column of each region. A tile is two columns wide.
+const PLACES = new Map([
+  ['hauts-de-france', [1, 5]],
+  ['normandie', [2, 3]],
+  ['ile-de-france', [2, 5]],
+  ['grand-est', [2, 7]],
+  ['bretagne', [3, 1]],
+  ['pays-de-la-loire', [3, 3]],
+  ['centre-val-de-loire', [3, 5]],
+  ['bourgogne-franche-comte', [3, 7]],
+  ['nouvelle-aquitaine', [4, 4]],
+  ['auvergne-rhone-alpes', [4, 6]],
+  ['occitanie', [5, 4]],
+  ['provence-alpes-cote-d-azur', [5, 6]],
+  ['corse', [5, 9]],
+  ['guadeloupe', [6, 1]],
+  ['martinique', [6, 3]],
+  ['guyane', [6, 5]],
+  ['la-reunion', [6, 7]],
+  ['mayotte', [6, 9]],
+]);
+const ORDER = [...PLACES.keys()];
 const TILES_IN_A_ROW = 5;
 // Slots reach a region within this time, in seconds. Until then it is not full; `problems.rs` says the same.
 const SHORT_WAIT_S = 2;
 
-export const named = (region) => PLACES[region]?.[0] ?? region;
+// Real names of the régions, from the server. Any other region keeps the name that it was given.
+let realNames = new Map();
+
+export function setRegionNames(names) {
+  realNames = new Map(Object.entries(names));
+}
+
+export const named = (region) => realNames.get(region) ?? region;
 
 // Users of a class that is not open don't count as waiting.
 export const openQueues = (region) => region.queues.filter((queue) => !queue.shut);
@@ -45,15 +52,16 @@ export function modeOf(pool, region) {
 }
 
 // A place, with the class of users if only one is meant.
-export const ofClass = (where, users) => (users ? `${where}, ${users}` : where);
+export const ofClass = (where, users) => (users ? `${where} (${t.className(users)})` : where);
 
-export const wholeName = (pool) => (pool.regions.some(({ name }) => PLACES[name]) ? t.country : t.wholePool(pool.name));
+export const wholeName = (pool) =>
+  (pool.regions.some(({ name }) => PLACES.has(name)) ? t.country : t.wholePool(pool.name));
 
 // Shows the regions of a pool. `choose` gets the name of a region, or null for the whole pool.
 export function showMap(pool, chosen, choose) {
-  const known = pool.regions.filter((region) => PLACES[region.name]);
+  const known = pool.regions.filter((region) => PLACES.has(region.name));
   known.sort((a, b) => ORDER.indexOf(a.name) - ORDER.indexOf(b.name));
-  const others = pool.regions.filter((region) => !PLACES[region.name]);
+  const others = pool.regions.filter((region) => !PLACES.has(region.name));
   const firstRow = known.length ? 7 : 2;
   // If the capacity was cut, each region is guaranteed its part of the nominals.
   const nominals = pool.regions.reduce((sum, region) => sum + region.nominal, 0);
@@ -70,7 +78,7 @@ export function showMap(pool, chosen, choose) {
   each(get('map'), tiles, ({ region }) => region ?? '', make, (item, shown) => {
     const [button] = item.children;
     const [lent, level, name, figure, note] = button.children;
-    const [, row, column] = PLACES[shown.region] ?? [];
+    const [row, column] = PLACES.get(shown.region) ?? [];
     const other = others.findIndex((region) => region.name === shown.region);
     const at = other >= 0
       ? [firstRow + Math.floor(other / TILES_IN_A_ROW), 1 + other % TILES_IN_A_ROW * 2]

@@ -13,6 +13,7 @@ window.addEventListener('hashchange', () => location.reload());
 export const hasSecret = () => sessionStorage.getItem(SECRET) !== null;
 
 // Returns the server's answer. An error has its `status`: 0 if no server answers.
+// It also has `why` if the server names a cause.
 export async function call(path, body) {
   const headers = { authorization: `Bearer ${sessionStorage.getItem(SECRET)}` };
   const request = { headers, signal: AbortSignal.timeout(20_000) };
@@ -29,7 +30,7 @@ export async function call(path, body) {
   }
   if (response.ok) return response.json();
   const text = await response.text();
-  let error = text;
-  try { ({ error } = JSON.parse(text)); } catch { /* Refusals are plain text. */ }
-  throw Object.assign(new Error(error), { status: response.status });
+  let refused = { error: text };
+  try { refused = JSON.parse(text); } catch { /* Refusals are plain text. */ }
+  throw Object.assign(new Error(refused.error), { status: response.status, why: refused.cause });
 }

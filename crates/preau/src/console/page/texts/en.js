@@ -30,7 +30,8 @@ export const texts = (f) => {
     no_cluster: () => ['The nodes belong to no cluster yet', ''],
     no_majority: ({ answering, voters, needed, lease_s }) => [
       `NO MAJORITY: ${answering} of ${voters} nodes ${answering === 1 ? 'answers' : 'answer'}, ${needed} are needed`,
-      `Start the others, or mend their network. Until then, portals go on with their slots, for ${f.real(lease_s)}.`,
+      `Start the others, or mend their network. Until then, portals go on with their slots${
+        lease_s ? `, for ${f.real(lease_s)}` : ''}.`,
     ],
     no_leader: () => ['NO LEADER: the nodes are electing one', 'This takes about two seconds. Portals go on.'],
     node_down: ({ node, left }) => [
@@ -101,9 +102,9 @@ export const texts = (f) => {
     class_paused: ({ pool, region, class: name }, named) => [
       `${region ? named(region) : pool}: class ${name} is paused`, '',
     ],
-    command: (command) => `Command: ${command}`,
+    command: 'Command:',
     gates: (all, shown) => (shown < all ? `Gates (${shown} of ${f.number(all)})` : 'Gates'),
-    gateColumns: ['Gate', 'Region', 'State', 'In', 'Waiting'],
+    gateColumns: ['Gate', 'Region', 'State', 'Sessions', 'Waiting'],
     reports: 'reports',
     silent: (seconds) => `silent for ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool}: ${title}`,
@@ -120,23 +121,27 @@ export const texts = (f) => {
     // The chosen region.
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,
     lendsText: (n) => `Lends ${slots(n)} to other regions.`,
-    classMode: (users, mode, early) => `Not open to ${users}: ${modes[mode]}${early ? `, and ${wait(early)} for the opening` : ''}.`,
-    estimate: (range) => `Who arrives now waits ${range}.`,
+    classMode: (users, where, mode, early) =>
+      `Class “${users}” is ${modes[mode]}${where && ` in ${where}`}${
+        early ? `, and ${wait(early)} for the opening` : ''}.`,
+    estimate: (range) => `A user who arrives now waits ${range}.`,
     inUse: 'Open sessions',
     ofCapacity: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} of ${f.number(capacity)}` : `${f.number(used)}, no limit`),
     ofNominal: (used, nominal) => `${f.number(used)}, with ${f.number(nominal)} guaranteed`,
+    capacityLine: 'capacity',
+    nominalLine: 'guaranteed share',
+    plot: (title, value, top) => `${title}: ${value}. Scale from 0 to ${top}.`,
     people: 'People who wait',
     longest: 'Longest wait',
     at: (time) => `at ${time}`,
 
-    // Past events.
-    marked: ({ kind, mode, slots: capacity, nominal, ceiling, node, text }, where) => ({
-      mode: () => `${where}: ${modes[mode]}`,
-      capacity: () => `Capacity: ${f.hasLimit(capacity) ? slots(capacity) : 'no limit'}`,
-      region: () => `${where}: ${slots(nominal)} guaranteed, ${ceiling === null ? 'no limit' : `at most ${f.number(ceiling)}`}`,
-      leader: () => `Node ${node} became the leader`,
-      other: () => text,
-    })[kind](),
+    // The calendar. Past events come from the server in words.
+    planned: ({ mode, slots: capacity }, where) => {
+      if (mode) return `${where} will be ${modes[mode]}`;
+      return `the capacity will be ${f.hasLimit(capacity) ? slots(capacity) : 'unlimited'}`;
+    },
+    className: (name) => name,
+    quoted: (text) => `“${text}”`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
     byCalendar: 'calendar',
     next: (time, what) => `At ${time}, ${what}.`,
@@ -158,7 +163,10 @@ export const texts = (f) => {
     capacityTitle: (where) => `Change capacity: ${where}`,
     pauseEffect: (inUse, waiting) => [
       'Nobody else enters.',
-      waiting ? `${wait(waiting)}, and ${waiting === 1 ? 'keeps the place' : 'keep their places'} in the queue.` : 'Who arrives can queue.',
+      waiting
+        ? `${wait(waiting)}, and ${
+          waiting === 1 ? 'keeps the place' : 'keep their places'} in the queue.`
+        : 'Newcomers can queue.',
       `${sessions(inUse)} ${inUse === 1 ? 'goes' : 'go'} on.`,
     ],
     openEffect: (waiting, enter) => [
@@ -180,6 +188,14 @@ export const texts = (f) => {
     whyUsersHint: 'They read it on their page. The audit trail keeps it too.',
     whyAudit: 'Why?',
     whyAuditHint: 'The audit trail keeps it, with your name.',
+    refused: {
+      not_allowed: 'Your certificate doesn’t allow this change. Ask an admin.',
+      over_capacity: 'The guaranteed shares or the reserves would exceed the capacity.',
+      invalid: 'This change is not possible. Check the values, then try again.',
+      failed: 'The nodes have not confirmed. Check the state on the page before you try again.',
+    },
+    detail: 'Technical detail',
+    tooLong: 'This text is too long. Shorten it.',
     required: 'Write a sentence.',
     changedMeanwhile: 'Someone else has just changed something. Read the effects again, then confirm.',
     done: (what) => `Done. ${what}`,

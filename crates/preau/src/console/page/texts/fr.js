@@ -12,6 +12,8 @@ export const texts = (f) => {
   const some = (names) => (names.length > 4 ? f.list([...names.slice(0, 3), `${names.length - 3} autres`]) : f.list(names));
   const modes = { paused: 'en pause', closed: 'fermée', draining: 'en cours de fermeture', frozen: 'figée', open: 'ouverte' };
   const pools = { paused: 'en pause', closed: 'fermé', draining: 'en cours de fermeture', frozen: 'figé', open: 'ouvert' };
+  // Seule la classe par défaut a un nom que personne n’a choisi.
+  const className = (name) => (name === 'everyone' ? 'tout le monde' : name);
   return {
     f,
     languages: 'Langue',
@@ -19,26 +21,45 @@ export const texts = (f) => {
     wholePool: (pool) => `Tout le pool ${pool}`,
     regions: 'Régions',
     pools: 'Pools',
-    servers: 'Serveurs',
+    servers: 'Nœuds',
     demo: (speed, scale) => `Démonstration : la matinée du 6 avril 2021, ${speed} fois plus vite, avec ${f.number(scale)} fois moins d’élèves`,
     noSecret: ['Cette adresse est incomplète', 'Ouvrez l’adresse que la commande preau console a affichée, jusqu’à son dernier caractère.'],
-    lost: ['La console ne répond plus', 'Relancez la commande preau console, puis ouvrez la nouvelle adresse. Les serveurs et les portails continuent sans elle.'],
+    lost: [
+      'La console ne répond plus',
+      'Relancez la commande preau console, puis ouvrez la nouvelle adresse. '
+        + 'Les nœuds et les portails continuent sans elle.',
+    ],
     stale: (time) => `État de ${time}. Il a pu changer depuis.`,
 
     // Ce qui ne va pas : [en une phrase, quoi faire ou savoir].
     fine: ['Tout va bien : personne n’attend', ''],
-    unreachable: ({ error }) => ['AUCUN SERVEUR NE RÉPOND', `Vérifiez votre réseau et l’option --nodes. ${error}`],
-    no_cluster: () => ['Les serveurs ne forment pas encore de cluster', ''],
+    unreachable: () => [
+      'AUCUN NŒUD NE RÉPOND',
+      'Vérifiez votre réseau et l’option --nodes. La commande preau status donne le détail.',
+    ],
+    no_cluster: () => ['Les nœuds ne forment pas encore de cluster', ''],
     no_majority: ({ answering, voters, needed, lease_s }) => [
-      `PAS DE MAJORITÉ : ${answering} ${answering > 1 ? 'serveurs répondent' : 'serveur répond'} sur ${voters}, il en faut ${needed}`,
-      `Démarrez les autres, ou réparez leur réseau. D’ici là, les portails continuent avec leurs places, pendant ${f.real(lease_s)}.`,
+      `PAS DE MAJORITÉ : ${answering} ${
+        answering > 1 ? 'nœuds répondent' : 'nœud répond'} sur ${voters}, il en faut ${needed}`,
+      `Démarrez les autres, ou réparez leur réseau. `
+        + `D’ici là, les portails continuent avec leurs places${
+          lease_s ? `, pendant ${f.real(lease_s)}` : ''}.`,
     ],
-    no_leader: () => ['PAS DE SERVEUR PRINCIPAL : les serveurs en élisent un', 'Cela prend environ deux secondes. Les portails continuent.'],
+    no_leader: () => [
+      'PAS DE NŒUD PRINCIPAL : les nœuds en élisent un',
+      'Cela prend environ deux secondes. Les portails continuent.',
+    ],
     node_down: ({ node, left }) => [
-      `Le serveur ${node} ne répond pas`,
-      left ? `Tout continue. ${f.count(left, 'autre serveur peut', 'autres serveurs peuvent')} encore tomber en panne.` : 'Tout continue, mais une panne de plus arrêterait le partage. Redémarrez-le vite.',
+      `Le nœud ${node} ne répond pas`,
+      left
+        ? `Tout continue. ${
+          f.count(left, 'autre nœud peut', 'autres nœuds peuvent')} encore tomber en panne.`
+        : 'Tout continue, mais une panne de plus arrêterait le partage. Redémarrez-le vite.',
     ],
-    node_behind: ({ node, lag }) => [`Le serveur ${node} est en retard`, `Il lui manque ${f.count(lag, 'entrée', 'entrées')}.`],
+    node_behind: ({ node, lag }) => [
+      `Le nœud ${node} est en retard`,
+      `Il lui manque ${f.count(lag, 'entrée', 'entrées')}.`,
+    ],
     full: ({ regions: full }, named) => {
       const waiting = full.reduce((sum, region) => sum + region.waiting, 0);
       const longest = Math.max(...full.map((region) => region.longest_wait_s));
@@ -49,72 +70,87 @@ export const texts = (f) => {
     },
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
-        ? `${named(slow[0].region)} : le portail est lent, ${slow[0].usable_percent} % des places sont utilisables`
+        ? `${named(slow[0].region)} : le portail est lent, ${
+          slow[0].usable_percent} % des places sont utilisables`
         : `Les portails de ${regions(slow.length)} sont lents`,
       `${slow.length === 1 ? '' : `Surtout ${some(slow.map((region) => named(region.region)))}. `}Moins de personnes entrent tant que les pages tardent.`,
     ],
     stopped: ({ pool, mode, regions: stopped, waiting, reason }, named) => [
-      `${stopped.length ? `${some(stopped.map(named))} : ${stopped.length > 1 ? 'entrées arrêtées' : modes[mode]}` : `Toutes les entrées sont arrêtées : ${pool} est ${pools[mode]}`}${waiting ? `. ${wait(waiting)}` : ''}`,
+      `${stopped.length
+        ? `${some(stopped.map(named))} : ${stopped.length > 1 ? 'entrées arrêtées' : modes[mode]}`
+        : `Toutes les entrées sont arrêtées : le pool ${pool} est ${pools[mode]}`}${
+        waiting ? `. ${wait(waiting)}` : ''}`,
       reason ? `Message affiché : « ${reason} »` : '',
     ],
-    over_capacity: ({ pool, over_by }) => [`${pool} dépasse sa capacité de ${slots(over_by)}`, 'Elles se libèrent quand les sessions se terminent.'],
+    over_capacity: ({ pool, over_by }) => [
+      `Le pool ${pool} dépasse sa capacité de ${slots(over_by)}`,
+      'Elles se libèrent quand les sessions se terminent.',
+    ],
     certificate_expires: ({ node, days }) => [
-      days < 0 ? `Le certificat du serveur ${node} a expiré` : `Le certificat du serveur ${node} expire dans ${f.count(days, 'jour', 'jours')}`,
+      days < 0
+        ? `Le certificat du nœud ${node} a expiré`
+        : `Le certificat du nœud ${node} expire dans ${f.count(days, 'jour', 'jours')}`,
       'Remplacez ses fichiers. Il n’y a rien à redémarrer.',
     ],
     no_gates: [
-      'Les serveurs fonctionnent, mais aucune salle d’attente n’a de bail',
+      'Les nœuds fonctionnent, mais aucune salle d’attente n’a de bail',
       'Démarrez-en une devant chaque portail.',
     ],
     not_checked: [
-      'Cette version des serveurs ne peut pas vérifier les salles d’attente', 'Mettez-les à jour.',
+      'Cette version des nœuds ne peut pas vérifier les salles d’attente', 'Mettez-les à jour.',
     ],
     no_commit: ({ leader }) => [
-      `AUCUN CHANGEMENT POSSIBLE : le serveur ${leader} dirige, mais n’enregistre rien`,
-      'Vérifiez les disques et le réseau. Si ce serveur est bloqué, redémarrez-le.',
+      `AUCUN CHANGEMENT POSSIBLE : le nœud ${leader} dirige, mais n’enregistre rien`,
+      'Vérifiez les disques et le réseau. Si ce nœud est bloqué, redémarrez-le.',
     ],
     gate_silent: ({ gate, region, silent_s }, named) => [
-      `${named(region)} : la salle d’attente ${gate} est muette depuis ${f.real(silent_s)}`,
+      `${named(region)} : la salle d’attente ${gate} est muette depuis ${f.real(silent_s)}`,
       'Démarrez-la, ou réparez son réseau. Ne libérez ses places que si elle est bien arrêtée.',
     ],
     gates_missing: ({ region, reporting, expected }, named) => [
-      `${named(region)} : ${
+      `${named(region)} : ${
         f.count(reporting, 'salle d’attente répond', 'salles d’attente répondent')
       } sur ${expected}`,
       'Démarrez les autres.',
     ],
     slots_stuck: ({ holder, slots: stuck, free_in_s, restarted }) => [
       `Des baux abandonnés de ${holder} retiennent ${slots(stuck)}`,
-      `Ils expirent dans ${f.real(free_in_s)}.${
-        restarted ? '' : ' Ne les libérez plus tôt que si aucun frontal ne s’en sert.'}`,
+      `Ils expirent dans ${f.real(free_in_s)}.${restarted ? ''
+        : ' Ne les libérez plus tôt que si aucune salle d’attente ne s’en sert.'}`,
     ],
-    node_moved: ({ node, from, to }) => [`Le serveur ${node} est passé de ${from} à ${to}`, ''],
+    node_moved: ({ node, from, to }) => [
+      `Le nœud ${node} a changé d’adresse`,
+      `Il est passé de ${from} à ${to}.`,
+    ],
     node_cut_off: ({ node }) => [
-      `Le serveur ${node} ne répond pas au serveur principal`, 'Vérifiez son réseau.',
+      `Le nœud ${node} ne répond pas au nœud principal`, 'Vérifiez son réseau.',
     ],
-    node_stalled: ({ node }) => [`Le serveur ${node} n’avance plus`, 'Vérifiez son disque.'],
+    node_stalled: ({ node }) => [`Le nœud ${node} n’avance plus`, 'Vérifiez son disque.'],
     state_differs: ({ node }) => [
-      `L’état du serveur ${node} diffère de celui du serveur principal`,
-      'Le serveur fautif s’arrête tout seul. Relancez-le avec un nouveau numéro, sans données.',
+      `L’état du nœud ${node} diffère de celui du nœud principal`,
+      'Le nœud fautif s’arrête tout seul. Relancez-le avec un nouveau numéro, sans données.',
     ],
     data_rolled_back: ({ node }) => [
-      `Le serveur ${node} a démarré avec des données plus anciennes que les siennes`,
+      `Le nœud ${node} a démarré avec des données plus anciennes que les siennes`,
       'Il se remet à jour tout seul. Si personne n’a restauré de copie, méfiez-vous du disque.',
     ],
-    disk_slow: ({ node, sync_ms }) => [`Le disque du serveur ${node} met ${sync_ms} ms`, ''],
+    disk_slow: ({ node, sync_ms }) => [
+      `Le disque du nœud ${node} est lent`,
+      `Une écriture prend ${f.number(sync_ms)} ms.`,
+    ],
     clock_wrong: ({ node, ahead_ms }) => [
-      `L’horloge ${node ? `du serveur ${node}` : 'de cette machine'} est décalée de ${
+      `L’horloge ${node ? `du nœud ${node}` : 'de cette machine'} est décalée de ${
         f.real(Math.abs(ahead_ms) / 1000)}`,
       'Le calendrier a besoin de l’heure juste.',
     ],
-    mixed_releases: ['Les serveurs ont des versions différentes', 'Terminez la mise à jour.'],
+    mixed_releases: ['Les nœuds ont des versions différentes', 'Terminez la mise à jour.'],
     class_paused: ({ pool, region, class: name }, named) => [
-      `${region ? named(region) : pool} : la classe ${name} est en pause`, '',
+      `${region ? named(region) : pool} : la classe « ${className(name)} » est en pause`, '',
     ],
-    command: (command) => `Commande : ${command}`,
+    command: 'Commande :',
     gates: (all, shown) =>
       `Salles d’attente${shown < all ? ` (${shown} sur ${f.number(all)})` : ''}`,
-    gateColumns: ['Nom', 'Région', 'État', 'Entrés', 'En attente'],
+    gateColumns: ['Nom', 'Région', 'État', 'Sessions', 'En attente'],
     reports: 'répond',
     silent: (seconds) => `muette depuis ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool} : ${title}`,
@@ -131,30 +167,38 @@ export const texts = (f) => {
     // La région choisie.
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
     lendsText: (n) => `Prête ${slots(n)} aux autres régions.`,
-    classMode: (users, mode, early) => `Pas d’entrée pour « ${users} » : ${{ paused: 'en pause', closed: 'fermé' }[mode]}${early ? `, ${wait(early)} l’ouverture` : ''}.`,
+    classMode: (users, where, mode, early) =>
+      `Classe « ${users} » ${modes[mode]}${where && ` (${where})`}${
+        early ? ` : ${wait(early)} l’ouverture` : ''}.`,
     estimate: (range) => `Attente pour qui arrive maintenant : ${range}.`,
     inUse: 'Sessions ouvertes',
     ofCapacity: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} sur ${f.number(capacity)}` : `${f.number(used)}, sans limite`),
     ofNominal: (used, nominal) => `${f.number(used)}, pour ${f.number(nominal)} garanties`,
+    capacityLine: 'capacité',
+    nominalLine: 'part garantie',
+    plot: (title, value, top) => `${title} : ${value}. Échelle de 0 à ${top}.`,
     people: 'Personnes qui attendent',
     longest: 'Plus longue attente',
     at: (time) => `à ${time}`,
 
-    // Ce qui s’est passé.
-    marked: ({ kind, mode, slots: capacity, nominal, ceiling, node, text }, where) => ({
-      mode: () => ({ open: `${where} : ouverture`, paused: `${where} : mise en pause`, closed: `${where} : fermeture` })[mode] ?? `${where} : ${modes[mode]}`,
-      capacity: () => `Capacité : ${f.hasLimit(capacity) ? slots(capacity) : 'sans limite'}`,
-      region: () => `${where} : ${slots(nominal)} garanties, ${ceiling === null ? 'sans limite' : `${f.number(ceiling)} au plus`}`,
-      leader: () => `Le serveur ${node} devient le principal`,
-      other: () => text,
-    })[kind](),
+    // Le calendrier. Les événements passés arrivent du serveur déjà rédigés.
+    planned: ({ mode, slots: capacity }, where) => {
+      const changes = { open: 'ouverture', paused: 'mise en pause', closed: 'fermeture' };
+      if (mode) return `${where} : ${changes[mode]}`;
+      return `la capacité devient ${f.hasLimit(capacity) ? `de ${slots(capacity)}` : 'illimitée'}`;
+    },
+    className,
+    quoted: (text) => `« ${text} »`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
     byCalendar: 'calendrier',
     next: (time, what) => `À ${time}, ${what}.`,
 
-    // Les serveurs.
-    columns: ['Serveur', 'Rôle', 'Retard', 'Version', 'Disque'],
-    roles: { leader: 'principal', follower: 'suit', candidate: 'candidat', learner: 'apprend', uninitialized: 'sans cluster', unreachable: 'ne répond pas' },
+    // Les nœuds.
+    columns: ['Nœud', 'Rôle', 'Retard', 'Version', 'Disque'],
+    roles: {
+      leader: 'principal', follower: 'secondaire', candidate: 'candidat', learner: 'sans vote',
+      uninitialized: 'sans cluster', unreachable: 'ne répond pas',
+    },
     upToDate: 'à jour',
     lag: (n) => f.count(n, 'entrée', 'entrées'),
 
@@ -176,21 +220,33 @@ export const texts = (f) => {
       'Les entrées reprennent, dans l’ordre de la file.',
       waiting ? `${wait(waiting)} : il y a maintenant de la place pour ${people(enter)}.` : 'Personne n’attend.',
     ],
-    stillStopped: (where, mode) => `Attention : ${where} reste ${modes[mode]}.`,
+    stillStopped: (where, mode) => `Attention, ${where} : toujours ${modes[mode]}.`,
     capacityEffect: (more, fewer, overBy) => [
-      fewer ? `${regions(fewer)} ${fewer > 1 ? 'auront' : 'aura'} moins de places${more ? `, ${regions(more)} plus` : ''}.`
+      fewer ? `${regions(fewer)} ${fewer > 1 ? 'auront' : 'aura'} moins de places${
+        more ? `, et ${regions(more)} davantage` : ''}.`
         : more ? `${regions(more)} ${more > 1 ? 'auront' : 'aura'} plus de places.`
           : 'Rien ne change pour l’instant.',
-      overBy ? `Aucune session n’est coupée : ${slots(overBy)} se libèrent quand les sessions se terminent.` : 'Aucune session n’est coupée.',
+      overBy
+        ? `Aucune session n’est coupée : ${
+          slots(overBy)} de trop, jusqu’à ce que des sessions se terminent.`
+        : 'Aucune session n’est coupée.',
     ],
-    capacityLabel: 'Sessions au plus en même temps',
+    capacityLabel: 'Nombre maximal de sessions simultanées',
     capacityHint: 'Vide : sans limite.',
-    notANumber: 'Écrivez un nombre entier, par exemple 2 600 000.',
+    notANumber: 'Écrivez un nombre entier, par exemple 2 600 000.',
     effectColumns: ['Région', 'Maintenant', 'Ensuite'],
     whyUsers: 'Message aux personnes qui attendent',
     whyUsersHint: 'Elles le lisent sur leur page. Le journal des changements le garde aussi.',
     whyAudit: 'Pourquoi ?',
     whyAuditHint: 'Le journal des changements le garde, avec votre nom.',
+    refused: {
+      not_allowed: 'Votre certificat ne permet pas ce changement. Demandez à un administrateur.',
+      over_capacity: 'Les parts garanties ou les réserves dépasseraient la capacité.',
+      invalid: 'Ce changement est impossible. Vérifiez les valeurs, puis réessayez.',
+      failed: 'Les nœuds n’ont pas confirmé. Vérifiez l’état affiché avant de réessayer.',
+    },
+    detail: 'Détail technique, en anglais',
+    tooLong: 'Ce texte est trop long. Raccourcissez-le.',
     required: 'Écrivez une phrase.',
     changedMeanwhile: 'Quelqu’un d’autre vient de changer quelque chose. Relisez les effets, puis confirmez.',
     done: (what) => `C’est fait. ${what}`,
