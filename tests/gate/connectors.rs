@@ -144,13 +144,7 @@ impl Region {
     async fn start() -> Option<Self> {
         let dir = install().await?;
         let ((cluster, tls), ports) = (secure_cluster().await, KINDS.map(|_| free_port()));
-        // A server's certificate, without the name that would make it a node's.
-        cluster.new_cert(&[
-            "api",
-            "--node",
-            "--host=127.0.0.1",
-            "--peer-name=api.example",
-        ]);
+        cluster.new_cert(&["api", "--host=127.0.0.1"]);
         let certs = cluster.certs();
         let https = format!("https = {{ cert = '{certs}/api.pem', key = '{certs}/api.key' }}");
         let urls = ports.map(|port| format!("http://127.0.0.1:{port}"));
@@ -224,6 +218,12 @@ async fn connectors_and_browsers_share_one_queue_through_a_leader_change() {
         pupil.get(&format!("/login?user={}", pupil.name)).await;
         assert_ne!(pupil.cookies, before);
         pupil.check_is_in().await;
+    }
+    // The pool lacks the class that the portals give these users. They queue like everyone.
+    for port in region.ports {
+        let mut teacher = Pupil::log_in(port, &format!("prof-{port}")).await;
+        teacher.check_waits().await;
+        teacher.get("/logout").await;
     }
     let mut early = User::new(gate);
     early.queue().await;

@@ -134,7 +134,7 @@ class Client {
   /**
    * Tries each gate once, starting with the one that answered last.
    * @param {string} method
-   * @param {object} request
+   * @param {Record<string, unknown>} request
    * @param {(answer: any) => boolean} isReadable
    * @returns {Promise<any>}
    */
@@ -166,8 +166,10 @@ class Client {
       }
       this.#log(`preau: ${url} failed: ${problem.replace(/\p{Cc}/gu, " ").slice(0, 300)}`);
     }
-    // One user's invalid request, such as an unknown class, must not cut off all other users.
+    // One user's invalid request must not cut off all other users.
     this.#pausedUntil = invalid ? 0 : performance.now() + PAUSE_MS;
+    // An unknown class is no outage, in which the user might pass the queue.
+    if (invalid && request.class) return this.#call(method, { ...request, class: "" }, isReadable);
     throw new UnavailableError("no gate answers");
   }
 

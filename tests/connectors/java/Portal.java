@@ -56,6 +56,11 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       protected String user(HttpServletRequest request) {
         return EXEMPT.contains(request.getServletPath()) ? null : loggedInUser(request);
       }
+
+      @Override
+      protected String userClass(HttpServletRequest request) {
+        return loggedInUser(request).startsWith("prof-") ? "teachers" : null;
+      }
     };
     FilterRegistration.Dynamic filter = context.addFilter("preau", guard);
     filter.setAsyncSupported(true);

@@ -24,6 +24,7 @@ const preau = guard({
   client,
   whenUnavailable: process.env.PREAU_WHEN_UNAVAILABLE,
   user: (req) => (EXEMPT.includes(req.path) ? undefined : req.session.user),
+  userClass: (req) => (req.session.user.startsWith("prof-") ? "teachers" : undefined),
 });
 app.use(preau);
 

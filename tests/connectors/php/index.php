@@ -21,7 +21,10 @@ $preau = new Preau\Connector(
     whenUnavailable: (string) getenv('PREAU_WHEN_UNAVAILABLE'),
 );
 $user = $_SESSION['user'] ?? null;
-$preau->guard(fn () => in_array($path, EXEMPT, true) ? null : $user);
+$preau->guard(
+    user: fn () => in_array($path, EXEMPT, true) ? null : $user,
+    userClass: fn () => str_starts_with($user, 'prof-') ? 'teachers' : null,
+);
 
 if ($path === '/logout' && $user !== null) {
     $preau->logout($user);

@@ -236,6 +236,10 @@ impl Config {
         }
         if let Some(api) = &self.session_api {
             api.validate()?;
+            if api.listen.port() != 0 && [self.listen, self.admin].contains(&api.listen) {
+                let expected = "another address than listen and admin";
+                return Err(ConfigError::new("session_api.listen", api.listen, expected));
+            }
         }
         check_range("classes", self.classes.len() as u64, 0..=MAX_CLASS_RULES)?;
         for rule in &self.classes {

@@ -114,17 +114,16 @@ impl ResolvesServerCert for Certificate {
 fn read(https: &Https, [cert, key]: Fields) -> Result<Arc<CertifiedKey>, TlsError> {
     let certs = tls::certificates(cert, &https.cert)?;
     let parsed = tls::pem(&https.key).and_then(|pem| PrivateKeyDer::from_pem_slice(&pem));
-    let key = parsed.map_err(|why| tls::TlsError {
+    let wrong = |why: String, expected| tls::TlsError {
         field: key,
         path: https.key.clone(),
-        why: why.to_string(),
-        expected: "a private key in PEM",
-    })?;
-    Ok(Arc::new(CertifiedKey::from_der(
-        certs,
-        key,
-        &default_provider(),
-    )?))
+        why,
+        expected,
+    };
+    let key = parsed.map_err(|why| wrong(why.to_string(), "a private key in PEM"))?;
+    let both = CertifiedKey::from_der(certs, key, &default_provider());
+    let both = both.map_err(|why| wrong(why.to_string(), "a certificate and its key"))?;
+    Ok(Arc::new(both))
 }
 
 #[cfg(test)]

@@ -72,7 +72,17 @@ impl Portals {
 }
 
 fn refusal(portal: &Portal, why: &str) -> ConfigError {
-    let (given, (min, max)) = (format!("{} ({why})", portal.secret.display()), SECRET_CHARS);
+    let (min, max) = SECRET_CHARS;
+    let path = portal.secret.display().to_string();
+    // A long word that names no file may be the secret itself.
+    let is_word = path
+        .rsplit('/')
+        .next()
+        .is_some_and(|it| it.len() >= min && !it.contains('.'));
+    let given = match is_word && !portal.secret.exists() {
+        true => format!("no file's name for {:?}", portal.name),
+        false => format!("{path} ({why})"),
+    };
     let expected = format!(
         "a file with this portal's own secret: {min} to {max} ASCII characters without spaces, \
          such as `openssl rand -hex 32` prints"

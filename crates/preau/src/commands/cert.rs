@@ -59,6 +59,7 @@ struct Ca {
 #[command(after_help = "\
 Examples:
   preau cert new gate.normandie --ca certs --out certs
+  preau cert new api --host gate-1.example --ca certs --out certs    # for session_api.https
   preau cert new node-1 --node --host node-1.example --host 10.0.0.11 --ca certs --out certs")]
 struct New {
     /// Name of a front-end or operator: a DNS name, or a URI. For a node, only the files have it.
@@ -74,8 +75,8 @@ struct New {
     /// Make a certificate for a node.
     #[arg(long, requires = "hosts")]
     node: bool,
-    /// Host name or IP address at which others reach the node. Repeat for each.
-    #[arg(long = "host", value_name = "HOST", requires = "node")]
+    /// Host name or IP address at which others reach the node, or a gate's session API. Repeat for each.
+    #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     /// Name that the certificates of this cluster's nodes share: `tls.peer_name` in their settings.
     #[arg(long, value_name = "DNS NAME", default_value = DEFAULT_PEER_NAME, requires = "node")]
@@ -141,7 +142,9 @@ impl New {
         }
         let subject = match self.node {
             true => Subject::node(&self.peer_name, self.hosts.clone(), self.days),
-            false => Subject::caller(vec![self.name.clone()], self.days),
+            false if self.hosts.is_empty() => Subject::caller(vec![self.name.clone()], self.days),
+            // A server without the name that would make it a node.
+            false => Subject::node(&self.name, self.hosts.clone(), self.days),
         };
         let issued = load(&self.ca)?.issue(&subject);
         let issued = issued.map_err(|error| {

@@ -294,8 +294,12 @@ final class Connector
             $problem = preg_replace('/[\x00-\x1f\x7f]/', ' ', substr($problem, 0, 300));
             ($this->log)("preau: $url failed: $problem");
         }
-        // One user's invalid request, such as an unknown class, must not cut off all other users.
+        // One user's invalid request must not cut off all other users.
         $this->saveState($first, $invalid ? 0 : self::nowMs() + self::PAUSE_MS);
+        // An unknown class is no outage, in which the user might pass the queue.
+        if ($invalid && ($request['class'] ?? '') !== '') {
+            return $this->call($method, ['class' => ''] + $request, $isReadable);
+        }
         throw new RuntimeException('no gate answers');
     }
 

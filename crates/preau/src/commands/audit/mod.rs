@@ -115,10 +115,18 @@ impl Trail {
                 local_text(record.unix_ms),
                 known(&record.caller),
                 known(&record.address),
-                record.event.what.clone(),
+                shortened(&record.event.what),
                 record.comment.clone(),
             ]);
         }
         rows.trim_fmt()
+    }
+}
+
+/// A whole calendar would make every line of the table as long. The JSON has all of it.
+fn shortened(what: &str) -> String {
+    match what.char_indices().nth(300) {
+        Some((end, _)) => format!("{}…", &what[..end]),
+        None => what.to_owned(),
     }
 }

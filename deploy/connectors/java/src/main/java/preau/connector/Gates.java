@@ -49,7 +49,7 @@ final class Gates {
     if (!mayCall()) {
       return CompletableFuture.failedFuture(new UnavailableException());
     }
-    return new Call<>(method, request.toString(), read).tryNextGate();
+    return new Call<>(method, request, read).tryNextGate();
   }
 
   private synchronized boolean mayCall() {
@@ -94,13 +94,13 @@ final class Gates {
   /** One call on its way through the gates. Its steps run one after the other. */
   private final class Call<T> {
     private final String method;
-    private final String body;
+    private final JsonObject body;
     private final Function<JsonObject, T> read;
     private final int first = current;
     private int tried;
     private boolean invalid;
 
-    Call(String method, String body, Function<JsonObject, T> read) {
+    Call(String method, JsonObject body, Function<JsonObject, T> read) {
       this.method = method;
       this.body = body;
       this.read = read;
@@ -108,8 +108,12 @@ final class Gates {
 
     CompletableFuture<T> tryNextGate() {
       if (tried == addresses.size()) {
-        // One user's invalid request, such as an unknown class, must not cut off all other users.
+        // One user's invalid request must not cut off all other users.
         setPaused(!invalid);
+        // An unknown class is no outage, in which the user might pass the queue.
+        if (invalid && body.remove("class") != null) {
+          return call(method, body, read);
+        }
         return CompletableFuture.failedFuture(new UnavailableException());
       }
       int index = (first + tried++) % addresses.size();
@@ -117,7 +121,7 @@ final class Gates {
       HttpRequest request = HttpRequest.newBuilder(uri)
           .header("Content-Type", "application/json")
           .header("Authorization", authorization)
-          .POST(HttpRequest.BodyPublishers.ofString(body))
+          .POST(HttpRequest.BodyPublishers.ofString(body.toString()))
           .build();
       long deadlineNs = System.nanoTime() + timeoutNs;
       return send(request, deadlineNs)
