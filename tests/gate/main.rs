@@ -24,6 +24,7 @@ mod connected_portal;
 mod connectors;
 mod crashes;
 mod cut_off;
+mod emergency;
 mod full;
 mod hours;
 mod monitoring;

@@ -2,6 +2,7 @@
 //! [`quota`], and defines every error in one table.
 
 mod audit;
+mod calendar;
 mod change;
 pub mod codec;
 pub mod connect;

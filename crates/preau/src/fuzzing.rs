@@ -24,6 +24,17 @@ pub fn plan(text: &str) -> Result<String, String> {
     Ok(demands.table(&demands.plan()))
 }
 
+/// Parses a file of holidays, and returns the periods off in each of its zones.
+///
+/// # Errors
+/// The message that `preau apply` prints.
+pub fn holidays(text: &str) -> Result<Vec<Vec<(i32, i32)>>, String> {
+    let file = crate::holidays::Holidays::parse(text)?;
+    let zones = file.zones().into_iter().take(8).chain([""]);
+    let found = zones.filter_map(|zone| file.days_off(zone, &mut Default::default()));
+    Ok(found.map(|it| it.periods).collect())
+}
+
 /// Parses a budget file into the changes that create its pools.
 ///
 /// # Errors

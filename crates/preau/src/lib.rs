@@ -26,6 +26,7 @@ mod flag_values;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
+mod holidays;
 mod local;
 mod log;
 mod migrate;
@@ -41,6 +42,7 @@ mod signals;
 #[doc(hidden)]
 pub mod test_support;
 mod toml_file;
+mod week;
 mod words;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::rc::Rc;
 
 use input::{echo, name, number};
@@ -28,6 +29,11 @@ pub fn load<T>(
     let text = bytes.and_then(|bytes| text_file::decode(&bytes));
     let text = text.map_err(|error| Failure::usage(format!("can't read {name}: {error}")))?;
     parse(&text).map_err(|why| Failure::usage(format!("{name}: {why}")))
+}
+
+/// Returns the folder that the names in a file are relative to; for stdin, the current one.
+pub fn folder(path: &str) -> &Path {
+    Path::new(path).parent().unwrap_or(Path::new(""))
 }
 
 /// Returns a whole number, also one in quotes such as `"1 000"`.
@@ -70,13 +76,19 @@ impl<'i> TomlTable<'i> {
     /// Notes how a field was read.
     pub fn note(&self, field: &str, reading: &str) {
         let note = format!("{}: {reading}", self.path(field));
+        self.note_on_file(note);
+    }
+
+    /// Notes something that concerns no single table.
+    pub fn note_on_file(&self, note: String) {
         self.notes.borrow_mut().push(note);
     }
 
     /// Takes the notes of the whole file.
     pub fn take_notes(&self) -> Vec<String> {
         let mut notes = self.notes.take();
-        notes.dedup();
+        let mut seen = HashSet::new();
+        notes.retain(|note| seen.insert(note.clone()));
         notes
     }
 
@@ -119,7 +131,8 @@ impl<'i> TomlTable<'i> {
         format!("line {line}: {}", self.invalid(field, &given, expected))
     }
 
-    fn path(&self, field: &str) -> String {
+    /// Returns the name of a field in errors.
+    pub fn path(&self, field: &str) -> String {
         if self.name.is_empty() {
             field.to_owned()
         } else {
@@ -255,16 +268,41 @@ impl<'i> TomlTable<'i> {
         let Some(value) = self.take(field) else {
             return Ok(None);
         };
+        self.parse_value(field, &value, expected, parse).map(Some)
+    }
+
+    /// Takes a text or a list of texts, and parses each.
+    pub fn parsed_each<T>(
+        &mut self,
+        field: &'static str,
+        expected: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Vec<T>, String> {
+        let value = self.take(field);
+        let items = match value.as_ref().map(Spanned::get_ref) {
+            Some(DeValue::Array(items)) => items.as_ref(),
+            _ => value.as_slice(),
+        };
+        items
+            .iter()
+            .map(|item| self.parse_value(field, item, expected, &parse))
+            .collect()
+    }
+
+    fn parse_value<T>(
+        &self,
+        field: &str,
+        value: &Spanned<DeValue<'_>>,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<T, String> {
         let parsed = match value.get_ref() {
             DeValue::String(text) => parse(text),
             // TOML has dates and times without quotes too.
             DeValue::Datetime(_) => parse(&self.text[value.span()]),
             _ => None,
         };
-        match parsed {
-            Some(parsed) => Ok(Some(parsed)),
-            None => Err(self.invalid_value(field, &value, expected)),
-        }
+        parsed.ok_or_else(|| self.invalid_value(field, value, expected))
     }
 
     /// Like [`TomlTable::parsed`], but also takes a list of texts, and joins them by commas.

@@ -515,3 +515,96 @@ fn backup_is_restored_on_a_new_cluster_and_replaces_no_budget_by_mistake() {
     let none = none.failed(2);
     assert!(none.contains("/dev/stdin: "), "{none}");
 }
+
+/// Hours that began an hour ago and end in an hour, on every day.
+fn hours(action: &str, more: &str) -> String {
+    let mut text = FILE.replace("ttl_ms", &format!("{more}\nttl_ms"));
+    for (shift, action) in [(-1, action), (1, "'open'")] {
+        let at = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(shift);
+        text += &format!(
+            "[[pool.calendar]]\nname = '{shift}'\ndays = 'mon-sun'\nzone = 'UTC'\n\
+             time = '{}'\naction = {action}\n",
+            at.strftime("%H:%M")
+        );
+    }
+    text
+}
+
+#[test]
+fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
+    let cluster = Cluster::of(1);
+    let apply = |file: &str| cluster.run_with(&["apply", "-f", "-"], file).ok();
+    let run = |words: &str| cluster.run(&words.split(' ').collect::<Vec<_>>()).ok();
+    let shown = |field: &str| cluster.json(&["pool", "show", "ent"])[field].clone();
+    let closed = hours("'close'\nreason = 'classe'", "");
+    assert!(apply(&closed).contains("open -> closed by the calendar"));
+    assert_eq!(shown("mode"), "closed");
+    run("pool open ent");
+    assert!(apply(&closed).starts_with("nothing to change"));
+
+    run("pool pause ent --reason repairs");
+    apply(&closed.replace("classe", "cours"));
+    assert_eq!(shown("mode"), "paused");
+    let status = run("status");
+    assert_eq!(status.matches("paused  ").count(), 3, "{status}");
+    // A step after the pause neither opens outside the hours, nor raises the capacity.
+    assert!(run("pool open ent --slots 60000").contains("is closed as before"));
+    assert_eq!(
+        (shown("reason"), shown("capacity")),
+        ("cours".into(), 1_000.into())
+    );
+    run("pool pause ent --region a --reason repairs");
+    run("pool reset ent");
+    assert_eq!(
+        (shown("mode"), &shown("regions")[0]["mode"]),
+        ("closed".into(), &"open".into())
+    );
+    let until = ["pool", "pause", "ent", "--reason", "x", "--until", "11h"];
+    assert!(cluster.run(&until).failed(2).contains("11h00"));
+
+    // The capacity is below the nominals, as only a calendar's can be.
+    let lower = hours("'capacity'\ncapacity = 50", "");
+    apply(&lower);
+    assert_eq!(
+        (shown("mode"), shown("capacity")),
+        ("open".into(), 50.into())
+    );
+    assert!(apply(&lower).starts_with("nothing to change"));
+    apply(&lower.replace("nominal = 400", "nominal = 500"));
+    assert_eq!(shown("capacity"), 50);
+
+    run("pool open ent --everyone --until 3s");
+    eventually("the override ends", || {
+        shown("overrides") == serde_json::json!([])
+    });
+    assert_eq!(shown("capacity"), 50);
+    assert_eq!(shown("regions")[1]["ceiling"], 800);
+}
+
+#[test]
+fn the_diagnosis_names_forgotten_overrides_and_a_school_calendar_that_has_ended() {
+    let cluster = Cluster::of(1);
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../fuzz/corpus/holidays/public.csv"
+    );
+    let ended = std::fs::read_to_string(file)
+        .unwrap()
+        .replace("2026", "2024");
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("off.csv"), ended).unwrap();
+    let budget = hours("'open'\nschool_days = true", "school_calendar = 'off.csv'");
+    let path = dir.path().join("budget.toml");
+    std::fs::write(&path, budget).unwrap();
+    cluster.run(&["apply", "-f", path.to_str().unwrap()]).ok();
+    cluster
+        .run(&["pool", "open", "ent", "--region", "a", "--slots", "5"])
+        .ok();
+    let found = cluster.run(&["doctor"]).out;
+    for words in [
+        "pool \"ent\" ends with 2025-12-31",
+        "preau pool reset ent --region a",
+    ] {
+        assert!(found.contains(words), "{found}");
+    }
+}

@@ -91,7 +91,8 @@ pub use messages::reply::{
 pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
 pub use messages::settings::calendar::{Action, CalendarEntry, When};
-pub use messages::settings::change::{Change, Configure, SetPool, SetRegion};
+pub use messages::settings::change::{Change, Configure, SetPool, SetRegion, Term};
+pub use messages::settings::dates::{Dates, Day};
 pub use messages::settings::option::RegionOption;
 pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;
@@ -101,5 +102,6 @@ pub use state::State;
 pub use view::audit::AuditFilter;
 pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::leases::{LeasePhase, LeaseView};
+pub use view::overrides::OverrideView;
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};
 pub use view::queues::{ClassView, QueueView, ReportView};

@@ -79,6 +79,8 @@ pub const KEEP_AUDIT_MS: u64 = 360 * 24 * 60 * 60 * 1_000;
 pub const MAX_ZONE_BYTES: usize = 64;
 /// Most entries in a pool's calendar.
 pub const MAX_CALENDAR: usize = 256;
+/// Most periods that one calendar entry leaves out.
+pub const MAX_EXCEPTIONS: usize = 512;
 /// Maximum number of passes of one pool. Passes that have ended count too. Front-ends get all of them whenever one changes.
 pub const MAX_PASSES: usize = 256;
 /// Most users of one pass.

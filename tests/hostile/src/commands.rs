@@ -6,9 +6,9 @@ use arbitrary::Unstructured;
 use quota::limits::MAX_SLOTS;
 use quota::{
     Action, Batch, Bucket, CalendarEntry, Change, Class, ClassCount, ClassPriority, Command,
-    Configure, LeaseId, Mode, Pass, PassCount, PortalAnswers, PortalSettings, QueueReport, Reclaim,
-    RemoveHolder, Renew, Reply, Return, Rules, RunCalendarEntry, SessionRules, SetPool, SetRegion,
-    State, Take, TokenClaim, When,
+    Configure, Dates, LeaseId, Mode, Pass, PassCount, PortalAnswers, PortalSettings, QueueReport,
+    Reclaim, RemoveHolder, Renew, Reply, Return, Rules, RunCalendarEntry, SessionRules, SetPool,
+    SetRegion, State, Take, Term, TokenClaim, When,
 };
 
 use crate::{messages, snapshot};
@@ -373,7 +373,17 @@ fn slots(data: &mut Unstructured<'_>) -> arbitrary::Result<u64> {
 
 fn change(data: &mut Unstructured<'_>) -> arbitrary::Result<Change> {
     let pool = name(data, &POOLS)?;
-    Ok(match data.int_in_range(0..=14)? {
+    Ok(match data.int_in_range(0..=16)? {
+        15 => Change::SetTerm {
+            pool,
+            term: Term::Usual,
+        },
+        16 => Change::SetTerm {
+            pool,
+            term: Term::Override {
+                until_s: data.arbitrary()?,
+            },
+        },
         0 => Change::SetPool(SetPool {
             name: pool,
             capacity: slots(data)?,
@@ -485,11 +495,22 @@ fn entry(data: &mut Unstructured<'_>) -> arbitrary::Result<CalendarEntry> {
         name: "entry".into(),
         region: region(data)?,
         class: class(data)?,
-        when: match data.arbitrary()? {
-            true => When::At {
+        when: match data.int_in_range(0..=2)? {
+            2 => When::Dated {
+                days: data.arbitrary()?,
+                minute: 0,
+                zone: None,
+                dates: Dates {
+                    from: data.arbitrary()?,
+                    until: data.arbitrary()?,
+                    except: Vec::from_iter(data.arbitrary::<Option<(i32, i32)>>()?),
+                    known_until: None,
+                },
+            },
+            1 => When::At {
                 unix_s: data.arbitrary()?,
             },
-            false => When::Weekly {
+            _ => When::Weekly {
                 days: data.arbitrary()?,
                 minute: data.arbitrary()?,
                 zone: None,

@@ -52,6 +52,24 @@ pub fn budget(data: &[u8]) {
     }
 }
 
+pub fn holidays(data: &[u8]) {
+    let Some(text) = &decoded(data) else { return };
+    match preau::fuzzing::holidays(text) {
+        Ok(zones) => zones.iter().for_each(|periods| {
+            assert!(
+                periods
+                    .iter()
+                    .all(|(first, last)| (0..=*last).contains(first))
+            );
+            assert!(
+                periods.is_sorted_by(|a, b| a.1 < b.0),
+                "a cluster must accept them"
+            );
+        }),
+        Err(why) => said(&why),
+    }
+}
+
 /// Applies a budget file that has been parsed. The rules may still refuse it, for example if its nominals
 /// exceed the capacity.
 fn configure(changes: Vec<api::v1::Change>) {

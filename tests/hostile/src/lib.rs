@@ -50,6 +50,7 @@ macro_rules! targets {
 targets! {
     settings in files, 600 changes: "A node's settings file.";
     budget in files, 600 changes: "A budget such as `deploy/france.toml`, down to the state machine that it configures.";
+    holidays in files, 600 changes: "A school calendar or public holidays, as CSV or iCalendar.";
     scenario in files, 600 changes: "A scenario file for replays.";
     keys in files, 600 changes: "A file with token keys.";
     calendar in calendar, 600 changes: "Times of calendar entries.";

@@ -3,10 +3,13 @@
 #[cfg(test)]
 mod tests;
 
-use quota::{AccessEntry, Change, Configure, Refusal, Role, SetPool, SetRegion};
+use quota::{
+    AccessEntry, Change, Configure, OverrideView, Refusal, Role, SetPool, SetRegion, Term,
+};
 
+use crate::calendar::entry;
 use crate::convert::non_empty;
-use crate::queue::{entry, mode, rules};
+use crate::queue::{mode, rules};
 use crate::status::invalid;
 use crate::v1;
 
@@ -41,7 +44,7 @@ fn change(field: &str, change: v1::Change) -> Result<Change, Refusal> {
     let Some(change) = change.change else {
         let expected = "one of set_pool, remove_pool, set_region, remove_region, set_rules, set_mode, \
                         set_capacity, set_zone, set_reserve, set_calendar, set_access, remove_access, recover_pool, set_portal, \
-                        set_pass, remove_pass and set_option";
+                        set_pass, remove_pass, set_option and set_term";
         return Err(invalid(&format!("{field}.change"), "nothing", expected));
     };
     Ok(match change {
@@ -107,6 +110,19 @@ fn change(field: &str, change: v1::Change) -> Result<Change, Refusal> {
                     let field = format!("{field}.set_option.option");
                     invalid(&field, "nothing", "an option that this node knows")
                 })?,
+        },
+        Said::SetTerm(set) => Change::SetTerm {
+            pool: set.pool,
+            term: match set.term {
+                Some(v1::set_term::Term::Override(it)) => Term::Override {
+                    until_s: it.until_unix_s,
+                },
+                Some(v1::set_term::Term::Usual(_)) => Term::Usual,
+                None => {
+                    let field = format!("{field}.set_term.term");
+                    return Err(invalid(&field, "nothing", "override or usual"));
+                }
+            },
         },
         Said::SetAccess(entry) => {
             let field = format!("{field}.set_access.role");
@@ -258,6 +274,7 @@ impl From<Change> for v1::Change {
                 entries: entries.into_iter().map(Into::into).collect(),
                 since_unix_s: since_s,
             }),
+            Change::SetTerm { pool, term } => Said::SetTerm(v1::SetTerm::new(pool, term)),
             Change::SetAccess(entry) => Said::SetAccess((&entry).into()),
             Change::RemoveAccess { name } => Said::RemoveAccess(v1::RemoveAccess { name }),
             Change::RecoverPool { name } => Said::RecoverPool(v1::RecoverPool { name }),
@@ -270,5 +287,35 @@ impl From<Change> for v1::Change {
         Self {
             change: Some(change),
         }
+    }
+}
+
+impl v1::SetTerm {
+    /// Returns the message for a term.
+    pub fn new(pool: String, term: Term) -> Self {
+        use v1::set_term::Term as Said;
+        let term = Some(match term {
+            Term::Override { until_s } => Said::Override(v1::OverrideTerm {
+                until_unix_s: until_s,
+            }),
+            Term::Usual => Said::Usual(v1::UsualTerm {}),
+        });
+        Self { pool, term }
+    }
+}
+
+impl From<OverrideView> for v1::Override {
+    fn from(view: OverrideView) -> Self {
+        Self {
+            usual: Some(view.usual.into()),
+            until_unix_s: view.until_s,
+        }
+    }
+}
+
+impl v1::Override {
+    /// Returns the change that ends the override, if this release knows it.
+    pub fn change(&self) -> Option<&v1::change::Change> {
+        self.usual.as_ref()?.change.as_ref()
     }
 }

@@ -26,7 +26,7 @@ fn empty_change_is_refused_by_its_index() {
         refusal.to_string(),
         "changes[1].change: nothing given, expected one of set_pool, remove_pool, set_region, \
          remove_region, set_rules, set_mode, set_capacity, set_zone, set_reserve, set_calendar, set_access, remove_access, recover_pool, set_portal, \
-         set_pass, remove_pass and set_option"
+         set_pass, remove_pass, set_option and set_term"
     );
 }
 

@@ -1,4 +1,4 @@
-//! Converts queues, rules, modes and the calendar. Messages refer to a class by name; [`quota`] uses its
+//! Converts queues, rules and modes. Messages refer to a class by name; [`quota`] uses its
 //! position in the rules.
 
 #[cfg(test)]
@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 
 use quota::limits::{MAX_BUCKETS, MAX_CLAIMS_PER_REPORT, MAX_CLASSES};
 use quota::{
-    Action, Bucket, CalendarEntry, ClaimState, Class, ClassCount, ClassMode, ClassPriority,
-    ExpectedEntry, LeaseId, Mode, PassStatus, PortalAnswers, QueueGrant, QueueReport, Reclaim,
-    Refusal, RegionForecast, Renew, Rules, SessionRules, Step, TokenClaim, When,
+    Bucket, ClaimState, Class, ClassCount, ClassMode, ClassPriority, ExpectedEntry, LeaseId, Mode,
+    PassStatus, PortalAnswers, QueueGrant, QueueReport, Reclaim, Refusal, RegionForecast, Renew,
+    Rules, SessionRules, Step, TokenClaim,
 };
 
-use crate::convert::{class_name, non_empty};
+use crate::convert::class_name;
 use crate::pass;
 use crate::status::invalid;
 use crate::v1;
@@ -385,69 +385,6 @@ impl From<v1::SessionRules> for SessionRules {
             when_waiting_s: session.when_waiting_s,
             warning_s: session.warning_s,
             min_s: session.min_s,
-        }
-    }
-}
-
-/// Converts a calendar entry. `field` is its path for error messages.
-pub(crate) fn entry(field: &str, entry: v1::CalendarEntry) -> Result<CalendarEntry, Refusal> {
-    use v1::calendar_entry as proto;
-    let nothing =
-        |name: &str, expected: &str| Err(invalid(&format!("{field}.{name}"), "nothing", expected));
-    let when = match entry.when {
-        Some(proto::When::AtUnixS(unix_s)) => When::At { unix_s },
-        Some(proto::When::Weekly(weekly)) => When::Weekly {
-            // Too large a value becomes the largest one, which the rules refuse. Truncated, it could pass as
-            // valid.
-            days: u8::try_from(weekly.days).unwrap_or(u8::MAX),
-            minute: u16::try_from(weekly.minute).unwrap_or(u16::MAX),
-            zone: non_empty(weekly.zone),
-        },
-        None => return nothing("when", "at_unix_s or weekly"),
-    };
-    let action = match entry.action {
-        Some(proto::Action::SetCapacity(slots)) => Action::SetCapacity(slots),
-        Some(proto::Action::Open(_)) => Action::Open,
-        Some(proto::Action::Close(close)) => Action::Close {
-            reason: close.reason,
-        },
-        Some(proto::Action::Pause(pause)) => Action::Pause {
-            reason: pause.reason,
-        },
-        Some(proto::Action::Resume(_)) => Action::Resume,
-        None => return nothing("action", "set_capacity, open, close, pause or resume"),
-    };
-    Ok(CalendarEntry {
-        name: entry.name,
-        region: non_empty(entry.region),
-        class: non_empty(entry.class),
-        when,
-        action,
-    })
-}
-
-impl From<CalendarEntry> for v1::CalendarEntry {
-    fn from(entry: CalendarEntry) -> Self {
-        use v1::calendar_entry as proto;
-        Self {
-            name: entry.name,
-            region: entry.region.unwrap_or_default(),
-            class: entry.class.unwrap_or_default(),
-            when: Some(match entry.when {
-                When::At { unix_s } => proto::When::AtUnixS(unix_s),
-                When::Weekly { days, minute, zone } => proto::When::Weekly(v1::Weekly {
-                    days: days.into(),
-                    minute: minute.into(),
-                    zone: zone.unwrap_or_default(),
-                }),
-            }),
-            action: Some(match entry.action {
-                Action::SetCapacity(slots) => proto::Action::SetCapacity(slots),
-                Action::Open => proto::Action::Open(v1::OpenAction {}),
-                Action::Close { reason } => proto::Action::Close(v1::CloseAction { reason }),
-                Action::Pause { reason } => proto::Action::Pause(v1::PauseAction { reason }),
-                Action::Resume => proto::Action::Resume(v1::ResumeAction {}),
-            }),
         }
     }
 }

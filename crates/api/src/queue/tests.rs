@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use quota::{Admission, ClassForecast, Grant, Schedule};
+use quota::{Action, Admission, CalendarEntry, ClassForecast, Grant, Schedule, When};
 
 use super::*;
+use crate::calendar::entry;
 
 fn rules() -> Rules {
     let class = |name: &str, priority| Class {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::calendar_entry::Action;
+use api::v1::change::Change;
 use client::Nodes;
 use client::queue::Modes;
 use quota::Mode;
@@ -117,7 +118,7 @@ fn opens_unix_s(pool: &v1::Pool, region: &str, class: &str) -> Option<i64> {
         ),
     ];
     latest_opening(
-        &pool.calendar,
+        pool,
         modes.map(|(place, mode)| (place, mode.unwrap_or_default())),
     )
 }
@@ -126,28 +127,51 @@ fn opens_unix_s(pool: &v1::Pool, region: &str, class: &str) -> Option<i64> {
 type Place<'a> = (&'a str, &'a str);
 
 fn latest_opening<'a>(
-    calendar: &[v1::CalendarStatus],
+    pool: &v1::Pool,
     modes: impl IntoIterator<Item = (Place<'a>, v1::Mode)>,
 ) -> Option<i64> {
-    let is_open = |mode| {
-        matches!(
-            mode,
-            v1::Mode::Unspecified | v1::Mode::Open | v1::Mode::Frozen
-        )
-    };
     let closed = modes.into_iter().filter(|(_, mode)| !is_open(*mode));
-    let openings = closed.map(|((region, class), mode)| {
-        let ends_mode = |status: &&v1::CalendarStatus| {
-            status.entry.as_ref().is_some_and(|entry| {
-                let action = entry.action.as_ref();
-                let is_there = entry.region == region && entry.class == class;
-                is_there && action.is_some_and(|action| ends(mode, action))
-            })
-        };
-        let times = calendar.iter().filter(ends_mode);
-        times.filter_map(|status| status.next_unix_s).min()
-    });
+    let openings = closed.map(|(place, mode)| opening(pool, place, mode));
     openings.collect::<Option<Vec<i64>>>()?.into_iter().max()
+}
+
+fn is_open(mode: v1::Mode) -> bool {
+    matches!(
+        mode,
+        v1::Mode::Unspecified | v1::Mode::Open | v1::Mode::Frozen
+    )
+}
+
+/// Returns when one mode ends.
+fn opening(pool: &v1::Pool, place: Place<'_>, mode: v1::Mode) -> Option<i64> {
+    let entries = pool.calendar.iter().filter_map(|status| {
+        let entry = status.entry.as_ref()?;
+        let is_there = (entry.region.as_str(), entry.class.as_str()) == place;
+        Some((
+            entry.action.as_ref().filter(|_| is_there)?,
+            status.next_unix_s,
+        ))
+    });
+    let by_calendar = |mode| {
+        let ending = entries.clone().filter(|(action, _)| ends(mode, action));
+        ending.filter_map(|(_, next_s)| next_s).min()
+    };
+    let overridden = pool.overrides.iter().find_map(|it| match it.change()? {
+        Change::SetMode(usual) if (usual.region.as_str(), usual.class.as_str()) == place => {
+            Some((usual.mode(), it.until_unix_s))
+        }
+        _ => None,
+    });
+    let has_own_pauses = entries
+        .clone()
+        .any(|(action, _)| matches!(action, Action::Pause(_)));
+    match overridden {
+        Some((usual, Some(until_s))) if is_open(usual) => Some(until_s),
+        Some((usual, Some(until_s))) => Some(by_calendar(usual)?.max(until_s)),
+        // The calendar only ends its own pause, and not the operator's.
+        Some((_, None)) if mode == v1::Mode::Paused && has_own_pauses => None,
+        _ => by_calendar(mode),
+    }
 }
 
 /// Whether a calendar entry ends a mode.
@@ -181,7 +205,7 @@ mod tests {
         use v1::Mode::{Closed, Draining, Frozen, Open, Paused};
         let open = || Action::Open(v1::OpenAction {});
         let resume = || Action::Resume(v1::ResumeAction {});
-        let calendar = [
+        let calendar = vec![
             entry(("normandie", ""), open(), Some(300)),
             entry(("normandie", ""), open(), Some(500)),
             entry(("", ""), open(), Some(200)),
@@ -189,9 +213,12 @@ mod tests {
             entry(("normandie", ""), resume(), Some(50)),
             entry(("", ""), open(), None),
         ];
-        let opens = |pool, region| {
-            latest_opening(&calendar, [(("", ""), pool), (("normandie", ""), region)])
+        let ent = v1::Pool {
+            calendar,
+            ..v1::Pool::default()
         };
+        let opens =
+            |pool, region| latest_opening(&ent, [(("", ""), pool), (("normandie", ""), region)]);
         assert_eq!(opens(Closed, Open), Some(200));
         assert_eq!(opens(Open, Closed), Some(300));
         assert_eq!(opens(Closed, Closed), Some(300));
@@ -202,6 +229,41 @@ mod tests {
         assert_eq!(opens(Closed, Draining), None);
         assert_eq!(opens(Closed, Frozen), Some(200));
         assert_eq!(opens(Open, Open), None);
-        assert_eq!(latest_opening(&[], [(("", ""), Closed)]), None);
+        assert_eq!(
+            latest_opening(&v1::Pool::default(), [(("", ""), Closed)]),
+            None
+        );
+    }
+
+    #[test]
+    fn an_operators_pause_ends_at_its_own_time_and_not_with_the_calendars() {
+        use v1::Mode::{Closed, Open, Paused};
+        let opens = |usual: v1::Mode, until_unix_s| {
+            let usual = v1::SetMode {
+                mode: usual.into(),
+                ..v1::SetMode::default()
+            };
+            let usual = Some(Change::SetMode(usual).into());
+            let pool = v1::Pool {
+                calendar: vec![
+                    entry(
+                        ("", ""),
+                        Action::Pause(v1::PauseAction::default()),
+                        Some(40),
+                    ),
+                    entry(("", ""), Action::Resume(v1::ResumeAction {}), Some(50)),
+                    entry(("", ""), Action::Open(v1::OpenAction {}), Some(200)),
+                ],
+                overrides: vec![v1::Override {
+                    usual,
+                    until_unix_s,
+                }],
+                ..v1::Pool::default()
+            };
+            latest_opening(&pool, [(("", ""), Paused)])
+        };
+        assert_eq!(opens(Open, None), None);
+        assert_eq!(opens(Open, Some(120)), Some(120));
+        assert_eq!(opens(Closed, Some(120)), Some(200));
     }
 }

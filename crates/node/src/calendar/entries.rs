@@ -1,9 +1,9 @@
 //! Calendar entries in the state: which are due, and when each takes effect.
 
 use api::v1;
-use quota::{Action, EntryView, RunCalendarEntry, State, When};
+use quota::{Action, Change, EntryView, RunCalendarEntry, State};
 
-use super::recurrence::{DEFAULT_ZONE, Rule, zone};
+use super::recurrence::{DEFAULT_ZONE, Rule};
 
 /// In this time, weekly entries lead to the usual modes: a week, and one day more because clocks shift.
 const SETTLED_S: i64 = 8 * 24 * 60 * 60;
@@ -33,14 +33,17 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
         let Some(rule) = rule(&entry) else {
             continue;
         };
-        let mut after_s = match rule {
+        let week_before_s = now_s.min(until_s) - SETTLED_S;
+        let after_s = match rule {
             Rule::At(_) => now_s,
-            Rule::Weekly { .. } => now_s.min(until_s) - SETTLED_S,
+            // During the holidays, the last school day decides. An entry that is over doesn't.
+            Rule::Dated { .. } if rule.next(week_before_s).is_some() => {
+                rule.last(week_before_s).map_or(week_before_s, |at| at - 1)
+            }
+            Rule::Weekly { .. } | Rule::Dated { .. } => week_before_s,
         };
-        while let Some(occurrence_s) = rule.next(after_s).filter(|at| *at <= until_s) {
-            planned.push(run(&entry, occurrence_s));
-            after_s = occurrence_s;
-        }
+        let times = rule.after(after_s).take_while(|at| *at <= until_s);
+        planned.extend(times.map(|occurrence_s| run(&entry, occurrence_s)));
     }
     planned.sort_by_key(|planned| planned.occurrence_s);
     planned
@@ -50,6 +53,10 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
 /// leader may be about to set the first one.
 pub(crate) fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
     let mut next = Vec::new();
+    let mut overrides = state.overrides(pool).into_iter();
+    if overrides.any(|it| matches!(it.usual, Change::SetCapacity { .. })) {
+        return Vec::new();
+    }
     for entry in state.calendar(pool) {
         let Action::SetCapacity(capacity) = entry.scheduled.entry.action else {
             continue;
@@ -90,29 +97,17 @@ pub(crate) fn entry_status(entry: &EntryView<'_>, now_s: i64) -> v1::CalendarSta
 
 /// Returns the name of the entry's time zone: its own, its region's, or the default.
 fn zone_name<'a>(entry: &EntryView<'a>) -> &'a str {
-    let own = match &entry.scheduled.entry.when {
-        When::Weekly { zone, .. } => zone.as_deref(),
-        When::At { .. } => None,
-    };
+    let own = entry.scheduled.entry.when.zone();
     own.or(entry.zone).unwrap_or(DEFAULT_ZONE)
 }
 
-/// Returns when an entry takes effect, or `None` if this version does not know its time zone: a node with a newer
-/// database may have accepted it.
 fn rule(entry: &EntryView<'_>) -> Option<Rule> {
-    Some(match &entry.scheduled.entry.when {
-        When::At { unix_s } => Rule::At(*unix_s),
-        When::Weekly { days, minute, .. } => Rule::Weekly {
-            days: *days,
-            minute: *minute,
-            zone: zone(zone_name(entry))?,
-        },
-    })
+    Rule::of(&entry.scheduled.entry.when, entry.zone)
 }
 
 #[cfg(test)]
 mod tests {
-    use quota::{Batch, CalendarEntry, Change, Command, Configure, SetPool, SetRegion};
+    use quota::{Batch, CalendarEntry, Command, Configure, SetPool, SetRegion, When};
 
     use super::*;
 

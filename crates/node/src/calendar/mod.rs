@@ -1,12 +1,13 @@
 //! The calendar: changes of capacity and mode at set times.
 
 mod entries;
+mod overrides;
 mod recurrence;
 mod rewind;
 mod task;
 
 pub use entries::planned_entries;
-pub use recurrence::{CATCH_UP_S, DEFAULT_ZONE, Rule, zone};
+pub use recurrence::{CATCH_UP_S, DEFAULT_ZONE, Rule, date_of, day_of, zone};
 
 pub(crate) use entries::{entry_status, next_capacities};
 pub(crate) use task::apply_calendars;

@@ -3,9 +3,12 @@
 //! In spring, clocks skip an hour: an entry at 02:30 takes effect at 03:30 on that day. In autumn they repeat an hour:
 //! the entry takes effect the first time.
 
+use std::iter::successors;
+
 use jiff::civil::{Date, Time};
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{Span, Timestamp};
+use quota::{Dates, Day, When};
 
 /// The time zone of entries without one, in regions without one.
 pub const DEFAULT_ZONE: &str = "Europe/Paris";
@@ -26,6 +29,29 @@ pub enum Rule {
         /// The time zone.
         zone: TimeZone,
     },
+    /// Every week, on some dates only.
+    Dated {
+        /// A bit for each day; bit 0 is Monday.
+        days: u8,
+        /// Minute of the local day, 0 to 1,439.
+        minute: u16,
+        /// The time zone.
+        zone: TimeZone,
+        /// The local dates.
+        dates: Dates,
+    },
+}
+
+const FIRST_DATE: Date = Date::constant(1970, 1, 1);
+
+/// Returns the number that calendar entries have for a date.
+pub fn day_of(date: Date) -> Day {
+    (date - FIRST_DATE).get_days()
+}
+
+/// Returns the date with this number.
+pub fn date_of(day: Day) -> Option<Date> {
+    FIRST_DATE.checked_add(Span::new().try_days(day).ok()?).ok()
 }
 
 /// Returns the time zone with this IANA name. The database is part of the binary.
@@ -34,6 +60,36 @@ pub fn zone(name: &str) -> Option<TimeZone> {
 }
 
 impl Rule {
+    /// Returns when an entry takes effect. `region_zone` counts if it has no time zone of its own.
+    /// `None` if this release does not know the zone: a newer node may have accepted it.
+    pub fn of(when: &When, region_zone: Option<&str>) -> Option<Self> {
+        let zone = || zone(when.zone().or(region_zone).unwrap_or(DEFAULT_ZONE));
+        Some(match *when {
+            When::At { unix_s } => Self::At(unix_s),
+            When::Weekly { days, minute, .. } => Self::Weekly {
+                days,
+                minute,
+                zone: zone()?,
+            },
+            When::Dated {
+                days,
+                minute,
+                ref dates,
+                ..
+            } => Self::Dated {
+                days,
+                minute,
+                zone: zone()?,
+                dates: dates.clone(),
+            },
+        })
+    }
+
+    /// Returns the occurrences after `now`, in their order.
+    pub fn after(&self, now: i64) -> impl Iterator<Item = i64> + '_ {
+        successors(self.next(now), |&at| self.next(at))
+    }
+
     /// Returns the last occurrence at or before `now`.
     pub fn last(&self, now: i64) -> Option<i64> {
         match self {
@@ -43,6 +99,18 @@ impl Rule {
                 .filter(|day| on(*days, *day))
                 .filter_map(|day| local(zone, day, *minute))
                 .find(|&at| at <= now),
+            Self::Dated {
+                days,
+                minute,
+                zone,
+                dates,
+            } => {
+                let tomorrow = day_of(today(zone, now)?) + 1;
+                let last = |day| dates.last_until(day, *days);
+                successors(last(tomorrow), |day| last(day - 1))
+                    .map_while(|day| local(zone, date_of(day)?, *minute))
+                    .find(|&at| at <= now)
+            }
         }
     }
 
@@ -54,6 +122,18 @@ impl Rule {
                 .filter(|day| on(*days, *day))
                 .filter_map(|day| local(zone, day, *minute))
                 .find(|&at| at > now),
+            Self::Dated {
+                days,
+                minute,
+                zone,
+                dates,
+            } => {
+                let yesterday = day_of(today(zone, now)?) - 1;
+                let first = |day| dates.first_from(day, *days);
+                successors(first(yesterday), |day| first(day.checked_add(1)?))
+                    .map_while(|day| local(zone, date_of(day)?, *minute))
+                    .find(|&at| at > now)
+            }
         }
     }
 
@@ -72,8 +152,12 @@ fn around(
     now: i64,
     days: impl Iterator<Item = i64>,
 ) -> Option<impl Iterator<Item = Date>> {
-    let today = zone.to_datetime(Timestamp::from_second(now).ok()?).date();
+    let today = today(zone, now)?;
     Some(days.filter_map(move |by| today.checked_add(Span::new().try_days(by).ok()?).ok()))
+}
+
+fn today(zone: &TimeZone, now: i64) -> Option<Date> {
+    Some(zone.to_datetime(Timestamp::from_second(now).ok()?).date())
 }
 
 fn on(days: u8, day: Date) -> bool {

@@ -9,6 +9,7 @@ use quota::{Command, State};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::entries::due_entries;
+use super::overrides::due_ends;
 use super::rewind::Rewind;
 use crate::raft::{Replica, RequestError};
 use crate::wall_clock::unix_time_s;
@@ -59,6 +60,16 @@ pub(crate) async fn apply_calendars(replica: Replica) {
                 }
             }
         }
+        // After the entries, which may have changed the usual values.
+        let (ends, next_end) = replica.with_state(|state| due_ends(state, now_s));
+        if let Some(ends) = ends.filter(|_| done) {
+            match replica.propose(Command::Configure(ends)).await {
+                Ok(Ok(_)) => tracing::info!("ended overrides whose time is up"),
+                Ok(Err(refusal)) => tracing::warn!(%refusal, "end of overrides refused"),
+                Err(_) => done = false,
+            }
+        }
+        let next = next.into_iter().chain(next_end).min();
         waiting = done.then_some(Waiting {
             revision,
             now_s,

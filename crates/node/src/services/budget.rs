@@ -201,11 +201,12 @@ fn check_zones(configure: &Configure) -> Result<(), Refusal> {
             }
             Change::SetCalendar { entries, .. } => {
                 for (n, entry) in entries.iter().enumerate() {
-                    if let When::Weekly {
-                        zone: Some(zone), ..
-                    } = &entry.when
-                    {
-                        let path = format!("changes[{i}].set_calendar.entries[{n}].weekly.zone");
+                    if let Some(zone) = entry.when.zone() {
+                        let when = match entry.when {
+                            When::Dated { .. } => "dated.weekly",
+                            _ => "weekly",
+                        };
+                        let path = format!("changes[{i}].set_calendar.entries[{n}].{when}.zone");
                         check(path, zone)?;
                     }
                 }

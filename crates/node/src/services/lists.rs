@@ -57,6 +57,7 @@ pub(super) fn list_pools(
                 .map(|entry| calendar::entry_status(entry, now_s))
                 .collect(),
             passes: state.passes(&name).iter().map(Into::into).collect(),
+            overrides: state.overrides(&name).into_iter().map(Into::into).collect(),
         };
         bytes += pool.encoded_len();
         answer.pools.push(pool);

@@ -1,5 +1,7 @@
 //! A whole budget file.
 
+use std::path::Path;
+
 use api::v1::AccessEntry;
 use api::v1::change::Change;
 use quota::limits::{MAX_ACCESS, MAX_POOLS};
@@ -23,7 +25,17 @@ pub struct Budget {
 impl Budget {
     /// Reads the file at `path`, or stdin if it is `-`.
     pub fn read(path: &str) -> Result<Self, Failure> {
-        toml_file::load(Some(path), Self::parse).inspect(Self::print_notes)
+        let parse = |text: &str| Self::parse_in(text, Some(toml_file::folder(path)));
+        toml_file::load(Some(path), parse).inspect(Self::print_notes)
+    }
+
+    /// Returns a budget with one pool, and no roles.
+    pub fn of(pool: Pool) -> Self {
+        Self {
+            pools: vec![pool],
+            access: Vec::new(),
+            notes: Vec::new(),
+        }
     }
 
     /// Prints how values were read that have another reading.
@@ -31,13 +43,22 @@ impl Budget {
         self.notes.iter().for_each(|text| note(text));
     }
 
-    /// Parses the text of a file.
+    /// Parses the text of a file that names no other file.
     ///
     /// # Errors
     /// The first field that is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
+        Self::parse_in(text, None)
+    }
+
+    /// Parses the text of a file, and reads the files that it names in `folder`.
+    ///
+    /// # Errors
+    /// The first field that is wrong.
+    pub fn parse_in(text: &str, folder: Option<&Path>) -> Result<Self, String> {
+        let pool = |table: &mut TomlTable<'_>| Pool::take(table, folder);
         let mut file = TomlTable::parse(text)?;
-        let pools = file.named_tables(("pool", MAX_POOLS), "pool", Pool::take, |it| &it.name)?;
+        let pools = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.name)?;
         let tables = ("access", MAX_ACCESS);
         let access = file.named_tables(tables, "caller", access::take, |it| &it.name)?;
         let notes = file.take_notes();

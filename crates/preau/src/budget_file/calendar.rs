@@ -6,12 +6,17 @@ use input::date;
 use node::calendar::{DEFAULT_ZONE, zone};
 use quota::limits::{MAX_CALENDAR, MAX_REASON_BYTES, MAX_SLOTS};
 
+use super::dates::Limits;
+use super::pool::Pool;
 use super::region::{Region, ZONE_EXPECTED, zone_name};
+use super::school::Schools;
+use super::time_zones;
 use crate::toml_file::TomlTable;
 
 const AT_EXPECTED: &str = "a date and time, such as \"2027-04-06 08:45\"";
 const DAYS_EXPECTED: &str = "days such as \"mon-fri\" or \"wed,sat,sun\"";
 const TIME_EXPECTED: &str = "a time of day, 00:00 to 23:59";
+const MONDAY_TO_FRIDAY: u32 = 0b1_1111;
 const ACTIONS: [&str; 5] = ["open", "close", "pause", "resume", "capacity"];
 
 /// When an entry takes effect, in a time zone that depends on the region.
@@ -22,15 +27,15 @@ enum LocalTime {
     Weekly { days: u32, minute: u32 },
 }
 
-/// Takes the calendar of a pool with these regions and rules. An entry `for_each_region` becomes one entry for each.
-pub fn take(
+/// Takes the calendar of a pool. An entry `for_each_region` becomes one entry for each.
+pub(super) fn take(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
-    rules: &v1::Rules,
+    pool: &Pool,
+    schools: &Schools,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
     let mut entries: Vec<v1::CalendarEntry> = Vec::new();
     for mut table in table.tables("calendar", MAX_CALENDAR)? {
-        for entry in take_entry(&mut table, regions, rules)? {
+        for entry in take_entry(&mut table, pool, schools)? {
             if entries.iter().any(|known| known.name == entry.name) {
                 return Err(table.duplicate(&entry.name, "entry of a calendar"));
             }
@@ -45,13 +50,36 @@ pub fn take(
         table.finish()?;
     }
     entries.sort_by(|a, b| a.name.cmp(&b.name));
+    if let Some(close) = entries.iter().find(|it| is_never_opened(it, &entries)) {
+        let name = &close.name;
+        table.note(
+            "calendar",
+            &format!("no entry opens every day what {name:?} closes"),
+        );
+    }
     Ok(entries)
+}
+
+/// Whether an entry closes every week, and no entry of its place opens as often.
+fn is_never_opened(close: &v1::CalendarEntry, all: &[v1::CalendarEntry]) -> bool {
+    let opens = |it: &v1::CalendarEntry| {
+        let on_fewer_days = matches!(
+            (&close.when, &it.when),
+            (Some(When::Weekly(_)), Some(When::Dated(_)))
+        );
+        matches!(it.action, Some(Action::Open(_)))
+            && (&it.region, &it.class) == (&close.region, &close.class)
+            && !on_fewer_days
+    };
+    matches!(close.action, Some(Action::Close(_)))
+        && !matches!(close.when, Some(When::AtUnixS(_)))
+        && !all.iter().any(opens)
 }
 
 fn take_entry(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
-    rules: &v1::Rules,
+    Pool { regions, rules, .. }: &Pool,
+    schools: &Schools,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
     let name = table.required_name()?;
     let names: Vec<&str> = regions.iter().map(|it| it.name.as_str()).collect();
@@ -69,7 +97,17 @@ fn take_entry(
     let zone = table
         .parsed("zone", ZONE_EXPECTED, zone_name)?
         .unwrap_or_default();
-    let time = take_time(table)?;
+    let limits = Limits::take(table)?;
+    let time = take_time(table, limits.as_ref())?;
+    let sets_capacity = matches!(action, Action::SetCapacity(_));
+    if zone.is_empty() && !sets_capacity {
+        let warnings = match (region, for_each) {
+            (Some(region), _) => Vec::from_iter(time_zones::missing(region)),
+            (None, true) => regions.iter().filter_map(time_zones::missing).collect(),
+            (None, false) => Vec::from_iter(time_zones::ignored(&name, regions)),
+        };
+        warnings.into_iter().for_each(|it| table.note_on_file(it));
+    }
     let targets: Vec<(String, Option<&Region>)> = if for_each {
         let regions = regions.iter();
         regions
@@ -87,11 +125,22 @@ fn take_entry(
                     .find(|zone| !zone.is_empty());
                 When::AtUnixS(read_date(table, at, zone.unwrap_or(DEFAULT_ZONE))?)
             }
-            LocalTime::Weekly { days, minute } => When::Weekly(v1::Weekly {
-                days: *days,
-                minute: *minute,
-                zone: zone.clone(),
-            }),
+            LocalTime::Weekly { days, minute } => {
+                let weekly = v1::Weekly {
+                    days: *days,
+                    minute: *minute,
+                    zone: zone.clone(),
+                };
+                let within = region.map_or(&regions[..], std::slice::from_ref);
+                let names: Vec<&str> = within.iter().map(|it| it.name.as_str()).collect();
+                match &limits {
+                    None => When::Weekly(weekly),
+                    Some(limits) => {
+                        let dates = limits.dates(table, schools, &names, sets_capacity)?;
+                        When::Dated(v1::Dated::new(weekly, &dates))
+                    }
+                }
+            }
         };
         Ok(v1::CalendarEntry {
             name,
@@ -115,11 +164,16 @@ fn read_date(table: &TomlTable<'_>, at: &str, zone_name: &str) -> Result<i64, St
     Ok(time.as_second())
 }
 
-fn take_time(table: &mut TomlTable<'_>) -> Result<LocalTime, String> {
+fn take_time(table: &mut TomlTable<'_>, limits: Option<&Limits>) -> Result<LocalTime, String> {
     let at = table.text("at", 64)?;
     let days = table.parsed_list("days", DAYS_EXPECTED, input::days::parse)?;
     let minute = table.parsed("time", TIME_EXPECTED, parse_minute)?;
-    match (at, days, minute) {
+    let school_days = limits.is_some_and(|limits| limits.school_days);
+    match (at, days.or(school_days.then_some(MONDAY_TO_FRIDAY)), minute) {
+        (Some(at), ..) if limits.is_some() => {
+            let expected = "days and time instead, to go with school_days, from, until or except";
+            Err(table.invalid("at", &format!("{at:?}"), expected))
+        }
         (Some(at), None, None) => Ok(LocalTime::Once(at)),
         (None, Some(days), Some(minute)) => Ok(LocalTime::Weekly { days, minute }),
         (None, Some(_), None) => Err(table.missing("time", TIME_EXPECTED)),

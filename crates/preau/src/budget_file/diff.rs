@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::access;
 use super::budget::{Budget, in_order};
+use super::catch_up::CatchUp;
 use super::pool::Pool;
 use super::region::Region;
 use super::rules;
@@ -26,6 +27,9 @@ pub struct Diff {
     changes: Vec<Step>,
     /// Items that the file does not name, and that stay.
     left_alone: Vec<Item>,
+    /// What the calendars would have done by now. It follows all other changes.
+    #[serde(skip)]
+    pub late: Vec<Change>,
 }
 
 /// A pool, a region of a pool, or the role of a caller.
@@ -72,6 +76,7 @@ impl Diff {
         let mut diff = Self {
             changes: Vec::new(),
             left_alone: Vec::new(),
+            late: Vec::new(),
         };
         let status = |pool: &v1::Pool| pool.status.clone().unwrap_or_default();
         for pool in &file.pools {
@@ -257,6 +262,34 @@ impl Diff {
             false => Err(Failure::operation(
                 "--recover: the cluster has all pools of the file, expected a new cluster without them".to_owned(),
             )),
+        }
+    }
+
+    /// Adds what the calendars would have done by now.
+    pub fn catch_up(&mut self, late: CatchUp) {
+        let item = Item::pool(&late.pool);
+        let is_of_pool = |step: &Step| match &step.item {
+            Item::Pool { pool } | Item::Region { pool, .. } => *pool == late.pool,
+            Item::Access { .. } => false,
+        };
+        let mut fields = self
+            .changes
+            .iter()
+            .filter(|it| is_of_pool(it))
+            .map(|it| &it.fields[..]);
+        let only_capacity =
+            matches!((fields.next(), fields.next()), (Some([it]), None) if it.field == "capacity");
+        if late.has_capacity && only_capacity {
+            // The calendar would only undo that change.
+            self.changes.retain(|step| !is_of_pool(step));
+        } else if !late.changes.is_empty() {
+            self.changes.push(Step {
+                action: Action::Change,
+                item,
+                fields: differences(late.before, late.after),
+                changes: Vec::new(),
+            });
+            self.late.extend(late.changes);
         }
     }
 

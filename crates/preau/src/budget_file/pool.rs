@@ -1,5 +1,7 @@
 //! A pool in a budget file.
 
+use std::path::Path;
+
 use api::v1;
 use api::v1::change::Change;
 use jiff::Timestamp;
@@ -8,6 +10,7 @@ use quota::limits::{
 };
 
 use super::region::Region;
+use super::school::{School, Schools};
 use super::values::{Values, number, text};
 use super::{calendar, rules};
 use crate::output::calendar::{action_text, when_text};
@@ -28,8 +31,8 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// Takes the pool from its `[[pool]]` table.
-    pub fn take(table: &mut TomlTable<'_>) -> Result<Self, String> {
+    /// Takes the pool from its `[[pool]]` table. Its school calendars are in `folder`.
+    pub fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<Self, String> {
         let name = table.required_name()?;
         table.set_name(format!("pool {name:?}"));
         let drift = u64::from(*DRIFT_PPM.start())..=u64::from(*DRIFT_PPM.end());
@@ -45,13 +48,25 @@ impl Pool {
             calendar: Vec::new(),
             name,
         };
-        pool.regions = table.named_tables(
+        let school = School::take(table)?;
+        let regions = table.named_tables(
             ("region", MAX_REGIONS_PER_POOL),
             "region of a pool",
-            |table| Region::take(&pool.name, table),
-            |region| &region.name,
+            |table| {
+                Ok((
+                    Region::take(&pool.name, table)?,
+                    School::take_of_region(table)?,
+                ))
+            },
+            |(region, _)| &region.name,
         )?;
-        pool.calendar = calendar::take(table, &pool.regions, &pool.rules)?;
+        let by_name: Vec<_> = regions
+            .iter()
+            .map(|(it, school)| (&*it.name, school))
+            .collect();
+        let schools = Schools::read(table, folder, &school, &by_name)?;
+        pool.regions = regions.into_iter().map(|(region, _)| region).collect();
+        pool.calendar = calendar::take(table, &pool, &schools)?;
         pool.check_capacity(table)?;
         Ok(pool)
     }

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use crate::budget_file::Budget;
 use crate::budget_file::diff::Diff;
-use crate::cluster::{self, Names};
+use crate::budget_file::{Budget, CatchUp};
+use crate::cluster::{self, Changed, Cluster, Names};
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
@@ -14,6 +14,8 @@ use crate::output::{Output, note, print_line, thousands};
 ///
 /// Prints the difference, then makes all changes or none. If someone else changes the budget at the same time, nothing is
 /// changed.
+///
+/// New weekly hours are in force at once.
 ///
 /// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools and regions
 /// that are not in the file stay as they are, unless you pass --prune.
@@ -29,6 +31,7 @@ Budget file:
   reclaim = \"wait\"         # or \"shorten\": see preau pool set --help (default: \"wait\")
   reclaim_after_s = 7_200   # front-ends lose slots that others have needed for so long (default: session.max_s, or 3,600)
   proof_of_work = false     # newcomers' browsers compute for a moment, against bots (default: false)
+  school_calendar = [\"calendrier.csv\", \"jours_feries.csv\"]  # or iCalendar; for school_days
 
   [pool.session]            # optional, in seconds; also idle_s, when_waiting_s, warning_s, min_s
   max_s = 7_200
@@ -42,6 +45,7 @@ Budget file:
   name = \"opening\"
   days = \"mon-fri\"          # with time; for a single date: at = \"2027-04-06 08:45\"
   time = \"08:45\"
+  school_days = true        # not during the holidays; also from, until and except, with dates
   action = \"open\"           # open, resume, close or pause (with reason), capacity (with capacity)
   for_each_region = true    # or region = \"...\"; default: the pool itself
   class = \"parents\"         # for the users of one class; default: for all
@@ -53,6 +57,7 @@ Budget file:
   ceiling = 300_000         # most slots it may hold (default: no ceiling)
   weight = 3_346            # part in the slots that are lent (default: 1)
   zone = \"Europe/Paris\"     # time zone for the calendar
+  school_zone = \"B\"         # zone or académie in the school calendar (default: its name)
   reserve = 1_468           # slots set aside for front-ends that are cut off (default: 0)
 
   [[pool.region.holder]]    # optional: a reserve for one front-end
@@ -142,6 +147,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if args.recover {
         diff.recover()?;
     }
+    for late in CatchUp::all(&names.0, &budget) {
+        diff.catch_up(late);
+    }
     let text = diff.text();
     if output == Output::Table && !text.is_empty() {
         print_line(&text)?;
@@ -153,7 +161,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         over_capacity: Vec::new(),
     };
     if !args.dry_run && !diff.is_empty() {
-        let changed = cluster.configure(diff.changes(), now.revision).await?;
+        let changed = configure(&cluster, &diff, now.revision).await?;
         applied.applied = true;
         applied.revision = changed.revision;
         applied.over_capacity = changed.over_capacity;
@@ -172,4 +180,18 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         format!("{result}; the budget is at revision {revision}{over_capacity}{recovers}")
     })
+}
+
+/// Makes the changes. During an upgrade, the cluster can't yet catch up with a calendar.
+async fn configure(cluster: &Cluster, diff: &Diff, revision: u64) -> Result<Changed, Failure> {
+    let all = [diff.changes(), diff.late.clone()].concat();
+    match cluster.configure(all, revision).await {
+        Err(failure)
+            if !diff.late.is_empty() && failure.to_string().contains("cluster_version") =>
+        {
+            note("until all nodes are upgraded, calendar entries begin with their next occurrence");
+            cluster.configure(diff.changes(), revision).await
+        }
+        changed => changed,
+    }
 }

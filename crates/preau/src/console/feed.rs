@@ -16,6 +16,7 @@ use crate::cluster::Cluster;
 use crate::diagnosis::{Problem, Status, Survey, diagnose};
 use crate::failure::Failure;
 use crate::output::json;
+use crate::week::Week;
 use crate::words::region_names;
 
 /// Shortest time between two polls.
@@ -39,6 +40,8 @@ struct Picture<'a> {
     marks: &'a [Mark],
     /// Real names of the régions of France, by their names in the budget.
     region_names: &'a BTreeMap<&'a str, String>,
+    /// The coming week of each pool that has a calendar.
+    weeks: Vec<Week>,
     demo: Option<&'a Demo>,
 }
 
@@ -55,6 +58,16 @@ impl<'a> From<&'a Problem> for Mendable<'a> {
         let command = problem.command();
         Self { problem, command }
     }
+}
+
+fn weeks(status: &Status) -> Vec<Week> {
+    let pools = status.budget.iter().flat_map(|budget| &budget.pools);
+    let weeks = pools.filter(|pool| !pool.calendar.is_empty()).map(|pool| {
+        let regions = pool.regions.iter().map(|it| (&*it.name, &*it.zone));
+        let entries = pool.calendar.iter().map(|it| &it.message);
+        Week::new(&pool.name, regions, entries, Timestamp::now().as_second())
+    });
+    weeks.collect()
 }
 
 /// The state of a cluster for all open tabs.
@@ -109,6 +122,7 @@ impl Feed {
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 region_names: region_names(),
+                weeks: weeks(&polled.status),
                 demo: self.demo.as_ref(),
             })?;
             polled.picture = picture.into();

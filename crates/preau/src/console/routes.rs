@@ -31,6 +31,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("headline.js", JS, include_str!("page/headline.js")),
     ("map.js", JS, include_str!("page/map.js")),
     ("lines.js", JS, include_str!("page/lines.js")),
+    ("week.js", JS, include_str!("page/week.js")),
     ("scale.js", JS, include_str!("page/scale.js")),
     ("change.js", JS, include_str!("page/change.js")),
     ("texts/index.js", JS, include_str!("page/texts/index.js")),

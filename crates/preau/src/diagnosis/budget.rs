@@ -1,9 +1,11 @@
 //! Problems of gates, leases and regions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::problem::{Problem, SlowPortal, Waiting};
 use super::status::Status;
+use crate::holidays::{WARNING_DAYS, day_text, today};
+use crate::output::overrides::Override;
 use crate::output::pools::{Pool, Region};
 
 /// Slots reach a region within this time, in seconds. Until then, users who wait don't mean that it
@@ -77,6 +79,8 @@ pub fn modes(status: &Status) -> Vec<Problem> {
                 class: class.class.clone(),
             }));
         }
+        found.extend(overridden(pool));
+        found.extend(school_calendar_ends(pool));
         if pool.over_by > 0 {
             found.push(Problem::OverCapacity {
                 pool: pool.name.clone(),
@@ -85,6 +89,43 @@ pub fn modes(status: &Status) -> Vec<Problem> {
         }
     }
     found
+}
+
+/// Overrides that don't end by themselves are easily forgotten. A pause is a problem of its own.
+fn overridden(pool: &Pool) -> Option<Problem> {
+    let lasting = pool
+        .overrides
+        .iter()
+        .filter(|it| it.setting != "mode" && it.until_unix_s.is_none());
+    let is_open = |it: &&Override| it.region.is_none() && it.class.is_none() && pool.mode == "open";
+    // `pool open --everyone` holds the pool open, even once its limits are back.
+    let held_open = pool
+        .overrides
+        .iter()
+        .filter(|it| it.setting == "mode" && it.until_unix_s.is_none());
+    let regions: BTreeSet<_> = lasting
+        .chain(held_open.filter(is_open))
+        .map(|it| it.region.clone())
+        .collect();
+    (!regions.is_empty()).then(|| Problem::Overridden {
+        pool: pool.name.clone(),
+        regions: regions
+            .into_iter()
+            .collect::<Option<_>>()
+            .unwrap_or_default(),
+    })
+}
+
+fn school_calendar_ends(pool: &Pool) -> Option<Problem> {
+    let running = pool.calendar.iter().filter(|it| it.next_unix_s.is_some());
+    let last_day = running
+        .filter_map(|it| it.holidays_known_until.clone())
+        .min()?;
+    let soon = day_text(today() + WARNING_DAYS);
+    (last_day < soon).then(|| Problem::SchoolCalendarEnds {
+        pool: pool.name.clone(),
+        last_day,
+    })
 }
 
 fn slow_portals(pool: &Pool) -> Option<Problem> {

@@ -99,6 +99,11 @@ impl Problem {
             Self::StateDiffers { node } => format!("preau member replace {node} NEW=HOST:PORT"),
             Self::ClockWrong { .. } => "timedatectl set-ntp true".into(),
             Self::CertificateExpires { .. } => "preau cert new --help".into(),
+            Self::Overridden { pool, regions } => match &regions[..] {
+                [region] => format!("preau pool reset {} --region {}", word(pool), word(region)),
+                _ => format!("preau pool reset {}", word(pool)),
+            },
+            Self::SchoolCalendarEnds { .. } => "preau apply -f budget.toml".into(),
             Self::Stopped { mode: "closed", .. } => return None,
             Self::Stopped { pool, regions, .. } => resume(pool, regions.first(), None),
             Self::ClassPaused {
@@ -144,6 +149,23 @@ impl Problem {
             Self::NoCommit { leader } => (
                 format!("Node {leader} leads, but the cluster commits nothing."),
                 "Check the disks and the network. If the leader hangs, restart it on its machine",
+            ),
+            Self::Overridden { pool, regions } => (
+                match regions.is_empty() {
+                    true => format!("An operator overrides the limits of pool {pool:?}."),
+                    false => format!(
+                        "An operator overrides the limits of {}.",
+                        regions.join(", ")
+                    ),
+                },
+                "When the emergency is over",
+            ),
+            Self::SchoolCalendarEnds { pool, last_day } => (
+                format!(
+                    "The school calendar of pool {pool:?} ends with {last_day}. All later weekdays \
+                     count as school days."
+                ),
+                "Add the files of the next year to school_calendar, then",
             ),
             Self::NotChecked => (
                 "The leader's release can't show that it commits and that gates report.".into(),

@@ -98,6 +98,10 @@ pub enum Problem {
     },
     /// A pool holds more slots than its capacity, which was lowered.
     OverCapacity { pool: String, over_by: u64 },
+    /// Limits or hours are overridden, in these regions or, without any, in the whole pool.
+    Overridden { pool: String, regions: Vec<String> },
+    /// The holidays are not known after this date, which is near or past.
+    SchoolCalendarEnds { pool: String, last_day: String },
     /// A node's certificate expires soon.
     CertificateExpires { node: u64, days: i64 },
 }

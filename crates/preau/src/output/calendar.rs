@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use node::calendar::{DEFAULT_ZONE, zone};
 
 use super::numbers::thousands;
+use crate::holidays::day_text;
 
 /// Days of the week, as budget files write them.
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -15,17 +16,39 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 pub fn when_text(entry: &v1::CalendarEntry) -> String {
     match &entry.when {
         Some(When::AtUnixS(at)) => local_time(*at, ""),
-        Some(When::Weekly(weekly)) => {
-            let (hour, minute) = (weekly.minute / 60, weekly.minute % 60);
-            let zone = if weekly.zone.is_empty() {
-                "local"
-            } else {
-                &weekly.zone
-            };
-            format!("{} {hour:02}:{minute:02} {zone}", days_text(weekly.days))
+        Some(When::Weekly(weekly)) => weekly_text(weekly, entry),
+        Some(When::Dated(dated)) => {
+            let mut text = weekly_text(&dated.weekly.clone().unwrap_or_default(), entry);
+            let limits = [
+                (" from", dated.from_day),
+                (" until", dated.until_day),
+                (", school days known until", dated.known_until_day),
+            ];
+            for (words, day) in limits {
+                text.extend(day.map(|day| format!("{words} {}", day_text(day))));
+            }
+            let lengths = dated
+                .except
+                .iter()
+                .map(|it| it.last_day.abs_diff(it.first_day));
+            match lengths.map(|days| u64::from(days) + 1).sum() {
+                0 => text,
+                1 => text + ", 1 day off",
+                days => format!("{text}, {} days off", thousands(days)),
+            }
         }
         None => "never".into(),
     }
+}
+
+fn weekly_text(weekly: &v1::Weekly, entry: &v1::CalendarEntry) -> String {
+    let (hour, minute) = (weekly.minute / 60, weekly.minute % 60);
+    let zone = match (weekly.zone.as_str(), entry.region.as_str()) {
+        ("", "") => DEFAULT_ZONE,
+        ("", _) => "local",
+        (zone, _) => zone,
+    };
+    format!("{} {hour:02}:{minute:02} {zone}", days_text(weekly.days))
 }
 
 /// Returns what an entry does: `open (region "normandie", class "parents")`.

@@ -1,7 +1,9 @@
 //! Everything that commands print: tables for people, JSON for programs.
 
 pub mod calendar;
+pub mod modes;
 mod numbers;
+pub mod overrides;
 pub mod pool_tables;
 pub mod pools;
 pub mod screen;

@@ -4,6 +4,7 @@ use comfy_table::Table;
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
 
 use super::numbers::thousands;
+use super::overrides::overrides_text;
 use super::pools::{ClassMode, OverCapacity, Pool, Region, Rules};
 use super::table::table;
 
@@ -54,7 +55,10 @@ pub fn pools_table<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Table {
         rows.add_row([
             pool.name.clone(),
             pool.mode.to_owned(),
-            thousands(pool.capacity),
+            match pool.capacity {
+                MAX_SLOTS => "no limit".into(),
+                capacity => thousands(capacity),
+            },
             thousands(pool.held),
             thousands(pool.wanted),
             thousands(pool.short()),
@@ -93,7 +97,7 @@ pub fn regions_table<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Table {
             rows.add_row([
                 pool.name.clone(),
                 region.name.clone(),
-                region.mode.to_owned(),
+                pool.mode_in(region).to_owned(),
                 thousands(region.nominal),
                 region.ceiling.map_or("-".into(), thousands),
                 thousands(region.weight.into()),
@@ -129,6 +133,7 @@ impl Pool {
         let mut parts = vec![
             self.modes_text(),
             self.portals_text(),
+            overrides_text(&self.overrides),
             pools_table([self]).trim_fmt(),
             regions_table([self]).trim_fmt(),
             self.queues_text(),

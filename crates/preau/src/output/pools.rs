@@ -5,6 +5,8 @@ use quota::limits::DEFAULT_SLOW_MS;
 use serde::Serialize;
 
 use super::calendar::{action_text, local_time, when_text};
+use super::overrides::Override;
+use crate::holidays::day_text;
 
 /// Pools, and the revision of the budget that they are from.
 #[derive(Debug, Clone, Serialize)]
@@ -36,6 +38,7 @@ pub struct Pool {
     pub rules_revision: u64,
     pub rules: Rules,
     pub calendar: Vec<CalendarEntry>,
+    pub overrides: Vec<Override>,
     pub regions: Vec<Region>,
 }
 
@@ -163,6 +166,10 @@ pub struct CalendarEntry {
     pub next_unix_s: Option<i64>,
     /// The next occurrence in the entry's time zone.
     pub next: Option<String>,
+    /// For an entry on school days: the last date whose holidays are known.
+    pub holidays_known_until: Option<String>,
+    #[serde(skip)]
+    pub message: v1::CalendarEntry,
 }
 
 /// A pool that holds more slots than its capacity, which come back as sessions end.
@@ -176,6 +183,15 @@ impl Pool {
     /// Slots that regions want but do not hold.
     pub fn short(&self) -> u64 {
         self.regions.iter().map(|region| region.short).sum()
+    }
+
+    /// The mode that counts in a region: the stricter of its own and the pool's.
+    pub fn mode_in(&self, region: &Region) -> &'static str {
+        let strictest_first = ["draining", "closed", "paused", "frozen"];
+        let mut modes = strictest_first.into_iter();
+        modes
+            .find(|it| [self.mode, region.mode].contains(it))
+            .unwrap_or(region.mode)
     }
 
     /// Users who wait in the queues.
@@ -272,6 +288,7 @@ impl Pool {
             rules_revision: status.rules_revision,
             rules: status.rules.unwrap_or_default().into(),
             calendar: pool.calendar.into_iter().map(CalendarEntry::from).collect(),
+            overrides: pool.overrides.iter().filter_map(Override::of).collect(),
             regions: pool
                 .regions
                 .into_iter()
@@ -380,7 +397,13 @@ impl From<v1::CalendarStatus> for CalendarEntry {
     fn from(status: v1::CalendarStatus) -> Self {
         let next = status.next_unix_s.map(|at| local_time(at, &status.zone));
         let entry = status.entry.unwrap_or_default();
+        let known_until = match &entry.when {
+            Some(v1::calendar_entry::When::Dated(dated)) => dated.known_until_day,
+            _ => None,
+        };
         Self {
+            message: entry.clone(),
+            holidays_known_until: known_until.map(day_text),
             when: when_text(&entry),
             action: action_text(&entry),
             name: entry.name,

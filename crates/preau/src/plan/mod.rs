@@ -4,19 +4,19 @@ pub mod demands;
 
 use std::collections::BTreeMap;
 
-use api::v1;
 use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
-use quota::{Batch, Command, Configure, Mode, PoolView, RegionRequest, RegionView, State, share};
+use quota::{Mode, PoolView, RegionRequest, RegionView, State, share};
 use serde::Serialize;
 
-use crate::budget_file::Budget;
+use crate::budget_file::{Budget, Pool};
 use crate::failure::Failure;
 use crate::flag_values::{TypedTime, parse_moment};
 use crate::output::time::zoned_text;
 use crate::output::{Output, table, thousands};
 use crate::toml_file;
+use crate::week::Week;
 use demands::{Demands, HEADINGS};
 
 /// How far `--at` may be in the future, in seconds.
@@ -49,6 +49,7 @@ A plan file has the demands itself, and no pool or calendar:
 
 Examples:
   preau plan -f budget.toml
+  preau plan -f budget.toml --week
   preau plan -f budget.toml --demand corse=40,bretagne=700
   preau plan -f budget.toml --at \"2027-04-06 09:00\" --demand normandie=1000,normandie/parents=300")]
 pub struct Args {
@@ -64,6 +65,9 @@ pub struct Args {
     /// Slots that a region asks for. REGION/CLASS says how many of them are for one class: they don't count while it is closed.
     #[arg(long, value_name = "REGION[/CLASS]=SLOTS", value_parser = parse_demands)]
     demand: Vec<DemandList>,
+    /// Show what the calendar does in each region instead, for seven days from today or from --at.
+    #[arg(long, conflicts_with = "demand")]
+    week: bool,
 }
 
 /// Slots by `REGION` or `REGION/CLASS`, from one flag.
@@ -103,11 +107,14 @@ enum File {
 pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let parse = |text: &str| match Demands::parse(text)? {
         Some(demands) => Ok(File::Plan(demands)),
-        None => Budget::parse(text).map(File::Budget),
+        None => Budget::parse_in(text, Some(toml_file::folder(&args.file))).map(File::Budget),
     };
     let has_flags = args.pool.is_some() || args.at.is_some() || !args.demand.is_empty();
     match toml_file::load(Some(&args.file), parse)? {
         File::Budget(budget) => plan_budget(&budget, args, output),
+        File::Plan(_) if args.week => Err(Failure::usage(
+            "--week: a plan file given, expected a budget file",
+        )),
         File::Plan(_) if has_flags => Err(Failure::usage(
             "--pool, --at and --demand: a plan file given, expected a budget file",
         )),
@@ -126,7 +133,14 @@ fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failu
     if let Some(at) = &args.at {
         at.print_reading("--at");
     }
-    output.show(&plan, Plan::table)
+    match budget
+        .pools
+        .iter()
+        .find(|it| args.week && it.name == pool.name)
+    {
+        Some(pool) => show_week(pool, at_s, output),
+        None => output.show(&plan, Plan::table),
+    }
 }
 
 fn parse_demands(text: &str) -> Result<DemandList, String> {
@@ -176,32 +190,26 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
     if budget.pools.is_empty() {
         return Err("the file has no pool, expected at least one".into());
     }
-    let request = v1::ConfigureRequest {
-        request_id: "plan".into(),
-        expected_revision: 0,
-        changes: budget.changes().into_iter().map(Into::into).collect(),
-    };
-    let configure = Configure::try_from(request).map_err(|refusal| refusal.to_string())?;
-    let mut state = State::newest();
-    let apply = |state: &mut State, commands| {
-        let outcomes = state.apply(&Batch::new(0, commands));
-        let refused = outcomes.into_iter().find_map(Result::err);
-        refused.map_or(Ok(()), |refusal| Err(refusal.to_string()))
-    };
-    apply(&mut state, vec![Command::Configure(configure)])?;
-    if let Some(at_s) = at_s {
-        let now_s = Timestamp::now().as_second();
-        if at_s > now_s + FURTHEST_S {
-            let given = zoned_text(at_s);
-            return Err(format!(
-                "--at: {given} given, expected at most a year from now"
-            ));
-        }
-        let entries = node::calendar::planned_entries(&state, now_s, at_s);
-        let entries = entries.into_iter().map(Command::RunCalendarEntry);
-        apply(&mut state, entries.collect())?;
+    if let Some(at_s) = at_s.filter(|at_s| *at_s > Timestamp::now().as_second() + FURTHEST_S) {
+        let given = zoned_text(at_s);
+        return Err(format!(
+            "--at: {given} given, expected at most a year from now"
+        ));
     }
-    Ok(state)
+    budget.state_at(at_s)
+}
+
+/// Shows the seven days from `--at` or from now.
+fn show_week(pool: &Pool, at_s: Option<i64>, output: Output) -> Result<(), Failure> {
+    let regions = pool
+        .regions
+        .iter()
+        .map(|it| (it.name.as_str(), it.zone.as_str()));
+    let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
+    output.show(
+        &Week::new(&pool.name, regions, &pool.calendar, from_s),
+        Week::text,
+    )
 }
 
 fn find_pool(state: &State, name: Option<&str>) -> Result<PoolView, String> {

@@ -153,6 +153,8 @@ impl Words {
                 self.about(pool, region, &listed(""))
             }
             Change::SetCalendar(set) => self.calendar(&set.pool),
+            // The cluster records the changes that follow a term, and not the term.
+            Change::SetTerm(set) => self.about(&set.pool, "", t("dérogation", "override")),
             Change::RemovePool(removed) => self.removed(&removed.name, ""),
             Change::RemoveRegion(removed) => self.removed(&removed.pool, &removed.name),
             Change::RecoverPool(recovered) => {

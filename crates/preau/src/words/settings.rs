@@ -139,6 +139,7 @@ fn settings(change: &Change, language: Language) -> Vec<(String, String)> {
         | Change::RemovePass(_)
         | Change::RemovePool(_)
         | Change::RemoveRegion(_)
+        | Change::SetTerm(_)
         | Change::RecoverPool(_) => {}
     }
     list.settings

@@ -109,6 +109,7 @@ fn samples() -> Vec<Event> {
         Change::SetCalendar(Default::default()),
         Change::RemoveAccess(Default::default()),
         Change::RecoverPool(Default::default()),
+        Change::SetTerm(Default::default()),
         Change::SetPass(v1::SetPass {
             pool: x(),
             pass: Some(Default::default()),

@@ -53,6 +53,7 @@ pub fn table_of_limits() -> String {
         "Weight of a region or class (at least 1)" MAX_WEIGHT;
         "Classes of a pool" MAX_CLASSES;
         "Entries of a pool's calendar; `for_each_region` makes one for each region" MAX_CALENDAR;
+        "Periods off of one calendar entry, holidays included" MAX_EXCEPTIONS;
         "Passes of a pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;

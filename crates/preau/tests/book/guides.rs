@@ -74,6 +74,14 @@ const SERVERS: &[(&str, &str)] = &[
 const WAIT_FOR_FIGURES: &str =
     "for n in {1..150}; do preau report --from 4h --pool ent >/dev/null && break; sleep 1; done";
 
+/// Stands for the download of the published files. Their dates are in the year after next.
+const DOWNLOAD_HOLIDAYS: &str = r#"year=$(($(date +%Y) + 2))
+printf 'Date de début;Date de fin;Zones\n' >fr-en-calendrier-scolaire.csv
+for zone in 'Zone B' Corse; do
+    echo "$year-02-10;$year-02-26;$zone" >>fr-en-calendrier-scolaire.csv
+done
+printf 'date,zone,nom_jour_ferie\n%s-05-01,Métropole,1er mai' $year >jours_feries_metropole.csv"#;
+
 /// How long a server may take to listen. `cargo run` may have to compile first.
 const START: Duration = Duration::from_secs(1_200);
 
@@ -259,6 +267,9 @@ impl Site {
             } else {
                 if last.starts_with("preau report") {
                     machine.run(WAIT_FOR_FIGURES);
+                }
+                if block.commands.contains("school_calendar") {
+                    machine.run(DOWNLOAD_HOLIDAYS);
                 }
                 let printed = machine.run(&block.commands);
                 println!("{printed}");

@@ -5,6 +5,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod demands;
+mod school_year;
 
 use common::{Ran, preau, preau_with};
 use jiff::{SignedDuration, Timestamp};

@@ -2,6 +2,7 @@
 
 pub(crate) mod calendar;
 pub(crate) mod mode;
+pub(crate) mod overrides;
 pub(crate) mod passes;
 pub(crate) mod pool;
 pub(crate) mod region;

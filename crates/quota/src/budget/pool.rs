@@ -9,6 +9,7 @@ use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
 use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
+use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
 use crate::budget::sharing::{Part, RegionRequest, fill, guaranteed, share_by_name};
@@ -37,6 +38,7 @@ pub(crate) struct Pool {
     /// Revision of the rules and passes, from 1. Front-ends get both when it has risen.
     pub rules_revision: u64,
     pub calendar: Vec<Scheduled>,
+    pub overrides: Overrides,
     /// The oldest first.
     pub passes: Vec<PassStatus>,
     pub region_names: BTreeMap<SmolStr, RegionIndex>,
@@ -93,6 +95,7 @@ impl Pool {
             rules: Arc::default(),
             rules_revision: 1,
             calendar: Vec::new(),
+            overrides: Overrides::new(),
             passes: Vec::new(),
             region_names: BTreeMap::new(),
             regions: Slab::default(),

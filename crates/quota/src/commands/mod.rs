@@ -3,7 +3,7 @@
 mod admit;
 mod answer;
 mod claim_tokens;
-mod configure;
+pub(crate) mod configure;
 mod gates;
 mod permissions;
 mod reclaim;

@@ -136,6 +136,8 @@ impl State {
                 let region = region.as_deref();
                 (Who::Operator { pool, region }, "set this mode")
             }
+            // Each of the later changes has its own rule.
+            Change::SetTerm { .. } => (Who::AnyOperator, "set a term"),
             Change::SetPass { pool, pass } => {
                 let (region, action) = (pass.region.as_deref(), "set this pass");
                 // The pass that has this name now can be that of another region.

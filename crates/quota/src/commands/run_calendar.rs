@@ -1,7 +1,8 @@
 //! Runs a calendar entry. The leader knows the wall clock and tells when an entry is due. Here each occurrence takes
 //! effect once, even if several leaders report it.
 
-use crate::budget::mode::Modes;
+use crate::budget::mode::{ModeStatus, Modes};
+use crate::budget::overrides::{Key, Override, Overrides, Value};
 use crate::budget::pool::Pool;
 use crate::commands::configure::settings::mode;
 use crate::messages::audit::AuditEvent;
@@ -12,6 +13,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::reply::{CalendarRun, Outcome, Reply};
 use crate::messages::settings::calendar::{Action, CalendarEntry, When};
 use crate::messages::settings::change::Change;
+use crate::messages::settings::rules::Mode;
 use crate::state::State;
 use crate::state::audit::Author;
 
@@ -44,14 +46,7 @@ impl State {
             scheduled.last_s = Some(run.occurrence_s);
             let entry = scheduled.entry.clone();
             let before = pool.setting_of(&entry);
-            match &entry.action {
-                Action::SetCapacity(slots) => pool.capacity = *slots,
-                action if let Some(modes) = pool.modes_of_mut(&entry) => {
-                    action.apply(modes.get_mut(entry.class.as_deref()), now_s);
-                }
-                // The entry of a region or class that was removed does nothing.
-                _ => {}
-            }
+            pool.run(&entry, now_s);
             let after = pool.setting_of(&entry);
             self.update_modes(index);
             self.pools[index].rebalance(self.now);
@@ -80,6 +75,97 @@ impl State {
 }
 
 impl Pool {
+    /// Makes the change of an entry. That of a region or class that was removed does nothing.
+    fn run(&mut self, entry: &CalendarEntry, now_s: u32) -> Option<()> {
+        if let Action::SetCapacity(slots) = entry.action {
+            match self.overrides.get_mut(&Key::Capacity) {
+                Some(overridden) => overridden.usual = Value::Slots(Some(slots)),
+                None => self.capacity = slots,
+            }
+            return Some(());
+        }
+        let (region, class) = (entry.region.clone(), entry.class.clone());
+        let key = Key::Mode { region, class };
+        if self.is_end_of_pause(entry, &key) {
+            let usual = self.overrides.remove(&key)?.usual;
+            return self.set_mode(entry, usual, now_s);
+        }
+        let Some(overridden) = self.overrides.get_mut(&key) else {
+            let status = self.modes_of_mut(entry)?.get_mut(entry.class.as_deref());
+            entry.action.apply(status, now_s);
+            return Some(());
+        };
+        let mut usual = ModeStatus::default();
+        if let Value::Mode(mode, reason) = &overridden.usual {
+            usual.set(*mode, reason, now_s);
+        }
+        entry.action.apply(&mut usual, now_s);
+        let in_force = overridden.set_usual(Value::Mode(usual.mode, usual.reason));
+        self.set_mode(entry, in_force, now_s)
+    }
+
+    /// Whether an entry is the end that an operator has given their pause: it resumes, and the
+    /// calendar has no pause of its own that it could be meant for.
+    fn is_end_of_pause(&self, entry: &CalendarEntry, key: &Key) -> bool {
+        let own = self.overrides.get(key).map(|it| (&it.own, it.until_s));
+        entry.action == Action::Resume
+            && matches!(own, Some((Value::Mode(Mode::Paused, _), None)))
+            && !self.calendar_pauses(&entry.region, &entry.class)
+    }
+
+    fn calendar_pauses(&self, region: &Option<String>, class: &Option<String>) -> bool {
+        let mut entries = self.calendar.iter().map(|it| &it.entry);
+        entries.any(|it| {
+            matches!(it.action, Action::Pause { .. }) && (&it.region, &it.class) == (region, class)
+        })
+    }
+
+    /// Turns what operators have stopped under version 1 into overrides, so that it lasts too.
+    pub(super) fn override_with_stops(&mut self) {
+        let regions = self
+            .regions_by_name()
+            .map(|it| (Some(it.name.to_string()), &it.modes));
+        let mut overrides = Overrides::new();
+        for (region, modes) in regions.chain([(None, &self.modes)]) {
+            let classes = modes
+                .classes
+                .iter()
+                .map(|(class, it)| (Some(class.clone()), it));
+            for (class, status) in classes.chain([(None, &modes.all)]) {
+                let is_operators = match status.mode {
+                    Mode::Open | Mode::Closed => false,
+                    Mode::Paused => !self.calendar_pauses(&region, &class),
+                    Mode::Draining | Mode::Frozen => true,
+                };
+                if is_operators {
+                    let own = Value::Mode(status.mode, status.reason.clone());
+                    let usual = Value::Mode(Mode::Open, String::new());
+                    let key = Key::Mode {
+                        region: region.clone(),
+                        class,
+                    };
+                    overrides.insert(
+                        key,
+                        Override {
+                            own,
+                            usual,
+                            until_s: None,
+                        },
+                    );
+                }
+            }
+        }
+        self.overrides = overrides;
+    }
+
+    fn set_mode(&mut self, entry: &CalendarEntry, value: Value, now_s: u32) -> Option<()> {
+        if let Value::Mode(mode, reason) = value {
+            let status = self.modes_of_mut(entry)?.get_mut(entry.class.as_deref());
+            status.set(mode, &reason, now_s);
+        }
+        Some(())
+    }
+
     /// The modes that a calendar entry changes. `None` if the entry's region or class was removed.
     pub(super) fn modes_of_mut(&mut self, entry: &CalendarEntry) -> Option<&mut Modes> {
         let mut class = entry.class.iter();

@@ -1,5 +1,6 @@
 //! Raises the cluster version, and refuses what needs a higher one.
 
+use crate::budget::pool::Pool;
 use crate::messages::check::{self, invalid};
 use crate::messages::command::Command;
 use crate::messages::refusal::Refusal;
@@ -44,6 +45,9 @@ impl State {
     /// The version never falls: the state may hold what a lower one can't express.
     pub(super) fn raise_version(&mut self, version: u8) -> Outcome {
         check::number("version", version, &(FIRST_VERSION..=NEWEST_VERSION))?;
+        if self.version() < 2 && version >= 2 {
+            self.pools.values_mut().for_each(Pool::override_with_stops);
+        }
         self.version = Version(version.max(self.version()));
         Ok(self.revision_reply())
     }

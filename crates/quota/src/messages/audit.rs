@@ -183,6 +183,7 @@ impl Setting {
             Change::SetPool(SetPool { name: pool, .. })
             | Change::RemovePool { name: pool }
             | Change::RecoverPool { name: pool }
+            | Change::SetTerm { pool, .. }
             | Change::SetCapacity { pool, .. }
             | Change::SetMode {
                 pool, region: None, ..

@@ -7,8 +7,10 @@
 //! | ---: | --- |
 //! | 1 | the rules and formats of release 0.1.0 |
 //! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates; take-overs |
+//! | | calendar entries with dates; overrides |
 
 use crate::messages::command::Command;
+use crate::messages::settings::calendar::When;
 use crate::messages::settings::change::Change;
 
 /// Version of a new state.
@@ -36,6 +38,13 @@ impl Command {
             Self::Configure(configure) => {
                 let options = configure.changes.iter().filter_map(|change| match change {
                     Change::SetOption { option, .. } => Some(option.version()),
+                    Change::SetTerm { .. } => Some(2),
+                    Change::SetCalendar { entries, .. } => {
+                        let mut times = entries.iter().map(|entry| &entry.when);
+                        times
+                            .any(|when| matches!(when, When::Dated { .. }))
+                            .then_some(2)
+                    }
                     _ => None,
                 });
                 options.max().unwrap_or(FIRST_VERSION)

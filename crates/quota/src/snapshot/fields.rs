@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::admission::turns::Turn;
+use crate::budget::overrides::{Key, Override};
 use crate::codec::DecodeError;
+use crate::commands::configure::draft::drafted;
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_SLOTS;
@@ -33,6 +35,10 @@ pub(super) enum Field {
         lease: LeaseId,
         turn: Turn,
     },
+    Overrides {
+        pool: String,
+        overrides: Vec<(Key, Override)>,
+    },
 }
 
 impl State {
@@ -40,6 +46,12 @@ impl State {
     pub(super) fn fields(&self) -> Vec<Field> {
         let mut fields = Vec::new();
         for pool in self.pools_by_name() {
+            if !pool.overrides.is_empty() {
+                fields.push(Field::Overrides {
+                    pool: pool.name.to_string(),
+                    overrides: pool.overrides.clone().into_iter().collect(),
+                });
+            }
             for region in pool.regions_by_name() {
                 fields.extend(
                     region
@@ -106,6 +118,14 @@ impl State {
                 let classes = &mut pool.regions[region].queue.classes;
                 classes.get_mut(usize::from(*class))?.assured = *users;
                 pool.count_overtaken(region);
+            }
+            Field::Overrides { pool, overrides } => {
+                let (index, draft) = (self.pool_index(pool).ok()?, drafted(self, pool)?);
+                for (key, it) in overrides {
+                    draft.change_to(pool, key, &it.own)?;
+                    draft.change_to(pool, key, &it.usual)?;
+                }
+                self.pools[index].overrides = overrides.iter().cloned().collect();
             }
             Field::Gate { lease, gate } => {
                 let index = self.leases.find(*lease).ok()?;

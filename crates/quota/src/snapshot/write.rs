@@ -36,7 +36,8 @@ impl State {
         }
         let mut fields = self.fields();
         // All other fields are about leases and their waiting users.
-        fields.retain(|field| matches!(field, Field::RegionOption { .. }));
+        fields
+            .retain(|field| matches!(field, Field::RegionOption { .. } | Field::Overrides { .. }));
         self.encode(&state, &fields)
     }
 

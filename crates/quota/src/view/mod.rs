@@ -5,5 +5,6 @@ pub(crate) mod audit;
 mod gates;
 pub(crate) mod health;
 pub(crate) mod leases;
+pub(crate) mod overrides;
 pub(crate) mod pools;
 pub(crate) mod queues;

@@ -10,6 +10,7 @@ mod gates;
 mod hoarding;
 mod invariants;
 mod model;
+mod overrides;
 mod recovery;
 mod reference;
 mod repeated_losses;

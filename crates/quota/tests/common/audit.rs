@@ -150,7 +150,9 @@ fn change(change: &Change) -> String {
                 };
                 let when = match &entry.when {
                     When::At { unix_s } => format!("at={unix_s}"),
-                    When::Weekly { days, minute, .. } => format!("days={days} minute={minute}"),
+                    When::Weekly { days, minute, .. } | When::Dated { days, minute, .. } => {
+                        format!("days={days} minute={minute}")
+                    }
                 };
                 let of = of(&entry.region, &entry.class);
                 format!("\n    {} {when}{of} {action}", entry.name)

@@ -115,6 +115,7 @@ impl Event {
             | Change::RemovePool(v1::RemovePool { name: pool })
             | Change::RecoverPool(v1::RecoverPool { name: pool })
             | Change::SetRules(v1::SetRules { pool, .. })
+            | Change::SetTerm(v1::SetTerm { pool, .. })
             | Change::SetCapacity(v1::SetCapacity { pool, .. })
             | Change::SetCalendar(v1::SetCalendar { pool, .. }) => Self::about(pool, "", &what),
             Change::SetRegion(v1::SetRegion { pool, name, .. })
@@ -235,6 +236,7 @@ fn values(change: &Change) -> Values {
             ]
         }
         Change::RemovePass(_)
+        | Change::SetTerm(_)
         | Change::RemovePool(_)
         | Change::RemoveRegion(_)
         | Change::RemoveAccess(_)

@@ -14,13 +14,15 @@ use crate::output::{Output, thousands};
 ///
 /// No session is cut: slots above the new capacity come back as sessions end. If the nominals of the regions no longer fit into
 /// the pool, each region is guaranteed its proportional part. For a region, this sets the ceiling, and lowers a higher nominal to
-/// it. With `no-limit` everyone gets in at once. To go back to the budget file: preau apply -f budget.toml
+/// it. To go back to the budget file: preau apply -f budget.toml
+///
+/// For an emergency, `preau pool open` has --slots and --everyone, which `preau pool reset` undoes.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Examples:
   preau pool capacity ent 2600000
   preau pool capacity ent 40000 --region normandie
-  preau pool capacity ent no-limit    # everyone gets in; regions keep their ceilings")]
+  preau pool capacity ent no-limit    # regions keep their ceilings")]
 pub struct Args {
     /// Name of the pool.
     name: String,

@@ -1,7 +1,9 @@
 //! `preau pool`: the pools of a cluster.
 
 mod capacity;
+mod limits;
 mod mode;
+mod reset;
 mod set;
 
 use api::v1;
@@ -13,6 +15,7 @@ use crate::failure::Failure;
 use crate::output::Output;
 use crate::output::pool_tables::{POOL_COLUMNS, pools_table};
 use crate::output::pools::{Pool, Pools};
+use limits::Limits;
 
 /// List, show, set and remove pools; open, pause, drain, freeze and close them.
 #[derive(Debug, clap::Args)]
@@ -32,12 +35,18 @@ enum Command {
     #[command(after_help = "\
 Examples:
   preau pool open ent
-  preau pool open ent --region normandie")]
-    Open(mode::Args),
+  preau pool open ent --region normandie
+  preau pool open ent --region normandie --slots 1000    # step by step, after a pause
+  preau pool open ent --everyone --until 30m")]
+    Open(Open),
+    Reset(reset::Args),
     /// Stop admitting users. They can still queue, and open sessions go on.
+    ///
+    /// The calendar's hours don't end the pause: `pool open`, `pool reset` or --until does.
     #[command(after_help = "\
-Example:
-  preau pool pause ent --reason \"The portal is being repaired; you keep your place\"")]
+Examples:
+  preau pool pause ent --reason \"The portal is being repaired; you keep your place\"
+  preau pool pause ent --region normandie --until 9:30 --reason \"Back at 9:30\"")]
     Pause(mode::Args),
     /// Stop admitting users, and stop queueing. Open sessions go on until they end, at most for the pool's reclaim time.
     #[command(after_help = "\
@@ -55,6 +64,14 @@ Examples:
   preau pool close ent --reason \"The portal opens at 8:45\"
   preau pool close ent --class parents --reason \"Parents can enter from 17:30\"")]
     Close(mode::Args),
+}
+
+#[derive(Debug, clap::Args)]
+struct Open {
+    #[command(flatten)]
+    limits: Limits,
+    #[command(flatten)]
+    mode: mode::Args,
 }
 
 /// List pools.
@@ -109,6 +126,7 @@ struct Remove {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let usual = Limits::default();
     match &args.command {
         Command::List(args) => {
             let pools = Pools::from(args.cluster.cluster()?.pools("", args.stale).await?);
@@ -130,11 +148,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let changed = cluster.configure(vec![change], 0).await?;
             output.show(&changed, |c| c.text(&done))
         }
-        Command::Open(args) => mode::run(args, v1::Mode::Open, output).await,
-        Command::Pause(args) => mode::run(args, v1::Mode::Paused, output).await,
-        Command::Drain(args) => mode::run(args, v1::Mode::Draining, output).await,
-        Command::Freeze(args) => mode::run(args, v1::Mode::Frozen, output).await,
-        Command::Close(args) => mode::run(args, v1::Mode::Closed, output).await,
+        Command::Open(it) => mode::run(&it.mode, v1::Mode::Open, &it.limits, output).await,
+        Command::Reset(args) => reset::run(args, output).await,
+        Command::Pause(args) => mode::run(args, v1::Mode::Paused, &usual, output).await,
+        Command::Drain(args) => mode::run(args, v1::Mode::Draining, &usual, output).await,
+        Command::Freeze(args) => mode::run(args, v1::Mode::Frozen, &usual, output).await,
+        Command::Close(args) => mode::run(args, v1::Mode::Closed, &usual, output).await,
     }
 }
 

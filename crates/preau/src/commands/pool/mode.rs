@@ -2,12 +2,17 @@
 
 use api::v1;
 use api::v1::change::Change;
+use quota::Term;
 use quota::limits::MAX_REASON_BYTES;
 
+use super::limits::Limits;
 use crate::cluster::{self, Names};
 use crate::failure::Failure;
+use crate::flag_values::{TypedTime, parse_end};
 use crate::output::Output;
+use crate::output::modes::{mode_of, modes, place_text, usual_mode};
 use crate::output::pools::mode_name;
+use crate::output::time::zoned_text;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -27,102 +32,87 @@ pub struct Args {
         hide_default_value = true
     )]
     reason: String,
+    /// Go back by itself at this time or after this duration, such as 9:30 or 20m.
+    #[arg(long, value_name = "TIME", value_parser = parse_until)]
+    until: Option<TypedTime>,
     #[command(flatten)]
     cluster: cluster::Args,
 }
 
-/// Sets the mode of a pool, region or class.
-pub async fn run(args: &Args, mode: v1::Mode, output: Output) -> Result<(), Failure> {
+/// Sets the mode of a pool, region or class. The same request sets the `limits`, so that a caller
+/// who may not set them opens nothing.
+pub async fn run(
+    args: &Args,
+    mode: v1::Mode,
+    limits: &Limits,
+    output: Output,
+) -> Result<(), Failure> {
     args.check_reason(mode)?;
     let cluster = args.cluster.cluster_to_change().await?;
     let args = args.spelled(&cluster.names(false).await?);
     let region = args.region.as_deref().unwrap_or_default();
     let class = args.class.as_deref().unwrap_or_default();
-    let mut still_limited = String::new();
+    let until_s = args.until.as_ref().map(TypedTime::unix_s);
+    let (mut still_limited, mut limit, mut reached) = (String::new(), String::new(), mode);
     let decide = |pool: Option<&v1::Pool>| {
         still_limited = pool.map_or(String::new(), |pool| args.still_limited(pool));
-        let now = pool.and_then(|pool| mode_of(pool, region, class));
-        if now == Some((mode, args.reason.as_str())) {
-            return Ok(Vec::new());
-        }
-        Ok(vec![Change::SetMode(v1::SetMode {
+        let is_set = pool.is_some_and(|pool| args.is_set(pool, mode));
+        let set = Change::SetMode(v1::SetMode {
             pool: args.name.clone(),
             region: region.into(),
             class: class.into(),
             mode: mode.into(),
             reason: args.reason.clone(),
-        })])
+        });
+        // Users come back step by step only as far as the hours let them.
+        let usual = pool.filter(|_| limits.is_any() && !limits.everyone);
+        let usual = usual.and_then(|pool| behind_stop(pool, region, class));
+        reached = usual.map_or(mode, v1::SetMode::mode);
+        let set = usual.cloned().map_or(set, Change::SetMode);
+        limit = pool.map_or(String::new(), |pool| limits.text(pool, region));
+        let term = Change::SetTerm(v1::SetTerm::new(
+            args.name.clone(),
+            Term::Override { until_s },
+        ));
+        let overrides = pool.map_or(Vec::new(), |pool| limits.changes(pool, region));
+        Ok(match (limits.is_any(), until_s) {
+            (false, None) if is_set => Vec::new(),
+            (false, None) => vec![set],
+            (false, Some(_)) => vec![term, set],
+            (true, _) if limits.everyone => [vec![term, set], overrides].concat(),
+            // When the limit ends, the pause before it must not come back.
+            (true, _) => [vec![set, term], overrides].concat(),
+        })
     };
     let changed = cluster.change_pool(&args.name, decide).await?;
+    if let Some(until) = &args.until {
+        until.print_reading("--until");
+    }
     let item = place_text(&args.name, region, class);
+    let until = until_s.map_or(String::new(), |at| format!(" until {}", zoned_text(at)));
     output.show(&changed, |c| {
-        let mut text = c.text(&format!("{item} is {}", mode_name(mode)));
-        if mode == v1::Mode::Open {
+        let mut text = c.text(&match reached == mode {
+            true => format!("{item} is {}{limit}{until}", mode_name(mode)),
+            false => format!(
+                "{item} is {} as before, and will open{limit}",
+                mode_name(reached)
+            ),
+        });
+        if mode == v1::Mode::Open && !limits.everyone {
             text += &still_limited;
+        }
+        if limits.is_any() {
+            let flag = args
+                .region
+                .as_ref()
+                .map_or(String::new(), |it| format!(" --region {it}"));
+            text += &format!(
+                "\nto put everything back: preau pool reset {}{flag}",
+                args.name
+            );
         }
         text
     })
-}
-
-/// A mode in a pool, and whom it concerns.
-#[derive(Debug, Clone, Copy)]
-struct Place<'a> {
-    /// Empty for the whole pool.
-    region: &'a str,
-    /// Empty for all users.
-    class: &'a str,
-    mode: v1::Mode,
-    reason: &'a str,
-}
-
-/// Returns the modes of a pool and its regions, and those of classes that are not open.
-fn modes(pool: &v1::Pool) -> Vec<Place<'_>> {
-    let own = pool.status.iter();
-    let own = own.map(|s| ("", s.mode(), &s.reason, &s.class_modes));
-    let regions = pool.regions.iter();
-    let regions = regions.map(|r| (r.name.as_str(), r.mode(), &r.reason, &r.class_modes));
-    let mut places = Vec::new();
-    for (region, mode, reason, classes) in own.chain(regions) {
-        let place = |class, mode, reason| Place {
-            region,
-            class,
-            mode,
-            reason,
-        };
-        places.push(place("", mode, reason));
-        let classes = classes.iter();
-        places.extend(classes.map(|own| place(&own.class, own.mode(), &own.reason)));
-    }
-    places
-}
-
-/// Returns the mode of a pool, region or class, with its reason. `None` if the region or the class does not exist.
-fn mode_of<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<(v1::Mode, &'a str)> {
-    let modes = modes(pool);
-    let find = |class: &str| {
-        let mut modes = modes.iter();
-        modes.find(|place| place.region == region && place.class == class)
-    };
-    let all = find("")?;
-    let rules = pool.status.as_ref()?.rules.as_ref()?;
-    if class.is_empty() {
-        return Some((all.mode, all.reason));
-    }
-    rules.classes.iter().find(|known| known.name == class)?;
-    let own = find(class).map(|place| (place.mode, place.reason));
-    Some(own.unwrap_or((v1::Mode::Open, "")))
-}
-
-/// Names a pool, or a region or class of it.
-fn place_text(pool: &str, region: &str, class: &str) -> String {
-    let class = match class {
-        "" => String::new(),
-        class => format!("class {class:?} of "),
-    };
-    match region {
-        "" => format!("{class}pool {pool:?}"),
-        region => format!("{class}region {region:?} of pool {pool:?}"),
-    }
 }
 
 impl Args {
@@ -135,6 +125,18 @@ impl Args {
             name,
             ..self.clone()
         }
+    }
+
+    /// Whether the place has this mode already, and keeps it as long as a new change would.
+    fn is_set(&self, pool: &v1::Pool, mode: v1::Mode) -> bool {
+        let region = self.region.as_deref().unwrap_or_default();
+        let class = self.class.as_deref().unwrap_or_default();
+        let term = usual_mode(pool, region, class).map(|(_, until_s)| until_s);
+        let mut entries = pool.calendar.iter().filter_map(|it| it.entry.as_ref());
+        let may_be_calendars = mode == v1::Mode::Paused
+            && entries.any(|it| it.region == region && it.class == class && is_pause(it));
+        mode_of(pool, region, class) == Some((mode, self.reason.as_str()))
+            && term.map_or(!may_be_calendars, |until_s| until_s.is_none())
     }
 
     fn check_reason(&self, mode: v1::Mode) -> Result<(), Failure> {
@@ -184,5 +186,28 @@ impl Args {
             format!("\n{item} is still {mode}; to open it: preau pool open {name}{flags}")
         });
         lines.collect()
+    }
+}
+
+fn is_pause(entry: &v1::CalendarEntry) -> bool {
+    matches!(entry.action, Some(v1::calendar_entry::Action::Pause(_)))
+}
+
+/// Returns the usual mode of a place that an operator has paused, drained or frozen.
+fn behind_stop<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<&'a v1::SetMode> {
+    let (now, _) = mode_of(pool, region, class)?;
+    let usual = usual_mode(pool, region, class)?.0;
+    (![v1::Mode::Open, v1::Mode::Closed].contains(&now)).then_some(usual)
+}
+
+/// Refuses `11h`: a pause until eleven must not last eleven hours.
+fn parse_until(text: &str) -> Result<TypedTime, String> {
+    let hours = text.trim().strip_suffix(['h', 'H']);
+    match hours.and_then(|hours| hours.trim().parse::<u32>().ok()) {
+        Some(hours @ 5..=23) => Err(format!(
+            "expected {hours}h00 for the time of day, or {}m for the duration",
+            hours * 60
+        )),
+        _ => parse_end(text),
     }
 }

@@ -11,6 +11,7 @@ export const LEVELS = {
   slots_stuck: 'busy', node_moved: 'busy', node_cut_off: 'busy', node_stalled: 'busy',
   data_rolled_back: 'busy', disk_slow: 'busy', clock_wrong: 'busy',
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
+  overridden: 'note', school_calendar_ends: 'busy',
   stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
 const SIGNS = { bad: '✕', busy: '!', note: 'i', fine: '✓' };

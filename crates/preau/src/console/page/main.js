@@ -6,6 +6,7 @@ import { showLines } from './lines.js';
 import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
 import { call, hasSecret } from './server.js';
 import { choose, language, names, setSpeed, t } from './texts/index.js';
+import { showWeek } from './week.js';
 
 const POLL_MS = 1_000;
 // A tab in the background only keeps its title up to date.
@@ -66,6 +67,7 @@ function show() {
   const region = pool.regions.find(({ name }) => name === shown.region);
   showMap(pool, region?.name ?? null, (name) => select(pool.name, name));
   showPlace(pool, region, clock);
+  showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
 }
 
 function showPools(chosen) {

@@ -6,6 +6,7 @@ use smol_str::SmolStr;
 
 use crate::budget::calendar::{Scheduled, replaced};
 use crate::budget::mode::Modes;
+use crate::budget::overrides::Overrides;
 use crate::budget::passes;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
@@ -14,7 +15,7 @@ use crate::commands::configure::access::AccessDraft;
 use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
-use crate::messages::settings::change::Change;
+use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::portal::PortalSettings;
@@ -30,6 +31,9 @@ pub(crate) struct PoolDraft {
     pub rules: Rules,
     pub modes: Modes,
     pub calendar: Vec<Scheduled>,
+    pub overrides: Overrides,
+    /// The term of the changes that follow.
+    pub term: Option<Term>,
     pub passes: Vec<PassStatus>,
     pub regions: BTreeMap<String, RegionDraft>,
     /// Whether this is another pool than the one that has the name now, if any.
@@ -91,6 +95,7 @@ impl Draft {
                 let draft = self.pool(state, pool)?;
                 draft.region(pool, name)?;
                 draft.regions.remove(name);
+                draft.drop_orphaned_overrides();
             }
             Change::SetRules { pool, rules } => {
                 let pool = self.pool(state, pool)?;
@@ -99,6 +104,7 @@ impl Draft {
                     modes.keep_classes_of(rules);
                 }
                 pool.rules = rules.clone();
+                pool.drop_orphaned_overrides();
             }
             Change::SetMode {
                 pool,
@@ -155,6 +161,15 @@ impl Draft {
                 let draft = self.pool(state, pool)?;
                 draft.calendar = replaced(&draft.calendar, entries, *since_s);
             }
+            Change::SetTerm { pool, term } => {
+                let draft = self.pool(state, pool)?;
+                if *term == Term::Usual {
+                    // A calendar's capacity may be below the nominals that the request has set.
+                    draft.check_sums(pool)?;
+                    draft.has_new_sums = false;
+                }
+                draft.term = Some(*term);
+            }
             Change::SetAccess(entry) => self.access.set(entry),
             Change::RemoveAccess { name } => self.access.remove(&state.access, name)?,
             Change::RecoverPool { name } => {
@@ -205,12 +220,41 @@ impl PoolDraft {
             rules: Rules::default(),
             modes: Modes::default(),
             calendar: Vec::new(),
+            overrides: Overrides::new(),
+            term: None,
             passes: Vec::new(),
             regions: BTreeMap::new(),
             is_new: true,
             recovers: false,
             has_new_sums: true,
         }
+    }
+
+    /// Refuses nominals and reserves that add up to more than the capacity.
+    pub fn check_sums(&self, name: &str) -> Result<(), Refusal> {
+        let nominals: u64 = self.regions.values().map(|region| region.nominal).sum();
+        let reserves = self
+            .regions
+            .values()
+            .map(|region| region.reserves.configured());
+        let reserves: u64 = reserves.fold(0, u64::saturating_add);
+        let (pool, capacity) = (name.to_owned(), self.capacity);
+        if !self.has_new_sums || nominals.saturating_add(reserves) <= capacity {
+            return Ok(());
+        }
+        if reserves == 0 {
+            return Err(Refusal::NominalsOverCapacity {
+                pool,
+                nominals,
+                capacity,
+            });
+        }
+        Err(Refusal::ReservesOverCapacity {
+            pool,
+            nominals,
+            reserves,
+            capacity,
+        })
     }
 
     /// Refuses a class that the rules don't have.
@@ -257,6 +301,8 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         rules: Rules::clone(&pool.rules),
         modes: pool.modes.clone(),
         calendar: pool.calendar.clone(),
+        overrides: pool.overrides.clone(),
+        term: None,
         passes: pool.passes.clone(),
         regions: regions.collect(),
         is_new: false,

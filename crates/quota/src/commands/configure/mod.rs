@@ -4,6 +4,7 @@
 mod access;
 pub(crate) mod draft;
 mod members;
+mod overrides;
 pub(crate) mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +104,7 @@ impl State {
                         most: MAX_REGIONS_PER_POOL as u64,
                     });
                 }
-                check_sums(name, to)?;
+                to.check_sums(name)?;
                 self.check_classes(name, to)?;
             }
             self.check_unused(name, to.as_ref())?;
@@ -178,7 +179,7 @@ impl State {
         self.remove_regions(index, &removed);
         let pool = &mut self.pools[index];
         (pool.capacity, pool.ttl_ms, pool.drift_ppm) = (to.capacity, to.ttl_ms, to.drift_ppm);
-        (pool.modes, pool.calendar) = (to.modes, to.calendar);
+        (pool.modes, pool.calendar, pool.overrides) = (to.modes, to.calendar, to.overrides);
         if *pool.rules != to.rules || pool.passes != to.passes {
             (pool.rules, pool.passes) = (to.rules.into(), to.passes);
             pool.rules_revision += 1;
@@ -276,31 +277,4 @@ impl Pool {
             reserves.by_holder = terms.reserves.by_holder;
         });
     }
-}
-
-/// Refuses nominals and reserves that add up to more than the capacity.
-fn check_sums(name: &str, to: &PoolDraft) -> Result<(), Refusal> {
-    let nominals: u64 = to.regions.values().map(|region| region.nominal).sum();
-    let reserves = to
-        .regions
-        .values()
-        .map(|region| region.reserves.configured());
-    let reserves: u64 = reserves.fold(0, u64::saturating_add);
-    let (pool, capacity) = (name.to_owned(), to.capacity);
-    if !to.has_new_sums || nominals.saturating_add(reserves) <= capacity {
-        return Ok(());
-    }
-    if reserves == 0 {
-        return Err(Refusal::NominalsOverCapacity {
-            pool,
-            nominals,
-            capacity,
-        });
-    }
-    Err(Refusal::ReservesOverCapacity {
-        pool,
-        nominals,
-        reserves,
-        capacity,
-    })
 }

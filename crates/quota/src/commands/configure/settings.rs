@@ -16,7 +16,7 @@ impl Draft {
     /// Makes a change. Returns what it has changed, if anything.
     pub fn make(&mut self, state: &State, change: &Change) -> Result<Option<AuditEvent>, Refusal> {
         let before = self.settings(state, change).unwrap_or_default();
-        self.change(state, change)?;
+        self.change_for_term(state, change)?;
         let after = self.settings(state, change).unwrap_or_default();
         Ok((before != after).then(|| changed(before, after, change)))
     }
@@ -96,6 +96,7 @@ impl Draft {
             Change::SetAccess(AccessEntry { name, .. }) | Change::RemoveAccess { name } => {
                 Change::SetAccess(self.access.find(&state.access, name)?.clone())
             }
+            Change::SetTerm { .. } => return None,
             Change::RecoverPool { name } => {
                 let recovers = self.pool(state, name).ok()?.recovers;
                 return recovers.then(|| vec![change.clone()]);
@@ -109,6 +110,8 @@ fn changed(mut before: Vec<Change>, after: Vec<Change>, change: &Change) -> Audi
     let mut after = match after.into_iter().next() {
         // This one has the defaults of a new pool.
         Some(pool @ Change::SetPool(_)) => pool,
+        // An override can keep another value in force than the one that was asked for.
+        Some(mode @ Change::SetMode { .. }) => mode,
         _ => change.clone(),
     };
     if let Change::SetCalendar { entries: new, .. } = &mut after

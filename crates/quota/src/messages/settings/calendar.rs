@@ -6,6 +6,7 @@ use crate::limits::{MAX_CALENDAR, MAX_ZONE_BYTES};
 use crate::messages::check;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
+use crate::messages::settings::dates::Dates;
 use crate::messages::settings::rules::{Mode, check_reason};
 
 /// A change of capacity or mode at a set time, once or every week.
@@ -41,9 +42,31 @@ pub enum When {
         /// IANA name of the time zone. If `None`, it is that of the region, or else Europe/Paris.
         zone: Option<String>,
     },
+    /// Like `Weekly`, but only on some dates.
+    Dated {
+        /// The days of the week.
+        days: u8,
+        /// The minute of the local day.
+        minute: u16,
+        /// The time zone.
+        zone: Option<String>,
+        /// The dates, in that time zone.
+        dates: Dates,
+    },
 }
 
-/// The change that a calendar entry makes. A stricter mode that an operator has set stays.
+impl When {
+    /// Returns the name of the time zone, if the entry has one of its own.
+    pub fn zone(&self) -> Option<&str> {
+        match self {
+            Self::At { .. } => None,
+            Self::Weekly { zone, .. } | Self::Dated { zone, .. } => zone.as_deref(),
+        }
+    }
+}
+
+/// The change that a calendar entry makes. While an operator overrides the setting, it only
+/// changes the usual value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
@@ -75,11 +98,26 @@ impl CalendarEntry {
         if let Some(class) = &self.class {
             check::name(&field("class"), class)?;
         }
-        if let When::Weekly { days, minute, zone } = &self.when {
-            check::number(&field("weekly.days"), *days, &(1..=127))?;
-            check::number(&field("weekly.minute"), *minute, &(0..=1_439))?;
-            if let Some(zone) = zone {
-                check::text(&field("weekly.zone"), zone, MAX_ZONE_BYTES)?;
+        let weekly = |path: &str, days: u8, minute: u16| {
+            let field = |name: &str| field(&format!("{path}.{name}"));
+            check::number(&field("days"), days, &(1..=127))?;
+            check::number(&field("minute"), minute, &(0..=1_439))?;
+            let zone = self.when.zone();
+            zone.map_or(Ok(()), |zone| {
+                check::text(&field("zone"), zone, MAX_ZONE_BYTES)
+            })
+        };
+        match &self.when {
+            When::At { .. } => {}
+            When::Weekly { days, minute, .. } => weekly("weekly", *days, *minute)?,
+            When::Dated {
+                days,
+                minute,
+                dates,
+                ..
+            } => {
+                weekly("dated.weekly", *days, *minute)?;
+                dates.check(|name| field(&format!("dated.{name}")))?;
             }
         }
         match &self.action {

@@ -149,6 +149,28 @@ pub enum Change {
         /// The option with its new value.
         option: RegionOption,
     },
+    /// Say how long the request's later changes of a pool hold. It concerns modes, the capacity,
+    /// ceilings, the slots of portals and session limits.
+    SetTerm {
+        /// The pool's name.
+        pool: String,
+        /// The term.
+        term: Term,
+    },
+}
+
+/// How long a change holds. Without a term, it is the new usual value and ends an override; but a
+/// pause, drain or freeze is always an override.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Term {
+    /// It overrides the usual value, which the cluster remembers. The calendar can't undo it.
+    Override {
+        /// When the leader brings the usual value back, in seconds since 1970 (UTC).
+        until_s: Option<i64>,
+    },
+    /// It only sets the usual value, as a calendar entry does. An override stays in force.
+    Usual,
 }
 
 /// Adds or changes a pool.
@@ -260,6 +282,7 @@ impl Change {
                 name("set_option.region", region)?;
                 option.check(|name| field(&format!("set_option.option.{name}")))
             }
+            Self::SetTerm { pool, .. } => name("set_term.pool", pool),
             Self::SetPass { pool, pass } => {
                 name("set_pass.pool", pool)?;
                 pass.check(|name| field(&format!("set_pass.pass.{name}")))

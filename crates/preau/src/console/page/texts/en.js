@@ -58,6 +58,14 @@ export const texts = (f) => {
       reason ? `Message to users: “${reason}”` : '',
     ],
     over_capacity: ({ pool, over_by }) => [`${pool} is ${slots(over_by)} over its capacity`, 'They become free as sessions end.'],
+    overridden: ({ pool, regions: names }, named) => [
+      `Emergency limits are in force: ${names.length ? f.list(names.map(named)) : pool}`,
+      'When the emergency is over, go back to the usual ones.',
+    ],
+    school_calendar_ends: ({ last_day: day }) => [
+      `The school calendar ends with ${f.date(day)}`,
+      'All later weekdays count as school days. Add the files of the next year.',
+    ],
     certificate_expires: ({ node, days }) => [
       days < 0 ? `The certificate of node ${node} has expired` : `The certificate of node ${node} expires in ${f.count(days, 'day', 'days')}`,
       'Replace its files. No restart is needed.',
@@ -143,6 +151,12 @@ export const texts = (f) => {
     className: (name) => name,
     quoted: (text) => `“${text}”`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
+    week: 'The coming week',
+    inZone: (names, zone) => `${names} (time of ${zone})`,
+    noChange: 'no change',
+    weekActions: {
+      open: 'opens', close: 'closes', pause: 'pauses', resume: 'resumes', capacity: 'capacity',
+    },
     byCalendar: 'calendar',
     next: (time, what) => `At ${time}, ${what}.`,
 

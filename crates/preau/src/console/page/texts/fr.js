@@ -86,6 +86,14 @@ export const texts = (f) => {
       `Le pool ${pool} dépasse sa capacité de ${slots(over_by)}`,
       'Elles se libèrent quand les sessions se terminent.',
     ],
+    overridden: ({ pool, regions: names }, named) => [
+      `Des limites d’urgence s’appliquent : ${names.length ? f.list(names.map(named)) : pool}`,
+      'Une fois l’urgence passée, revenez aux valeurs habituelles.',
+    ],
+    school_calendar_ends: ({ last_day: day }) => [
+      `Le calendrier scolaire s’arrête au ${f.date(day)}`,
+      'Ensuite, tous les jours de semaine comptent comme jours de classe. Ajoutez l’année suivante.',
+    ],
     certificate_expires: ({ node, days }) => [
       days < 0
         ? `Le certificat du nœud ${node} a expiré`
@@ -190,6 +198,12 @@ export const texts = (f) => {
     className,
     quoted: (text) => `« ${text} »`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
+    week: 'La semaine à venir',
+    inZone: (names, zone) => `${names} (fuseau ${zone})`,
+    noChange: 'aucun changement',
+    weekActions: {
+      open: 'ouverture', close: 'fermeture', pause: 'pause', resume: 'reprise', capacity: 'capacité',
+    },
     byCalendar: 'calendrier',
     next: (time, what) => `À ${time}, ${what}.`,
 

@@ -51,6 +51,7 @@ function formats(locale) {
     hasLimit: (slots) => slots !== null && slots < NO_LIMIT,
     percent: (part) => percent.format(part),
     time: (date) => time.format(date),
+    date: (iso) => new Date(iso).toLocaleDateString(locale, { dateStyle: 'long', timeZone: 'UTC' }),
     list: (items) => list.format(items),
     // A number with its noun: `count(2, 'person', 'people')`.
     count: (value, one, other) => `${number.format(value)} ${plural.select(value) === 'one' ? one : other}`,

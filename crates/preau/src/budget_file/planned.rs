@@ -1,0 +1,36 @@
+//! What a budget file leads to at a given time, without a cluster.
+
+use api::v1;
+use jiff::Timestamp;
+use quota::{Batch, Command, Configure, State};
+
+use super::budget::Budget;
+
+impl Budget {
+    /// Returns the state of a new cluster with this budget, after the calendar until `at_s`.
+    ///
+    /// # Errors
+    /// If a cluster would refuse the budget.
+    pub fn state_at(&self, at_s: Option<i64>) -> Result<State, String> {
+        let request = v1::ConfigureRequest {
+            request_id: "plan".into(),
+            expected_revision: 0,
+            changes: self.changes().into_iter().map(Into::into).collect(),
+        };
+        let configure = Configure::try_from(request).map_err(|refusal| refusal.to_string())?;
+        let mut state = State::newest();
+        let apply = |state: &mut State, commands| {
+            let outcomes = state.apply(&Batch::new(0, commands));
+            let refused = outcomes.into_iter().find_map(Result::err);
+            refused.map_or(Ok(()), |refusal| Err(refusal.to_string()))
+        };
+        apply(&mut state, vec![Command::Configure(configure)])?;
+        if let Some(at_s) = at_s {
+            let now_s = Timestamp::now().as_second();
+            let entries = node::calendar::planned_entries(&state, now_s, at_s);
+            let entries = entries.into_iter().map(Command::RunCalendarEntry);
+            apply(&mut state, entries.collect())?;
+        }
+        Ok(state)
+    }
+}

@@ -1,0 +1,134 @@
+//! The two published tables, also as spreadsheets save them.
+
+use csv::{ReaderBuilder, StringRecord, Trim};
+use input::{date, echo, name};
+use jiff::SignedDuration;
+use jiff::civil::Weekday;
+use jiff::tz::TimeZone;
+use node::calendar::date_of;
+use quota::Day;
+
+use super::{Row, plausible};
+
+/// A spreadsheet may put a title or `sep=;` above the headings.
+const MAX_LINES_ABOVE: usize = 5;
+
+/// The positions of the columns.
+#[derive(Debug)]
+struct Columns {
+    first: usize,
+    /// Public holidays have none.
+    back: Option<usize>,
+    title: Option<usize>,
+    population: Option<usize>,
+    places: [Option<usize>; 2],
+}
+
+/// Returns the rows of the ministry's calendar or of the public holidays.
+pub fn rows(text: &str) -> Result<Vec<Row>, String> {
+    // The reader counts lines only by their last character.
+    let text = &text.replace("\r\n", "\n");
+    for delimiter in *b";,\t" {
+        let mut reader = ReaderBuilder::new();
+        reader
+            .delimiter(delimiter)
+            .has_headers(false)
+            .flexible(true)
+            .trim(Trim::All);
+        let mut records = reader.from_reader(text.as_bytes()).into_records();
+        let mut above = records.by_ref().take(MAX_LINES_ABOVE + 1).flatten();
+        let Some((columns, headings)) = above.find_map(|it| Some((Columns::of(&it)?, it))) else {
+            continue;
+        };
+        let mut rows = Vec::new();
+        for record in records {
+            let record = record.map_err(|error| echo::value(&error.to_string()))?;
+            // Files of two years that were joined have the headings twice.
+            let is_heading = record.get(columns.first) == headings.get(columns.first);
+            if !is_heading && record.iter().any(|cell| !cell.is_empty()) {
+                rows.push(columns.row(&record, &headings)?);
+            }
+        }
+        return Ok(rows);
+    }
+    let first_line = echo::value(text.lines().next().unwrap_or_default());
+    Err(format!(
+        "line 1: \"{first_line}\" given, expected the headings of the school calendar (Date de \
+         début, Date de fin, Zones), those of the public holidays (date, zone), or \
+         BEGIN:VCALENDAR; save a spreadsheet as CSV"
+    ))
+}
+
+impl Columns {
+    /// The ministry's exports have French labels or the names of its fields.
+    fn of(headings: &StringRecord) -> Option<Self> {
+        let keys: Vec<String> = headings.iter().take(64).map(name::key).collect();
+        let find = |names: &[&str]| keys.iter().position(|key| names.contains(&key.as_str()));
+        let back = find(&["date-de-fin", "end-date"]);
+        let first = match back {
+            Some(_) => find(&["date-de-debut", "start-date"])?,
+            None => find(&["date"])?,
+        };
+        // Another table with a date, such as one with a row for each day, lists no holidays.
+        let title = find(&["description", "nom-jour-ferie"]);
+        back.or(title)?;
+        Some(Self {
+            first,
+            back,
+            title,
+            population: find(&["population"]),
+            places: [
+                find(&["zones", "zone"]),
+                find(&["academies", "academie", "location"]),
+            ],
+        })
+    }
+
+    fn row(&self, record: &StringRecord, headings: &StringRecord) -> Result<Row, String> {
+        let line = record.position().map_or(0, |at| at.line() as usize);
+        let cell = |at: Option<usize>| at.and_then(|at| record.get(at)).unwrap_or_default();
+        let read = |at: usize| {
+            day(cell(Some(at))).map_err(|cure| {
+                let heading = echo::value(headings.get(at).unwrap_or_default());
+                let given = echo::value(cell(Some(at)));
+                let expected = "a date such as 2026-10-17 or 17/10/2026";
+                format!("line {line}: {heading}: \"{given}\" given, expected {expected}{cure}")
+            })
+        };
+        let first = read(self.first)?;
+        let back = self
+            .back
+            .filter(|&at| !cell(Some(at)).is_empty())
+            .map(read)
+            .transpose()?;
+        // The second date is the morning on which school resumes. That is never a Saturday: the
+        // bridge of Ascension ends with one.
+        let is_saturday = |day| date_of(day).is_some_and(|it| it.weekday() == Weekday::Saturday);
+        let last = match back {
+            Some(back) if back > first && !is_saturday(back) => back - 1,
+            back => back.unwrap_or(first),
+        };
+        let places = self.places.iter().map(|&at| cell(at));
+        // The public holidays of mainland France hold overseas too.
+        let places = places.filter(|it| !["", "metropole"].contains(&name::key(it).as_str()));
+        Ok(Row {
+            line,
+            title: cell(self.title).to_owned(),
+            population: cell(self.population).to_owned(),
+            places: places.map(str::to_owned).collect(),
+            days: (first, last),
+        })
+    }
+}
+
+/// Reads a date. With a time, it is a midnight in France, which exports write in any time zone and
+/// spreadsheets without one: the nearest midnight is meant.
+fn day(text: &str) -> Result<Day, String> {
+    let at = date::moment(text, &TimeZone::UTC).map_err(|cure| match text.parse::<f64>() {
+        Ok(_) => "; format the column as dates before you save it".to_owned(),
+        Err(_) => cure.to_string(),
+    })?;
+    let noon = at.checked_add(SignedDuration::from_hours(12)).ok();
+    noon.and_then(|at| plausible(TimeZone::UTC.to_datetime(at).date()))
+        .ok_or_else(String::new)
+}

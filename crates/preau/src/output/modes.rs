@@ -1,0 +1,78 @@
+//! The modes of a pool as the cluster reports it, and the places that have them.
+
+use api::v1;
+
+/// A mode in a pool, and whom it concerns.
+#[derive(Debug, Clone, Copy)]
+pub struct Place<'a> {
+    /// Empty for the whole pool.
+    pub region: &'a str,
+    /// Empty for all users.
+    pub class: &'a str,
+    pub mode: v1::Mode,
+    pub reason: &'a str,
+}
+
+/// Returns the modes of a pool and its regions, and those of classes that are not open.
+pub fn modes(pool: &v1::Pool) -> Vec<Place<'_>> {
+    let own = pool.status.iter();
+    let own = own.map(|s| ("", s.mode(), &s.reason, &s.class_modes));
+    let regions = pool.regions.iter();
+    let regions = regions.map(|r| (r.name.as_str(), r.mode(), &r.reason, &r.class_modes));
+    let mut places = Vec::new();
+    for (region, mode, reason, classes) in own.chain(regions) {
+        let place = |class, mode, reason| Place {
+            region,
+            class,
+            mode,
+            reason,
+        };
+        places.push(place("", mode, reason));
+        let classes = classes.iter();
+        places.extend(classes.map(|own| place(&own.class, own.mode(), &own.reason)));
+    }
+    places
+}
+
+/// Returns the mode of a pool, region or class, with its reason. `None` if the region or the class does not exist.
+pub fn mode_of<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<(v1::Mode, &'a str)> {
+    let modes = modes(pool);
+    let find = |class: &str| {
+        let mut modes = modes.iter();
+        modes.find(|place| place.region == region && place.class == class)
+    };
+    let all = find("")?;
+    let rules = pool.status.as_ref()?.rules.as_ref()?;
+    if class.is_empty() {
+        return Some((all.mode, all.reason));
+    }
+    rules.classes.iter().find(|known| known.name == class)?;
+    let own = find(class).map(|place| (place.mode, place.reason));
+    Some(own.unwrap_or((v1::Mode::Open, "")))
+}
+
+/// Names a pool, or a region or class of it.
+pub fn place_text(pool: &str, region: &str, class: &str) -> String {
+    let class = match class {
+        "" => String::new(),
+        class => format!("class {class:?} of "),
+    };
+    match region {
+        "" => format!("{class}pool {pool:?}"),
+        region => format!("{class}region {region:?} of pool {pool:?}"),
+    }
+}
+
+/// Returns the mode behind an operator's override of this place, and when it comes back.
+pub fn usual_mode<'a>(
+    pool: &'a v1::Pool,
+    region: &str,
+    class: &str,
+) -> Option<(&'a v1::SetMode, Option<i64>)> {
+    pool.overrides.iter().find_map(|it| match it.change()? {
+        v1::change::Change::SetMode(usual) if usual.region == region && usual.class == class => {
+            Some((usual, it.until_unix_s))
+        }
+        _ => None,
+    })
+}

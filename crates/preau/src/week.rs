@@ -1,0 +1,178 @@
+//! What a pool's calendar does in each region during seven days, in local time.
+
+use std::collections::BTreeMap;
+
+use api::v1;
+use jiff::{Timestamp, ToSpan};
+use node::calendar::{DEFAULT_ZONE, Rule, zone};
+use quota::{Action, CalendarEntry};
+use serde::Serialize;
+
+use crate::output::thousands;
+
+/// The week of a pool.
+#[derive(Debug, Clone, Serialize)]
+pub struct Week {
+    pub pool: String,
+    pub weeks: Vec<RegionsWeek>,
+}
+
+/// The week that some regions have in common.
+#[derive(Debug, Clone, Serialize)]
+pub struct RegionsWeek {
+    pub regions: Vec<String>,
+    pub zone: String,
+    pub days: Vec<Day>,
+}
+
+/// One local day.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Day {
+    /// As in `2027-04-06`.
+    pub date: String,
+    #[serde(skip)]
+    weekday: String,
+    pub changes: Vec<Change>,
+}
+
+/// One occurrence of an entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Change {
+    pub unix_s: i64,
+    /// Local time, as in `08:45`.
+    pub time: String,
+    /// As in a budget file.
+    pub action: &'static str,
+    /// Null for all users.
+    pub class: Option<String>,
+    pub capacity: Option<u64>,
+}
+
+impl Week {
+    /// Lists the local day of `from_s` and the six next ones. Each region comes with its time zone.
+    pub fn new<'a>(
+        pool: &str,
+        regions: impl Iterator<Item = (&'a str, &'a str)>,
+        calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
+        from_s: i64,
+    ) -> Self {
+        let entries = calendar
+            .into_iter()
+            .cloned()
+            .flat_map(CalendarEntry::try_from);
+        let entries: Vec<CalendarEntry> = entries.collect();
+        let mut weeks: Vec<RegionsWeek> = Vec::new();
+        let mut known = BTreeMap::new();
+        for (region, zone) in regions {
+            let zone = if zone.is_empty() { DEFAULT_ZONE } else { zone };
+            // A pool can have thousands of regions without entries of their own.
+            let own = entries
+                .iter()
+                .find_map(|it| it.region.as_deref().filter(|it| *it == region));
+            let days = known.entry((own, zone));
+            let days = days.or_insert_with(|| days_of(&entries, region, zone, from_s));
+            let days = days.clone().unwrap_or_default();
+            match weeks
+                .iter_mut()
+                .find(|it| it.zone == zone && it.days == days)
+            {
+                Some(same) => same.regions.push(region.into()),
+                None => weeks.push(RegionsWeek {
+                    regions: vec![region.into()],
+                    zone: zone.into(),
+                    days,
+                }),
+            }
+        }
+        Self {
+            pool: pool.into(),
+            weeks,
+        }
+    }
+
+    /// Formats the week for people.
+    pub fn text(&self) -> String {
+        let week = |week: &RegionsWeek| {
+            let mut text = format!("{} ({})", week.regions.join(", "), week.zone);
+            for day in &week.days {
+                let changes: Vec<String> = day.changes.iter().map(Change::text).collect();
+                let changes = if changes.is_empty() {
+                    "-".into()
+                } else {
+                    changes.join(", ")
+                };
+                text += &format!("\n  {} {}  {changes}", day.weekday, day.date);
+            }
+            text
+        };
+        self.weeks.iter().map(week).collect::<Vec<_>>().join("\n\n")
+    }
+}
+
+fn days_of(
+    entries: &[CalendarEntry],
+    region: &str,
+    zone_name: &str,
+    from_s: i64,
+) -> Option<Vec<Day>> {
+    let zone = zone(zone_name)?;
+    let local = |unix_s| Some(zone.to_datetime(Timestamp::from_second(unix_s).ok()?));
+    let first = local(from_s)?.start_of_day();
+    let start_s = zone
+        .to_ambiguous_timestamp(first)
+        .compatible()
+        .ok()?
+        .as_second();
+    let dates = first.date().series(1.day()).take(7);
+    let day = |date: jiff::civil::Date| Day {
+        date: date.to_string(),
+        weekday: date.strftime("%a").to_string(),
+        changes: Vec::new(),
+    };
+    let mut days: Vec<Day> = dates.map(day).collect();
+    for entry in entries
+        .iter()
+        .filter(|it| it.region.as_ref().is_none_or(|it| it == region))
+    {
+        let Some(rule) = Rule::of(&entry.when, entry.region.as_ref().map(|_| zone_name)) else {
+            continue;
+        };
+        for unix_s in rule.after(start_s - 1) {
+            let at = local(unix_s)?;
+            let date = at.date().to_string();
+            let Some(day) = days.iter_mut().find(|day| day.date == date) else {
+                break;
+            };
+            day.changes
+                .push(Change::new(entry, unix_s, at.strftime("%H:%M").to_string()));
+        }
+    }
+    days.iter_mut()
+        .for_each(|day| day.changes.sort_by_key(|it| it.unix_s));
+    Some(days)
+}
+
+impl Change {
+    fn new(entry: &CalendarEntry, unix_s: i64, time: String) -> Self {
+        let (action, capacity) = match entry.action {
+            Action::SetCapacity(slots) => ("capacity", Some(slots)),
+            Action::Open => ("open", None),
+            Action::Close { .. } => ("close", None),
+            Action::Pause { .. } => ("pause", None),
+            Action::Resume => ("resume", None),
+        };
+        Self {
+            unix_s,
+            time,
+            action,
+            class: entry.class.clone(),
+            capacity,
+        }
+    }
+
+    fn text(&self) -> String {
+        let object = self.class.clone().or(self.capacity.map(thousands));
+        let object = object.map_or(String::new(), |it| format!(" {it}"));
+        format!("{} {}{object}", self.time, self.action)
+    }
+}

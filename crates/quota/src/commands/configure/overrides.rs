@@ -1,0 +1,193 @@
+//! How the changes of a request begin and end overrides.
+
+use crate::budget::overrides::{Key, Override, Value};
+use crate::commands::configure::draft::{Draft, PoolDraft};
+use crate::messages::refusal::Refusal;
+use crate::messages::settings::change::{Change, SetPool, SetRegion, Term};
+use crate::messages::settings::portal::PortalSettings;
+use crate::messages::settings::rules::{Mode, Rules};
+use crate::state::State;
+
+impl Draft {
+    /// Makes a change, for the term that the request has given its pool.
+    pub fn change_for_term(&mut self, state: &State, change: &Change) -> Result<(), Refusal> {
+        let target = target(change).filter(|_| state.version() >= 2);
+        let known = target.and_then(|(name, key, to)| {
+            let from = self.pool(state, name).ok()?.value(&key)?;
+            Some((name, key, from, to))
+        });
+        let Some((name, key, from, to)) = known else {
+            return self.change(state, change);
+        };
+        let pool = self.pool(state, name)?;
+        let before = pool.overrides.remove(&key);
+        let is_stop = matches!(
+            to,
+            Value::Mode(Mode::Paused | Mode::Draining | Mode::Frozen, _)
+        );
+        let overriding = |before: Option<Override>, until_s| Override {
+            own: to.clone(),
+            usual: before.map_or(from.clone(), |before| before.usual),
+            until_s,
+        };
+        let mut change = change.clone();
+        let after = match (pool.term, before) {
+            (Some(Term::Override { until_s }), before) => Some(overriding(before, until_s)),
+            (Some(Term::Usual), Some(mut before)) => {
+                change = with_value(change, before.set_usual(to.clone()));
+                Some(before)
+            }
+            (Some(Term::Usual), None) => None,
+            (None, Some(before)) if with_value(change.clone(), before.usual.clone()) == change => {
+                None
+            }
+            (None, before) if is_stop => Some(overriding(before, None)),
+            // A change of a region's weight, for example, repeats its ceiling.
+            (None, before) => before.filter(|_| from == to),
+        };
+        pool.overrides.extend(after.map(|after| (key, after)));
+        self.change(state, &change)
+    }
+}
+
+/// Returns the pool and the setting that a change sets, and the new value.
+fn target(change: &Change) -> Option<(&str, Key, Value)> {
+    Some(match change {
+        Change::SetMode {
+            pool,
+            region,
+            class,
+            mode,
+            reason,
+        } => {
+            let (region, class) = (region.clone(), class.clone());
+            (
+                pool,
+                Key::Mode { region, class },
+                Value::Mode(*mode, reason.clone()),
+            )
+        }
+        Change::SetCapacity { pool, capacity }
+        | Change::SetPool(SetPool {
+            name: pool,
+            capacity,
+            ..
+        }) => (pool, Key::Capacity, Value::Slots(Some(*capacity))),
+        Change::SetRegion(set) => {
+            let region = set.name.clone();
+            (
+                &set.pool,
+                Key::Ceiling { region },
+                Value::Slots(set.ceiling),
+            )
+        }
+        Change::SetPortal {
+            pool,
+            region,
+            portal,
+        } => {
+            let region = region.clone();
+            (
+                pool,
+                Key::PortalSlots { region },
+                Value::Slots(portal.slots),
+            )
+        }
+        Change::SetRules { pool, rules } => (
+            pool,
+            Key::Sessions,
+            Value::Sessions(rules.session, rules.reclaim),
+        ),
+        _ => return None,
+    })
+}
+
+/// Returns the same change with another value of its setting.
+fn with_value(mut change: Change, value: Value) -> Change {
+    match (&mut change, value) {
+        (Change::SetMode { mode, reason, .. }, Value::Mode(to, why)) => {
+            (*mode, *reason) = (to, why)
+        }
+        (
+            Change::SetCapacity { capacity, .. } | Change::SetPool(SetPool { capacity, .. }),
+            Value::Slots(Some(slots)),
+        ) => *capacity = slots,
+        // The nominal may have risen since the ceiling was remembered.
+        (Change::SetRegion(set), Value::Slots(slots)) => {
+            set.ceiling = slots.map(|slots| slots.max(set.nominal));
+        }
+        (Change::SetPortal { portal, .. }, Value::Slots(slots)) => portal.slots = slots,
+        (Change::SetRules { rules, .. }, Value::Sessions(session, reclaim)) => {
+            (rules.session, rules.reclaim) = (session, reclaim);
+        }
+        _ => {}
+    }
+    change
+}
+
+impl PoolDraft {
+    /// Returns the change that sets a setting to what it is. `None` if its region or class is gone.
+    fn setting(&self, pool: &str, key: &Key) -> Option<Change> {
+        let pool = pool.to_owned();
+        Some(match key {
+            Key::Mode { region, class } => {
+                class
+                    .iter()
+                    .all(|class| self.rules.has_class(class))
+                    .then_some(())?;
+                let modes = match region {
+                    None => &self.modes,
+                    Some(region) => &self.regions.get(region)?.modes,
+                };
+                super::settings::mode(&pool, region.as_deref(), class.as_deref(), modes)
+            }
+            Key::Capacity => Change::SetCapacity {
+                pool,
+                capacity: self.capacity,
+            },
+            Key::Ceiling { region: name } => {
+                let region = self.regions.get(name)?;
+                Change::SetRegion(SetRegion {
+                    pool,
+                    name: name.clone(),
+                    nominal: region.nominal,
+                    ceiling: region.ceiling,
+                    weight: region.weight,
+                })
+            }
+            Key::PortalSlots { region } => {
+                let portal: PortalSettings = self.regions.get(region)?.portal;
+                Change::SetPortal {
+                    pool,
+                    region: region.clone(),
+                    portal,
+                }
+            }
+            Key::Sessions => Change::SetRules {
+                pool,
+                rules: Rules::clone(&self.rules),
+            },
+        })
+    }
+
+    fn value(&self, key: &Key) -> Option<Value> {
+        target(&self.setting("", key)?).map(|(_, _, value)| value)
+    }
+
+    /// Returns the change that gives a setting this value. `None` if it can't have it.
+    pub fn change_to(&self, pool: &str, key: &Key, value: &Value) -> Option<Change> {
+        let change = with_value(self.setting(pool, key)?, value.clone());
+        let fits = match (key, value) {
+            (Key::Ceiling { .. }, Value::Slots(_)) => true,
+            _ => target(&change)?.2 == *value,
+        };
+        (fits && change.check(str::to_owned).is_ok()).then_some(change)
+    }
+
+    /// Forgets the overrides of regions and classes that were removed.
+    pub fn drop_orphaned_overrides(&mut self) {
+        let mut overrides = std::mem::take(&mut self.overrides);
+        overrides.retain(|key, _| self.value(key).is_some());
+        self.overrides = overrides;
+    }
+}
