@@ -7,7 +7,7 @@ use std::time::Duration;
 use quota::Forecast;
 use tokio::time::{Instant, sleep};
 
-use crate::calendar::next_capacities;
+use crate::calendar::{next_capacities, next_modes};
 use crate::raft::{Replica, blocking};
 use crate::wall_clock::unix_time_s;
 
@@ -43,13 +43,17 @@ pub(crate) async fn make_forecasts(replica: Replica) {
             // The node goes on applying entries while it makes the forecast.
             let known = replica.with_state(|state| {
                 let next = next_capacities(state, &name, unix_time_s());
-                Some((state.outlook(&name)?, next))
+                let modes = next_modes(state, &name, unix_time_s());
+                Some((state.outlook(&name)?, next, modes))
             });
-            let Some((mut outlook, next)) = known else {
+            let Some((mut outlook, next, modes)) = known else {
                 continue;
             };
             for (in_s, capacity) in next {
                 outlook.plan_capacity(in_s, capacity);
+            }
+            for (in_s, entry) in modes {
+                outlook.plan_entry(in_s, &entry);
             }
             if let Ok(forecast) = blocking(move || Ok(outlook.forecast())).await {
                 pools.insert(name, Arc::new(forecast));

@@ -1,7 +1,7 @@
 //! Calendar entries in the state: which are due, and when each takes effect.
 
 use api::v1;
-use quota::{Action, Change, EntryView, RunCalendarEntry, State};
+use quota::{Action, CalendarEntry, Change, EntryView, RunCalendarEntry, State};
 
 use super::recurrence::{DEFAULT_ZONE, Rule};
 
@@ -95,6 +95,30 @@ pub(crate) fn entry_status(entry: &EntryView<'_>, now_s: i64) -> v1::CalendarSta
     }
 }
 
+/// Returns the openings, closures and pauses that a pool's calendar will apply next, each with the
+/// seconds until then, in the order of the times. The leader may be about to apply the first ones.
+pub(crate) fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
+    let (mut next, overrides) = (Vec::new(), state.overrides(pool));
+    for view in state.calendar(pool) {
+        let entry = &view.scheduled.entry;
+        let is_overridden = overrides.iter().any(|it| {
+            matches!(&it.usual, Change::SetMode { region, class, .. }
+                if (region, class) == (&entry.region, &entry.class))
+        });
+        let is_mode = !matches!(entry.action, Action::SetCapacity(_));
+        if let Some(rule) = rule(&view).filter(|_| is_mode && !is_overridden) {
+            let due = rule.due(Some(view.scheduled.after_s()), now_s);
+            let times = due.into_iter().chain(rule.next(now_s));
+            next.extend(times.map(|at_s| (at_s, entry.clone())));
+        }
+    }
+    next.sort_by_key(|(at_s, _)| *at_s);
+    let in_s = |at_s: i64| u32::try_from(at_s.max(now_s) - now_s).ok();
+    next.into_iter()
+        .filter_map(|(at_s, entry)| Some((in_s(at_s)?, entry)))
+        .collect()
+}
+
 /// Returns the name of the entry's time zone: its own, its region's, or the default.
 fn zone_name<'a>(entry: &EntryView<'a>) -> &'a str {
     let own = entry.scheduled.entry.when.zone();
@@ -107,7 +131,7 @@ fn rule(entry: &EntryView<'_>) -> Option<Rule> {
 
 #[cfg(test)]
 mod tests {
-    use quota::{Batch, CalendarEntry, Command, Configure, SetPool, SetRegion, When};
+    use quota::{Batch, Command, Configure, SetPool, SetRegion, When};
 
     use super::*;
 
@@ -202,6 +226,9 @@ mod tests {
             entry("d", None, at(NOW - 100), Action::SetCapacity(60)),
         ];
         let mut state = state(entries, NOW - 50);
+        let modes = next_modes(&state, "ent", NOW - 15).into_iter();
+        let modes: Vec<_> = modes.map(|(in_s, entry)| (in_s, entry.name)).collect();
+        assert_eq!(modes, [(0, "b".to_owned()), (5, "a".to_owned())]);
         let (due, next) = due_entries(&state, NOW);
         let names: Vec<_> = due.iter().map(|due| due.entry.as_str()).collect();
         // Entry "d" was in the past when the calendar was set.

@@ -184,8 +184,9 @@ impl Context {
         self.replica.with_state(|state| {
             let (pool, region) = state.lease_place(lease)?;
             let forecast = self.replica.forecasts().of(pool);
-            let waits = forecast.region(region)?;
-            (waits.made_s != known_s).then(|| Arc::clone(waits))
+            // If the pool has forgotten how long sessions last, an empty forecast replaces the old.
+            let waits = forecast.region(region).cloned().unwrap_or_default();
+            (waits.made_s != known_s).then_some(waits)
         })
     }
 

@@ -1,5 +1,7 @@
 //! How many users arrived lately, and how many are still to come.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// Seconds of a window in which arrivals are counted.
@@ -12,6 +14,14 @@ const STEP: usize = 6;
 const NOISE: f64 = 15.0;
 /// The most users of a whole rush, as a multiple of those who have come so far.
 const MOST_TIMES: f64 = 10.0;
+/// Minutes whose arrivals show whether they are steady.
+const MINUTES: usize = 4;
+/// In steady arrivals, no minute differs from the mean by more than this part, apart from chance.
+const STEADY: f64 = 0.07;
+/// Steady arrivals are expected to last this long, in seconds.
+const LASTING_S: f64 = 600.0;
+/// A burst shows in the arrivals of this many seconds, and is expected to last as long again.
+const BURST_S: u32 = 3;
 
 /// Arrivals of a class in the last windows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,9 +32,24 @@ pub(crate) struct RecentArrivals {
     counts: Vec<u64>,
 }
 
-/// The arrivals to come. They follow a logistic curve, of which the users so far are the beginning.
+/// The arrivals to come: those of a rush or of a steady flow, whichever are more, and a burst.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct ExpectedArrivals {
+    rush: Rush,
+    steady: Flow,
+    burst: Flow,
+}
+
+/// Arrivals that fade exponentially.
+#[derive(Debug, Clone, Copy, Default)]
+struct Flow {
+    per_s: f64,
+    lasts_s: f64,
+}
+
+/// Arrivals that follow a logistic curve, of which the users so far are the beginning.
+#[derive(Debug, Clone, Copy, Default)]
+struct Rush {
     /// Users who come in all.
     all: f64,
     /// Time from now until half of them have come, in seconds. Negative if they have.
@@ -47,22 +72,73 @@ impl RecentArrivals {
         }
     }
 
+    /// Returns the arrivals to come. `waiting` has the class's waiting users by arrival second.
+    pub fn expected(
+        &self,
+        now_s: u32,
+        is_steady: bool,
+        waiting: &BTreeMap<u32, u64>,
+    ) -> ExpectedArrivals {
+        let per_s = self.minutes(now_s).iter().sum::<f64>() / (60 * MINUTES) as f64;
+        let mut expected = ExpectedArrivals {
+            rush: self.rush(now_s),
+            steady: Flow {
+                per_s: if is_steady { per_s } else { 0.0 },
+                lasts_s: LASTING_S,
+            },
+            burst: Flow::default(),
+        };
+        // Both follow whole windows. If the newest arrivals are far fewer, the rush has broken off.
+        let windows = if now_s % WINDOW_S < BURST_S { 2 } else { 1 };
+        let newest_s = f64::from(now_s % WINDOW_S + (windows - 1) * WINDOW_S);
+        let newest = self.in_windows(now_s, 0, windows as usize);
+        let most = 2.0 * (newest + 3.0 * (newest + 1.0).sqrt());
+        expected.rush.all *= (most / expected.rush.between(-newest_s, 0.0)).min(1.0);
+        expected.steady.per_s = expected.steady.per_s.min(most / newest_s);
+        let (burst_s, newest) = (f64::from(BURST_S), now_s.saturating_sub(BURST_S)..=now_s);
+        let newest: f64 = waiting.range(newest).map(|(_, &users)| users as f64).sum();
+        let surplus = newest - 3.0 * newest.sqrt() - expected.between(0.0, burst_s);
+        expected.burst = Flow {
+            per_s: surplus.max(0.0) / burst_s,
+            lasts_s: burst_s,
+        };
+        expected
+    }
+
+    /// Arrivals in some windows, counted back from the one of `now_s`.
+    fn in_windows(&self, now_s: u32, from: usize, until: usize) -> f64 {
+        let missed = (now_s / WINDOW_S).saturating_sub(self.window) as usize;
+        let windows = from.saturating_sub(missed)..until.saturating_sub(missed);
+        let counts = self.counts.iter().take(windows.end).skip(windows.start);
+        counts.fold(0.0, |sum, &users| sum + users as f64)
+    }
+
+    /// Arrivals of each of the last minutes. The current window is not over yet.
+    fn minutes(&self, now_s: u32) -> [f64; MINUTES] {
+        std::array::from_fn(|at| self.in_windows(now_s, 1 + at * STEP, 1 + (at + 1) * STEP))
+    }
+
+    /// Whether users have come evenly for minutes. A single class has too few users to tell.
+    pub fn are_steady<'a>(classes: impl Iterator<Item = &'a Self>, now_s: u32) -> bool {
+        let minutes = classes.fold([0.0; MINUTES], |sum, class| {
+            let minutes = class.minutes(now_s);
+            std::array::from_fn(|at| sum[at] + minutes[at])
+        });
+        let mean = minutes.iter().sum::<f64>() / MINUTES as f64;
+        let most = STEADY * mean + 2.0 * mean.sqrt();
+        minutes.iter().all(|users| (users - mean).abs() <= most)
+    }
+
     /// Expects a rush to go on as a logistic curve. Of such a curve, the inverse of the users so far falls exponentially
     /// to that of all users. So their numbers at three times give the whole curve.
-    pub fn expected(&self, now_s: u32) -> ExpectedArrivals {
-        let current = now_s / WINDOW_S;
-        let missed = current.saturating_sub(self.window) as usize;
-        let in_windows = |from: usize, until: usize| -> f64 {
-            let windows = from.saturating_sub(missed)..until.saturating_sub(missed);
-            let counts = self.counts.iter().take(windows.end).skip(windows.start);
-            counts.fold(0.0, |sum, &users| sum + users as f64)
-        };
+    fn rush(&self, now_s: u32) -> Rush {
+        let in_windows = |from, until| self.in_windows(now_s, from, until);
         // The current window is not over yet.
         let (late, early) = (in_windows(1, 1 + STEP), in_windows(1 + STEP, 1 + 2 * STEP));
         let before = in_windows(1 + 2 * STEP, WINDOWS);
         let sofar = before + early + late;
         if late == 0.0 {
-            return ExpectedArrivals::default();
+            return Rush::default();
         }
         let step_s = f64::from(STEP as u32 * WINDOW_S);
         let growth = (late + NOISE) / (early + NOISE);
@@ -70,7 +146,7 @@ impl RecentArrivals {
         let come = 1.0 - late / (before + early + NOISE) * falls / (1.0 - falls);
         let come = come.clamp(1.0 / MOST_TIMES, 0.999);
         let width_s = -step_s / falls.ln();
-        ExpectedArrivals {
+        Rush {
             all: sofar / come,
             half_s: -width_s * (come / (1.0 - come)).ln() - f64::from(now_s % WINDOW_S),
             width_s,
@@ -86,6 +162,20 @@ impl RecentArrivals {
 impl ExpectedArrivals {
     /// Users who arrive between two times, in seconds from now.
     pub fn between(self, from_s: f64, until_s: f64) -> f64 {
+        let rush = self.rush.between(from_s, until_s);
+        rush.max(self.steady.between(from_s, until_s)) + self.burst.between(from_s, until_s)
+    }
+}
+
+impl Flow {
+    fn between(self, from_s: f64, until_s: f64) -> f64 {
+        let left = |t: f64| (-t / self.lasts_s.max(1.0)).exp();
+        self.per_s * self.lasts_s * (left(from_s) - left(until_s))
+    }
+}
+
+impl Rush {
+    fn between(self, from_s: f64, until_s: f64) -> f64 {
         let by = |t: f64| 1.0 / (1.0 + ((self.half_s - t) / self.width_s.max(1.0)).exp());
         self.all * (by(until_s) - by(from_s))
     }

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::admission::sessions::{ClassLifetimes, WINDOW_S, WINDOWS, age_of};
+use crate::admission::sessions::{ClassLifetimes, WINDOW_S};
 use crate::budget::sharing::{Part, RegionRequest, fill, share_by_name};
 use crate::forecast::Forecast;
+use crate::forecast::life_table::{self, Evidence, HANDOVER_S, LifeTable};
+use crate::forecast::modes::PlannedModes;
 use crate::forecast::region::{ClassOutlook, RegionOutlook};
 use crate::messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast};
+use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
 
@@ -18,14 +21,26 @@ const DOUBLINGS: u32 = 4;
 /// Time until front-ends have the next forecast, in seconds.
 const SOON_S: u32 = 30;
 
-/// Fewer sessions say nothing about how long others last.
-const FEW_SESSIONS: f64 = 10.0;
+/// Time over which the forecast gives the rate of admissions, in seconds.
+pub(super) const RATE_S: u32 = 60;
+
+/// Fewer ended sessions than three say nothing about how long others last. Counts fade a little.
+const FEW_SESSIONS: f64 = 2.5;
+
+/// Before a pool has seen users give up, this many windows of waiting and departures stand in for
+/// them: a patience of about 40 minutes. A class starts from the pool's rate, with the same weight.
+const PATIENCE_PRIOR: (f64, f64) = (1_000.0, 4.0);
 
 /// Users of the busy forecast, as a multiple of those who are expected. Nine times in ten, no more arrive.
 const BUSY: f64 = 1.5;
 /// Even then, users can enter later by `LATE_S` seconds and 1 / `LATE_PART` of the wait.
 const LATE_S: f64 = 2.0;
 const LATE_PART: f64 = 33.0;
+/// A step spreads its admissions evenly. Behind a `CROWD` of users, that can be off by `STEP_S`.
+const STEP_S: f64 = 3.0;
+const CROWD: f64 = 10.0;
+/// Nine times in ten, a normal variable is at most this many standard deviations above its mean.
+const NINE_IN_TEN: f64 = 1.28;
 
 /// The forecast leaves out an entry if its neighbours give the same time, to within 1 / `TOLERANCE` of the wait.
 const TOLERANCE: f64 = 500.0;
@@ -39,7 +54,10 @@ pub struct Outlook {
     /// Slots that the regions can share, and from when on, in seconds from now.
     usable: Vec<(u32, u64)>,
     rules: Arc<Rules>,
+    modes: PlannedModes,
     chances: Chances,
+    /// Ended sessions that the chances rest on.
+    ended: f64,
     regions: Vec<RegionOutlook>,
 }
 
@@ -60,8 +78,7 @@ pub(super) fn whole(parts: u64) -> f64 {
 /// What happens within a step, by class.
 #[derive(Debug, Clone)]
 pub(super) struct Chances {
-    /// The part of the sessions that end, by age in steps.
-    pub ends: Vec<Vec<f64>>,
+    pub sessions: Vec<LifeTable>,
     /// The part of the waiting users who give up.
     pub gives_up: Vec<f64>,
 }
@@ -80,20 +97,26 @@ impl State {
     /// yet.
     pub fn outlook(&self, pool: &str) -> Option<Outlook> {
         let pool = self.find_pool(pool)?;
-        if pool.lifetimes.ended() < FEW_SESSIONS {
+        let ended = pool.lifetimes.ended();
+        if ended < FEW_SESSIONS {
             return None;
         }
         let now_s = self.now.second();
-        let regions = pool
-            .regions_by_name()
-            .map(|region| RegionOutlook::new(region, self.now));
+        let regions = pool.regions_by_name();
+        let regions = regions.map(|region| RegionOutlook::new(region, &pool.rules, self.now));
+        let regions: Vec<RegionOutlook> = regions.collect();
         Some(Outlook {
             now_s,
             reserved: pool.reserved,
             usable: vec![(0, pool.usable())],
             rules: Arc::clone(&pool.rules),
-            chances: Chances::new(&pool.lifetimes.classes, pool.rules.classes.len()),
-            regions: regions.collect(),
+            modes: PlannedModes {
+                pool: pool.modes.clone(),
+                entries: Vec::new(),
+            },
+            chances: Chances::new(&pool.lifetimes.classes, &pool.rules, &regions),
+            ended,
+            regions,
         })
     }
 }
@@ -105,16 +128,27 @@ impl Outlook {
         self.usable.push((in_s, usable));
     }
 
+    /// Expects a calendar entry to take effect `in_s` seconds from now. Entries are given in their
+    /// order.
+    pub fn plan_entry(&mut self, in_s: u32, entry: &CalendarEntry) {
+        match entry.action {
+            Action::SetCapacity(capacity) => self.plan_capacity(in_s, capacity),
+            _ => self.modes.entries.push((in_s, entry.clone())),
+        }
+    }
+
     /// Plays the next hours twice: with as many users as are expected, and with more.
     pub fn forecast(self) -> Forecast {
-        let made_s = self.now_s;
+        let (made_s, ended) = (self.now_s, self.ended);
         let likely = self.clone().play(1.0);
         let busy = self.play(BUSY);
         let waits = likely.iter().zip(&busy).map(|(likely, busy)| {
             let classes = (0..).zip(likely.classes.iter().zip(&busy.classes));
+            // Users who can't enter now read when they can, instead of a wait.
+            let classes = classes.filter(|(_, (likely, _))| likely.is_open_now);
             let classes = classes.map(|(class, (likely, busy))| ClassForecast {
                 class,
-                entries: simplified(&entries(likely, busy, made_s), made_s),
+                entries: simplified(&entries(likely, busy, made_s, ended), made_s),
             });
             let classes = classes.filter(|class| !class.entries.is_empty()).collect();
             let forecast = RegionForecast { made_s, classes };
@@ -122,7 +156,7 @@ impl Outlook {
         });
         let rates = likely.iter().map(|region| {
             let classes = region.classes.iter();
-            let rates = classes.map(|class| (class.soon * 1_000.0 / 60.0) as u64);
+            let rates = classes.map(|class| (class.soon * 1_000.0 / f64::from(RATE_S)) as u64);
             (region.name.to_string(), rates.collect())
         });
         Forecast {
@@ -157,107 +191,102 @@ impl Outlook {
         self.regions
     }
 
-    /// Returns whether to go on: users still wait, or may have to soon.
+    /// Returns whether to go on: users still wait for a figure, or may do so soon.
     fn step(&mut self, step: Step, arrivals: f64) -> bool {
+        // A change takes effect at the nearer end of its step.
+        let middle_s = step.from_s.midpoint(step.until_s);
+        let regions = &mut self.regions;
+        self.modes.apply(self.now_s, middle_s, &self.rules, regions);
         for region in &mut self.regions {
             region.pass_time(step, &self.chances, arrivals);
         }
         let requests = self.regions.iter().map(|region| RegionRequest {
             name: &region.name,
-            demand: parts(region.held() + region.waiting()),
+            demand: parts(region.held) + region.wanted(),
             nominal: region.nominal.saturating_mul(PARTS),
             ceiling: region.ceiling.map(|ceiling| ceiling.saturating_mul(PARTS)),
             weight: region.weight,
         });
-        let usable = self.usable.iter().rfind(|(in_s, _)| *in_s <= step.from_s);
+        let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
         let usable = usable.map_or(0, |(_, slots)| slots.saturating_mul(PARTS));
         let shares = share_by_name(usable, requests);
-        let held: f64 = self.regions.iter().map(RegionOutlook::held).sum();
+        let held: f64 = self.regions.iter().map(|region| region.held).sum();
         let free = usable.saturating_sub(parts(held));
         // Each front-end takes what is free when it reports.
         let takers = self.regions.iter().zip(shares).map(|(region, share)| Part {
             slots: 0,
-            wants: share.slots.saturating_sub(parts(region.held())),
+            wants: share.slots.saturating_sub(parts(region.held)),
             weight: region.front_ends,
         });
         let mut takers: Vec<Part> = takers.collect();
         fill(free, &mut takers);
         for (region, taker) in self.regions.iter_mut().zip(takers) {
-            region.admit(&self.rules, step, taker.slots);
+            region.admit(&self.rules, step, &self.chances, taker.slots);
         }
-        step.until_s < SOON_S || self.regions.iter().any(|region| region.waiting() > 0.5)
+        let is_planned = !self.modes.entries.is_empty();
+        let soon_s = self.now_s.saturating_add(SOON_S);
+        step.until_s < RATE_S || self.regions.iter().any(|it| it.goes_on(soon_s, is_planned))
     }
 }
 
 impl Chances {
-    fn new(known: &[ClassLifetimes], classes: usize) -> Self {
-        let ends = |class: usize| {
-            let mut last = 1.0 / 60.0;
-            let part = |windows: usize| {
-                let part = |class: &ClassLifetimes| {
-                    let part = class
-                        .sessions
-                        .get(age_of(windows))
-                        .copied()
-                        .unwrap_or_default();
-                    part.numbers()
-                };
-                let (mut all, mut ended) = known.get(class).map_or((0.0, 0.0), part);
-                if all < FEW_SESSIONS {
-                    for class in known {
-                        let (a, e) = part(class);
-                        (all, ended) = (all + a, ended + e);
-                    }
-                }
-                if all >= FEW_SESSIONS {
-                    last = ended / all;
-                }
-                last
-            };
-            let parts: Vec<f64> = (0..=WINDOWS).map(part).collect();
-            // Within a step, one half of the sessions is younger.
-            let younger = parts.iter().take(1).chain(&parts);
-            younger
-                .zip(&parts)
-                .map(|(younger, part)| (younger + part) / 2.0)
-                .collect()
+    fn new(known: &[ClassLifetimes], rules: &Rules, regions: &[RegionOutlook]) -> Self {
+        let classes = rules.classes.len().max(known.len());
+        let evidence = |class: usize| {
+            let mut evidence = Evidence::new(known.get(class));
+            for class in regions.iter().filter_map(|it| it.classes.get(class)) {
+                evidence.add_open(&class.sessions);
+            }
+            evidence
         };
+        let evidence: Vec<Evidence> = (0..classes).map(evidence).collect();
+        let add = |sum: (f64, f64), more: (f64, f64)| (sum.0 + more.0, sum.1 + more.1);
+        let waits = |class: usize| {
+            let newest = regions.iter().filter_map(|it| it.classes.get(class));
+            let counted = known.get(class).map(|class| class.waits.numbers());
+            newest
+                .map(|it| it.newest_waits)
+                .chain(counted)
+                .fold((0.0, 0.0), add)
+        };
+        let (all, gave_up) = (0..classes).map(waits).fold(PATIENCE_PRIOR, add);
+        let of_pool = gave_up / all;
         let gives_up = |class: usize| {
-            let (all, gave_up) = known
-                .get(class)
-                .map_or((0.0, 0.0), |class| class.waits.numbers());
-            (gave_up + 3.0) / (all + 1_000.0)
+            let (all, gave_up) = waits(class);
+            (gave_up + PATIENCE_PRIOR.0 * of_pool) / (all + PATIENCE_PRIOR.0)
         };
         Self {
-            ends: (0..classes).map(ends).collect(),
+            sessions: LifeTable::of_classes(&evidence, life_table::limit(&rules.session)),
             gives_up: (0..classes).map(gives_up).collect(),
         }
     }
 
     /// Doubles the width of steps.
     fn double(&mut self) {
-        let twice = |first: f64, second: f64| 1.0 - (1.0 - first) * (1.0 - second);
-        for ends in &mut self.ends {
-            let pairs = ends
-                .chunks(2)
-                .map(|pair| twice(pair[0], *pair.last().unwrap_or(&0.0)));
-            *ends = pairs.collect();
-        }
+        self.sessions.iter_mut().for_each(LifeTable::double);
         for gives_up in &mut self.gives_up {
-            *gives_up = twice(*gives_up, *gives_up);
+            *gives_up = 1.0 - (1.0 - *gives_up).powi(2);
         }
     }
 }
 
 /// When the users of a class enter. If more users arrive than expected, they enter as late as in a `busy` pool.
-fn entries(likely: &ClassOutlook, busy: &ClassOutlook, made_s: u32) -> Vec<ExpectedEntry> {
-    let entries = likely.enters.iter().map(|&(arrived_s, enters_s)| {
-        let next = busy
-            .enters
-            .partition_point(|&(second, _)| second < arrived_s);
+fn entries(
+    likely: &ClassOutlook,
+    busy: &ClassOutlook,
+    made_s: u32,
+    ended: f64,
+) -> Vec<ExpectedEntry> {
+    let entries = likely.enters.iter().map(|turn| {
+        let (arrived_s, enters_s) = (turn.arrived_s, turn.enters_s);
+        let next = busy.enters.partition_point(|it| it.arrived_s < arrived_s);
         let busy = busy.enters.get(next).or(busy.enters.last());
-        let late_s = busy.map_or(enters_s, |&(_, busy_s)| busy_s.max(enters_s));
-        let margin_s = LATE_S + (late_s - f64::from(made_s)) / LATE_PART;
+        let late_s = busy.map_or(enters_s, |busy| busy.enters_s.max(enters_s));
+        // Chance plays twice: in the sessions that have ended, and in those that have to end first.
+        let chance = (1.0 / ended + 1.0 / (turn.after + 1.0)).sqrt();
+        let part = 1.0 / LATE_PART + NINE_IN_TEN * chance;
+        let step_s = if turn.after < CROWD { 0.0 } else { STEP_S };
+        let margin_s = LATE_S + step_s + (late_s - f64::from(made_s) - HANDOVER_S) * part;
         ExpectedEntry {
             arrived_s,
             p50_s: enters_s as u32,

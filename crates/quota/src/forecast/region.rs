@@ -4,21 +4,22 @@ use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
-use crate::admission::arrivals::ExpectedArrivals;
+use crate::admission::arrivals::{ExpectedArrivals, RecentArrivals};
 use crate::admission::priority::{self, Priority};
 use crate::admission::queue::{ClassQueue, NOTICED_S, TermsByClass};
+use crate::admission::sessions::WINDOW_S;
+use crate::budget::mode::Modes;
 use crate::budget::region::Region;
-use crate::forecast::outlook::{Chances, PARTS, Step, parts, whole};
+use crate::forecast::life_table::{self, HANDOVER_S, LifeTable};
+use crate::forecast::outlook::{Chances, PARTS, RATE_S, Step, parts, whole};
 use crate::messages::queue_report::Bucket;
-use crate::messages::settings::rules::Rules;
+use crate::messages::settings::rules::{ClassPriority, Rules};
 use crate::messages::time::ClusterTime;
 
 /// Number of arrival seconds of a class that the forecast tells apart. If there are more, neighbours count as one.
 const SECONDS: u64 = 100;
 /// Most users of one arrival second, so that no sum overflows.
 const MOST_USERS: u64 = 1 << 40;
-/// From the end of a session until the next user has its slot: the front-ends have to report both, and hear of it.
-const HANDOVER_S: f64 = 1.0;
 /// For this time, arrivals are on their way in reports, in seconds.
 const UNREPORTED_S: f64 = 1.0;
 
@@ -31,6 +32,15 @@ pub(super) struct RegionOutlook {
     pub front_ends: u32,
     /// Slots that are not expected to come free: those of leases without a queue, and of front-ends that don't report.
     kept: f64,
+    /// These slots and those of open sessions, as of the last [`RegionOutlook::pass_time`].
+    pub held: f64,
+    /// Slots that an admitted user still has at the end of the step: short sessions are over.
+    slots_per_user: f64,
+    /// Users who have been admitted so far.
+    admitted: f64,
+    pub modes: Modes,
+    /// Whether any front-end reports.
+    reports: bool,
     /// Whether users are admitted.
     admits: bool,
     terms: TermsByClass,
@@ -43,15 +53,27 @@ pub(super) struct RegionOutlook {
 pub(super) struct ClassOutlook {
     arrivals: ExpectedArrivals,
     /// Open sessions by age in steps, the newest first.
-    sessions: Vec<f64>,
+    pub sessions: Vec<f64>,
+    /// Windows that its users have waited in the current window, and how many of them gave up.
+    pub newest_waits: (f64, f64),
+    /// Whether its users can enter when the forecast is made.
+    pub is_open_now: bool,
     /// Users who enter in the next minute.
     pub soon: f64,
-    /// When the first user of an arrival second enters.
-    pub enters: Vec<(u32, f64)>,
+    pub enters: Vec<Turn>,
+}
+
+/// When the first user of an arrival second enters.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Turn {
+    pub arrived_s: u32,
+    pub enters_s: f64,
+    /// Users of the region who enter until then.
+    pub after: f64,
 }
 
 impl RegionOutlook {
-    pub fn new(region: &Region, now: ClusterTime) -> Self {
+    pub fn new(region: &Region, rules: &Rules, now: ClusterTime) -> Self {
         let now_s = now.second();
         let leases = &region.leases;
         let reports = region.queue.complete_before_s().is_some();
@@ -61,16 +83,15 @@ impl RegionOutlook {
             leases.held
         };
         let known = &region.queue.classes;
+        let is_steady = RecentArrivals::are_steady(known.iter().map(|it| &it.arrived), now_s);
         let mut classes: Vec<ClassOutlook> = known
             .iter()
-            .map(|class| ClassOutlook {
-                arrivals: class.arrived.expected(now_s),
-                sessions: class
-                    .sessions
-                    .open_now()
-                    .into_iter()
-                    .map(|open| open as f64)
-                    .collect(),
+            .zip(region.queue.terms())
+            .map(|(class, terms)| ClassOutlook {
+                arrivals: class.arrived.expected(now_s, is_steady, &class.seconds),
+                sessions: by_age(&class.sessions.open_now(), rules, now_s),
+                newest_waits: newest_waits(class, now_s),
+                is_open_now: region.admits && !terms.is_shut,
                 ..ClassOutlook::default()
             })
             .collect();
@@ -99,6 +120,11 @@ impl RegionOutlook {
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
             kept: kept as f64,
+            held: 0.0,
+            slots_per_user: 1.0,
+            admitted: 0.0,
+            modes: region.modes.clone(),
+            reports,
             admits: region.admits && reports,
             terms: *region.queue.terms(),
             queues: known
@@ -109,59 +135,81 @@ impl RegionOutlook {
         }
     }
 
-    pub fn waiting(&self) -> f64 {
+    /// Slots that the waiting users need, in [`PARTS`].
+    pub fn wanted(&self) -> u64 {
         if !self.admits {
-            return 0.0;
+            return 0;
         }
         let queues = self.queues.iter().zip(&self.terms);
         let open = queues.filter(|(_, terms)| !terms.is_shut);
-        whole(open.map(|(queue, _)| queue.users).sum())
+        let users: f64 = open.map(|(queue, _)| whole(queue.users)).sum();
+        parts(users * self.slots_per_user) + u64::from(users > 0.0)
     }
 
-    pub fn held(&self) -> f64 {
-        let open = self.classes.iter().flat_map(|class| &class.sessions);
-        self.kept + open.sum::<f64>()
+    /// Whether users who arrive until `soon_s` still wait for a figure. While they can't enter,
+    /// only a planned change of modes can give them one.
+    pub fn goes_on(&self, soon_s: u32, is_planned: bool) -> bool {
+        let classes = self.classes.iter().zip(&self.queues).zip(&self.terms);
+        let mut told = classes.filter(|((class, _), terms)| {
+            class.is_open_now && (is_planned || (self.admits && !terms.is_shut))
+        });
+        self.reports && told.any(|((_, queue), _)| queue.oldest().is_some_and(|at| at <= soon_s))
+    }
+
+    /// Follows a change of modes.
+    pub fn set_terms(&mut self, is_open: bool, terms: TermsByClass) {
+        // As in the real queue, a class saves up nothing while it is shut.
+        let queues = self.queues.iter().zip(&self.terms);
+        let competed = queues.filter(|(queue, terms)| {
+            queue.users > 0 && !terms.is_shut && terms.priority == ClassPriority::Normal
+        });
+        let lowest = competed.map(|(queue, _)| queue.pass).min().unwrap_or(0);
+        for (queue, terms) in self.queues.iter_mut().zip(&self.terms) {
+            if terms.is_shut {
+                queue.pass = queue.pass.max(lowest);
+            }
+        }
+        (self.admits, self.terms) = (is_open && self.reports, terms);
     }
 
     /// Ends sessions, and lets users arrive and give up.
     pub fn pass_time(&mut self, step: Step, chances: &Chances, arrivals: f64) {
         let (from_s, until_s) = (f64::from(step.from_s), f64::from(step.until_s));
         let arrive_s = step.now_s.saturating_add(step.from_s);
+        let (mut users, mut slots) = (0.0, 0.0);
+        self.held = self.kept;
         for (at, (class, queue)) in self.classes.iter_mut().zip(&mut self.queues).enumerate() {
-            class.sessions.insert(0, 0.0);
-            if let Some(ends) = chances.ends.get(at) {
-                let oldest = class
-                    .sessions
-                    .drain(ends.len().min(class.sessions.len())..)
-                    .sum::<f64>();
-                if let Some(last) = class.sessions.last_mut() {
-                    *last += oldest;
-                }
-                for (sessions, ends) in class.sessions.iter_mut().zip(ends) {
-                    *sessions *= 1.0 - ends;
-                }
-            }
+            let table = chances.sessions.get(at);
+            self.held += table.map_or(0.0, |table| table.pass_step(&mut class.sessions));
             let stays = 1.0 - chances.gives_up.get(at).copied().unwrap_or(0.0);
             for (_, users) in queue
                 .seconds
                 .range_mut(..arrive_s.saturating_sub(NOTICED_S))
             {
-                *users = (*users as f64 * stays) as u64;
+                let left = (*users as f64 * stays) as u64;
+                queue.users = queue.users - *users + left;
+                *users = left;
             }
             // Even if no user is expected, one may come and ask.
             let expected = class.arrivals;
             if step.from_s == 0 {
                 let unreported = parts(arrivals * expected.between(0.0, UNREPORTED_S));
                 *queue.seconds.entry(arrive_s.saturating_sub(1)).or_default() += unreported;
+                queue.users += unreported;
             }
-            let arrive = arrivals * expected.between(from_s, until_s);
-            *queue.seconds.entry(arrive_s).or_default() += parts(arrive).max(1);
-            queue.users = queue.seconds.values().sum();
+            let arrive = parts(arrivals * expected.between(from_s, until_s)).max(1);
+            *queue.seconds.entry(arrive_s).or_default() += arrive;
+            queue.users += arrive;
+            if !self.terms[at].is_shut {
+                users += whole(queue.users);
+                slots += whole(queue.users) * table.map_or(1.0, LifeTable::first_step);
+            }
         }
+        self.slots_per_user = if users > 0.0 { slots / users } else { 1.0 };
     }
 
     /// Gives the free slots to the next users.
-    pub fn admit(&mut self, rules: &Rules, step: Step, free: u64) {
+    pub fn admit(&mut self, rules: &Rules, step: Step, chances: &Chances, free: u64) {
         if !self.admits {
             return;
         }
@@ -171,7 +219,11 @@ impl RegionOutlook {
             complete_before_s: u32::MAX,
             overdue_s: at_s.checked_sub(rules.priority_after_s),
         };
-        let next = priority::next_users(&self.queues, &priority, free);
+        // Rounding must not hold back the last part of a user.
+        let users = parts(whole(free) / self.slots_per_user).saturating_add(free.min(2));
+        let next = priority::next_users(&self.queues, &priority, users);
+        let (before, all) = (self.admitted, whole(next.iter().sum()));
+        self.admitted += all;
         let classes = self
             .classes
             .iter_mut()
@@ -184,12 +236,14 @@ impl RegionOutlook {
                 && let Some(mut first) = queue.seconds.first_entry()
             {
                 let (second, here) = (*first.key(), left.min(*first.get()));
-                if class.enters.last().is_none_or(|&(last, _)| last < second) {
+                if class.enters.last().is_none_or(|it| it.arrived_s < second) {
                     let part = (users - left) as f64 / users as f64;
                     let passed_s = part * f64::from(step.until_s - step.from_s);
-                    class
-                        .enters
-                        .push((second, f64::from(at_s) + passed_s + HANDOVER_S));
+                    class.enters.push(Turn {
+                        arrived_s: second,
+                        enters_s: f64::from(at_s) + passed_s + HANDOVER_S,
+                        after: before + part * all,
+                    });
                 }
                 priority.charge(at, &mut queue.pass, second, here);
                 *first.get_mut() -= here;
@@ -199,11 +253,12 @@ impl RegionOutlook {
                 }
             }
             queue.users -= users;
-            if step.until_s <= 60 {
+            if step.until_s <= RATE_S {
                 class.soon += whole(users);
             }
             if let Some(newest) = class.sessions.first_mut() {
-                *newest += whole(users);
+                let table = chances.sessions.get(at);
+                *newest += whole(users) * table.map_or(1.0, LifeTable::first_step);
             }
         }
     }
@@ -218,6 +273,36 @@ impl RegionOutlook {
                 .collect();
         }
     }
+}
+
+/// What the current window shows of the users' patience. At the start of a rush, the pool has
+/// counted nothing else.
+fn newest_waits(class: &ClassQueue, now_s: u32) -> (f64, f64) {
+    let older = |age_s| {
+        let older = class.seconds.range(..now_s.saturating_sub(age_s));
+        older.map(|(_, &users)| users as f64).sum::<f64>()
+    };
+    // Few users give up in their first minute, and those who leave silently show a minute late.
+    let users = (older(NOTICED_S) + older(2 * NOTICED_S)) / 2.0;
+    let users = users.max(class.users as f64 * 0.1);
+    let passed = f64::from(now_s % WINDOW_S) / f64::from(WINDOW_S);
+    (users * passed, (class.gave_up as f64).min(users * passed))
+}
+
+/// Open sessions by their age in windows, from their numbers by the window in which they began.
+fn by_age(open: &[u64], rules: &Rules, now_s: u32) -> Vec<f64> {
+    let mut sessions: Vec<f64> = open.iter().map(|&open| open as f64).collect();
+    // The current window is not over, so a part of each earlier one is younger than its position.
+    let younger = 1.0 - (f64::from(now_s % WINDOW_S) + 0.5) / f64::from(WINDOW_S);
+    for age in 1..sessions.len() {
+        let moved = sessions[age] * younger;
+        sessions[age] -= moved;
+        sessions[age - 1] += moved;
+    }
+    if let Some(limit) = life_table::limit(&rules.session) {
+        life_table::apply_limit(&mut sessions, limit);
+    }
+    sessions
 }
 
 /// The queue of a class, without its history.

@@ -44,19 +44,40 @@ pub struct Wait {
 /// The shortest expected wait, in seconds. A front-end gets the slot for a new user with the answer to its second report.
 const SOONEST_S: u32 = 2;
 
+/// With fewer users than this between two entries, their seconds say more than their order.
+const FEW_USERS: f64 = 4.0;
+
 impl RegionForecast {
     /// How much longer a user who arrived in this second can expect to wait. `None` if there is no forecast.
     pub fn wait(&self, class: u8, arrived_s: u32, now_s: u32) -> Option<Wait> {
+        self.wait_in_queue(class, arrived_s, now_s, &|_| 0)
+    }
+
+    /// The same for a front-end that knows how many of its users of the class arrived `before` a
+    /// second. The entries of a long queue are minutes apart, and users don't arrive evenly.
+    pub fn wait_in_queue(
+        &self,
+        class: u8,
+        arrived_s: u32,
+        now_s: u32,
+        before: &dyn Fn(u32) -> u64,
+    ) -> Option<Wait> {
         let class = self
             .classes
             .iter()
             .find(|forecast| forecast.class == class)?;
-        class.wait(arrived_s, now_s)
+        class.wait(arrived_s, now_s, self.made_s, before)
     }
 }
 
 impl ClassForecast {
-    fn wait(&self, arrived_s: u32, now_s: u32) -> Option<Wait> {
+    fn wait(
+        &self,
+        arrived_s: u32,
+        now_s: u32,
+        made_s: u32,
+        users_before: &dyn Fn(u32) -> u64,
+    ) -> Option<Wait> {
         let next = self
             .entries
             .partition_point(|entry| entry.arrived_s <= arrived_s);
@@ -65,13 +86,20 @@ impl ClassForecast {
             .checked_sub(1)
             .and_then(|at| self.entries.get(at))
             .unwrap_or(after);
+        // The entry is that of the first user of a second. This one is in the middle.
+        let seconds = f64::from(after.arrived_s.saturating_sub(before.arrived_s));
+        let passed = f64::from(arrived_s.saturating_sub(before.arrived_s)) + 0.5;
+        let mut part = (passed / seconds.max(1.0)).min(seconds).min(1.0);
+        if (before.arrived_s..after.arrived_s).contains(&arrived_s) && after.arrived_s <= made_s {
+            let first = users_before(before.arrived_s);
+            let until = |second| users_before(second).saturating_sub(first) as f64;
+            let (ahead, few) = (until(arrived_s).midpoint(until(arrived_s + 1)), FEW_USERS);
+            part = ((ahead + few * part) / (until(after.arrived_s) + few)).min(1.0);
+        }
         let between = |from_s: u32, until_s: u32| {
-            // The entry is that of the first user of a second. This one is in the middle.
-            let all = 2 * u64::from(after.arrived_s.saturating_sub(before.arrived_s));
-            let passed = 2 * u64::from(arrived_s.saturating_sub(before.arrived_s)) + 1;
-            let part = u64::from(until_s.saturating_sub(from_s)) * passed.min(all) / all.max(1);
+            let part = (f64::from(until_s.saturating_sub(from_s)) * part) as u32;
             let enters_s = from_s
-                .saturating_add(u32::try_from(part).unwrap_or(u32::MAX))
+                .saturating_add(part)
                 .saturating_add(arrived_s.saturating_sub(after.arrived_s));
             enters_s.saturating_sub(now_s).max(SOONEST_S)
         };
@@ -97,7 +125,7 @@ mod tests {
             entries: vec![entry(100, 200, 220), entry(110, 300, 360)],
         };
         let wait = |arrived_s, now_s| {
-            let wait = expected.wait(arrived_s, now_s).unwrap();
+            let wait = expected.wait(arrived_s, now_s, 110, &|_| 0).unwrap();
             (wait.p50_s, wait.p90_s)
         };
         assert_eq!(wait(100, 110), (95, 117));
@@ -106,6 +134,9 @@ mod tests {
         assert_eq!(wait(90, 110), (90, 110), "earlier than the first");
         assert_eq!(wait(115, 115), (190, 250), "later than the last");
         assert_eq!(wait(100, 400), (2, 2), "it is their turn");
-        assert_eq!(ClassForecast::default().wait(0, 0), None);
+        assert_eq!(ClassForecast::default().wait(0, 0, 0, &|_| 0), None);
+        let all_in_second_100 = |second| if second > 100 { 996 } else { 0 };
+        let wait = expected.wait(101, 110, 110, &all_in_second_100).unwrap();
+        assert_eq!(wait.p50_s, 189, "behind nearly all users of the period");
     }
 }

@@ -1,6 +1,9 @@
 //! How long users are expected to wait.
 
-use quota::{Bucket, Change, ClassCount, LeaseId, Mode, RegionForecast, State, Wait};
+use quota::{
+    Action, Bucket, CalendarEntry, Change, ClassCount, LeaseId, Mode, RegionForecast, Rules,
+    SessionRules, State, Wait, When,
+};
 
 use crate::common::*;
 
@@ -17,21 +20,35 @@ struct Region {
 impl Region {
     /// A region that has been full for twenty minutes.
     fn full() -> Self {
-        let mut state = State::default();
-        let budget = vec![set_pool("ent", SLOTS), set_region("corse", 0, None, 1)];
-        run(&mut state, 0, configure("start", budget)).unwrap();
-        let front_end = granted(run(&mut state, 0, take("corse", "ajaccio", 1, 1, SLOTS))).lease;
-        let mut region = Self {
-            state,
-            front_end,
-            now_ms: 0,
-            seq: 1,
-        };
+        let mut region = Self::empty();
         for second in 0..30 * 60 {
             let ended = u64::from(second >= 600);
             region.report((second + 1).min(SLOTS), 1, ended, Vec::new());
         }
         region
+    }
+
+    fn empty() -> Self {
+        let mut state = State::default();
+        let budget = vec![set_pool("ent", SLOTS), set_region("corse", 0, None, 1)];
+        run(&mut state, 0, configure("start", budget)).unwrap();
+        let front_end = granted(run(&mut state, 0, take("corse", "ajaccio", 1, 1, SLOTS))).lease;
+        Self {
+            state,
+            front_end,
+            now_ms: 0,
+            seq: 1,
+        }
+    }
+
+    /// Lets 300 users arrive while no slot is free.
+    fn queue_up(&mut self) {
+        let waiting = Bucket {
+            class: 0,
+            second: self.now_s(),
+            users: 300,
+        };
+        self.report(SLOTS, 0, 0, vec![waiting]);
     }
 
     /// Reports one more second.
@@ -70,17 +87,7 @@ impl Region {
 #[test]
 fn users_wait_until_enough_sessions_have_ended() {
     let mut region = Region::full();
-    let second = region.now_s();
-    region.report(
-        SLOTS,
-        0,
-        0,
-        vec![Bucket {
-            class: 0,
-            second,
-            users: 300,
-        }],
-    );
+    region.queue_up();
     let now_s = region.now_s();
     // One session ends per second.
     let Wait { p50_s, p90_s } = region.forecast().wait(0, now_s, now_s).unwrap();
@@ -120,15 +127,73 @@ fn nobody_is_told_a_wait_while_the_region_is_closed() {
 #[test]
 fn a_planned_capacity_shortens_the_wait() {
     let mut region = Region::full();
-    let waiting = Bucket {
-        class: 0,
-        second: region.now_s(),
-        users: 300,
-    };
-    region.report(SLOTS, 0, 0, vec![waiting]);
+    region.queue_up();
     let mut outlook = region.state.outlook("ent").unwrap();
     outlook.plan_capacity(60, 2 * SLOTS);
     let forecast = outlook.forecast();
     let wait = forecast.wait_now("corse", 0, region.now_s()).unwrap();
     assert!((55..=80).contains(&wait.p50_s), "{wait:?}");
+}
+
+#[test]
+fn a_planned_pause_lengthens_the_wait_until_its_end() {
+    let mut region = Region::full();
+    region.queue_up();
+    let entry = |action| CalendarEntry {
+        name: "repairs".into(),
+        region: Some("corse".into()),
+        class: None,
+        when: When::At { unix_s: 0 },
+        action,
+    };
+    let mut outlook = region.state.outlook("ent").unwrap();
+    let reason = "repairs".into();
+    outlook.plan_entry(60, &entry(Action::Pause { reason }));
+    outlook.plan_entry(500, &entry(Action::Resume));
+    let forecast = outlook.forecast();
+    let wait = forecast.wait_now("corse", 0, region.now_s()).unwrap();
+    assert!((500..=520).contains(&wait.p50_s), "{wait:?}");
+}
+
+#[test]
+fn there_is_no_figure_until_three_sessions_have_ended() {
+    let mut region = Region::empty();
+    region.report(SLOTS, SLOTS as u32, 0, Vec::new());
+    for ended in [2, 1] {
+        while region.now_s() % 610 != 609 {
+            region.report(SLOTS, 0, 0, Vec::new());
+        }
+        assert!(region.state.outlook("ent").is_none());
+        region.report(SLOTS, 0, ended, Vec::new());
+    }
+    (0..10).for_each(|_| region.queue_up());
+    let now_s = region.now_s();
+    let wait = region.forecast().wait(0, now_s, now_s).unwrap();
+    assert!(
+        wait.p90_s > wait.p50_s * 3 / 2,
+        "three say little: {wait:?}"
+    );
+}
+
+#[test]
+fn a_session_limit_counts_before_any_session_has_reached_it() {
+    let mut region = Region::empty();
+    let rules = Rules {
+        session: SessionRules {
+            max_s: Some(800),
+            ..SessionRules::default()
+        },
+        ..Rules::default()
+    };
+    let pool = "ent".into();
+    let limit = configure("limit", vec![Change::SetRules { pool, rules }]);
+    run(&mut region.state, 0, limit).unwrap();
+    region.report(SLOTS, SLOTS as u32, 0, Vec::new());
+    while region.now_s() < 630 {
+        region.report(SLOTS, 0, 3 * u64::from(region.now_s() == 610), Vec::new());
+    }
+    region.queue_up();
+    let now_s = region.now_s();
+    let wait = region.forecast().wait(0, now_s, now_s).unwrap();
+    assert!((155..=185).contains(&wait.p50_s), "{wait:?}");
 }

@@ -1,10 +1,11 @@
 //! The coordinator: the real state machine behind a network that delays and loses messages.
 
 use quota::{
-    Batch, Change, Class, Command, Configure, Directory, Forecast, Mode, Outcome, Reply, Rules,
-    SetPool, SetRegion, State,
+    Action, Batch, CalendarEntry, Change, Class, Command, Configure, Directory, Forecast, Mode,
+    Outcome, Reply, Rules, SetPool, SetRegion, State, When,
 };
 
+use crate::clock::TimeOfDay;
 use crate::random::{Draw, exponential, rng};
 use crate::run::Run;
 use crate::scenario::{Fault, Scenario};
@@ -24,8 +25,8 @@ pub struct Coordinator {
     state: State,
     random: fastrand::Rng,
     configured: u64,
-    /// Capacities that the calendar will set, and when.
-    planned: Vec<(Ms, u64)>,
+    /// What the calendar will do, and when.
+    planned: Vec<(Ms, CalendarEntry)>,
     /// The newest forecast of the waits.
     forecast: Forecast,
     /// When there is a leader again.
@@ -43,7 +44,7 @@ impl Coordinator {
             state: State::newest(),
             random: rng(seed, Draw::Network, 0),
             configured: 0,
-            planned: planned_capacities(scenario),
+            planned: planned_entries(scenario),
             forecast: Forecast::default(),
             lost_until: 0,
             messages: 0,
@@ -109,8 +110,8 @@ impl Coordinator {
         let Some(mut outlook) = self.state.outlook(POOL) else {
             return Forecast::default();
         };
-        for &(at, capacity) in self.planned.iter().filter(|(at, _)| *at > now) {
-            outlook.plan_capacity((at - now) / 1_000, capacity);
+        for (at, entry) in self.planned.iter().filter(|(at, _)| *at > now) {
+            outlook.plan_entry((at - now) / 1_000, entry);
         }
         outlook.forecast()
     }
@@ -162,17 +163,40 @@ impl Coordinator {
     }
 }
 
-fn planned_capacities(scenario: &Scenario) -> Vec<(Ms, u64)> {
-    let planned = scenario.fault.iter().filter_map(|fault| match fault {
-        Fault::Capacity {
-            at,
-            capacity,
-            planned: true,
-        } => Some((users::ms_of(scenario, at.seconds), *capacity)),
-        _ => None,
-    });
-    let mut planned: Vec<_> = planned.collect();
-    planned.sort_unstable();
+/// The calendar that the forecast knows: planned capacities, and the hours of classes.
+fn planned_entries(scenario: &Scenario) -> Vec<(Ms, CalendarEntry)> {
+    let mut planned = Vec::new();
+    let mut plan = |at: &TimeOfDay, region: Option<&String>, class: Option<&String>, action| {
+        let entry = CalendarEntry {
+            name: String::new(),
+            region: region.cloned(),
+            class: class.cloned(),
+            when: When::At { unix_s: 0 },
+            action,
+        };
+        planned.push((users::ms_of(scenario, at.seconds), entry));
+    };
+    for fault in &scenario.fault {
+        match fault {
+            Fault::Capacity {
+                at,
+                capacity,
+                planned: true,
+            } => plan(at, None, None, Action::SetCapacity(*capacity)),
+            Fault::ClassClosed {
+                class,
+                region,
+                from,
+                to,
+            } => {
+                let reason = String::new();
+                plan(from, region.as_ref(), Some(class), Action::Close { reason });
+                plan(to, region.as_ref(), Some(class), Action::Open);
+            }
+            _ => {}
+        }
+    }
+    planned.sort_by_key(|(at, _)| *at);
     planned
 }
 
