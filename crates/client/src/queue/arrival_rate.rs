@@ -1,5 +1,10 @@
 //! Measures how many users arrive in one second, so that the queue can keep enough slots ready for the next one.
 
+/// Arrivals of a second are a surge if they exceed twice the recent mean by this many.
+const SURGE: u64 = 10;
+/// The recent mean is that of about this many seconds.
+const MEAN_S: u64 = 8;
+
 /// Arrivals per second, and their recent peak.
 #[derive(Debug, Default)]
 pub struct ArrivalRate {
@@ -8,6 +13,10 @@ pub struct ArrivalRate {
     second: u32,
     /// The recent peak, up to the last second. It falls by a quarter each second.
     peak: u64,
+    /// Arrivals of the last [`MEAN_S`] seconds, as a sum that fades.
+    recent: u64,
+    /// The last second before the current one that had a surge.
+    surged_s: Option<u32>,
 }
 
 impl ArrivalRate {
@@ -17,9 +26,11 @@ impl ArrivalRate {
         if passed == 0 {
             return;
         }
+        self.surged_s = self.surged_s();
         // After 64 seconds without arrivals, any peak has fallen to 0.
         for _ in 0..passed.min(64) {
             self.peak = self.current.max(self.peak - self.peak.div_ceil(4));
+            self.recent = self.recent - self.recent.div_ceil(MEAN_S) + self.current;
             self.current = 0;
         }
         self.second = now_s;
@@ -28,6 +39,12 @@ impl ArrivalRate {
     /// The second of the last call of [`ArrivalRate::advance`].
     pub fn second(&self) -> u32 {
         self.second
+    }
+
+    /// The last second in which far more users arrived than in the seconds before.
+    pub fn surged_s(&self) -> Option<u32> {
+        let surges = self.current > 2 * self.recent / MEAN_S + SURGE;
+        surges.then_some(self.second).or(self.surged_s)
     }
 
     /// Recent peak of arrivals in one second, including the current second.

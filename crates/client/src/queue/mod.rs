@@ -232,11 +232,7 @@ impl Queue {
             return Arrival::Seated(user);
         }
         self.enqueue(at, now_s);
-        let place = self.place(at, now_s);
-        if second == now_s {
-            self.users[at].set_prediction(place.wait);
-        }
-        Arrival::Waiting(user, place)
+        Arrival::Waiting(user, self.place(at, now_s))
     }
 
     /// Returns the arrival second of a user who joins a class now. While the class is closed, it is drawn by lot.

@@ -92,10 +92,11 @@ impl Entry {
         }
     }
 
-    /// Remembers the predicted wait, to measure its accuracy.
-    pub fn set_prediction(&mut self, wait: Option<Wait>) {
-        if let Some(wait) = wait {
-            self.predicted_s = [wait.p50_s, wait.p90_s].map(|s| s.clamp(1, u16::MAX.into()) as u16);
+    /// Remembers the first predicted wait, counted from the arrival, to measure its accuracy.
+    pub fn set_prediction(&mut self, waited_s: u32, wait: Option<Wait>) {
+        if let (Some(wait), [0, _]) = (wait, self.predicted_s) {
+            let whole = |s: u32| s.saturating_add(waited_s).clamp(1, u16::MAX.into()) as u16;
+            self.predicted_s = [wait.p50_s, wait.p90_s].map(whole);
         }
     }
 }
@@ -305,16 +306,17 @@ impl<const L: usize> BySecond<L> {
 
     /// Counts the users of earlier seconds, if `second` is the last one. This is fast, and most users who ask have just
     /// arrived.
-    pub fn ahead_of_last(&self, second: u32) -> Option<u64> {
+    fn ahead_of_last(&self, second: u32) -> Option<u64> {
         let (&last, group) = self.seconds.last_key_value()?;
         (last == second).then(|| self.users - u64::from(group.users))
     }
 
     /// Users of earlier seconds, as of the last [`BySecond::count`].
     pub fn ahead(&self, second: u32) -> u64 {
-        self.seconds
-            .get(&second)
-            .map_or(0, |group| u64::from(group.ahead))
+        let Some((&next, group)) = self.seconds.range(second..).next() else {
+            return self.users;
+        };
+        self.ahead_of_last(next).unwrap_or(group.ahead.into())
     }
 
     /// Counts the users ahead of each second.

@@ -57,7 +57,7 @@ pub struct Place {
     /// Waiting users of the same class who arrived in an earlier second: at this front-end, and
     /// at the other gates if it is one.
     pub ahead: u64,
-    /// Predicted wait; `None` until the region has admitted enough users to predict it.
+    /// Predicted wait; `None` while the forecast has too little to go on.
     pub wait: Option<Wait>,
     /// If it is the user's turn: how long they can wait before they enter, in seconds.
     pub enter_within_s: Option<u32>,

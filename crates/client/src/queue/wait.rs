@@ -5,24 +5,29 @@ use quota::Wait;
 use super::slab::{BySecond, Entry};
 use super::{Place, Queue};
 
+/// A forecast doesn't know of the arrivals of its last seconds: their reports are on their way.
+const UNREPORTED_S: u32 = 1;
+/// The first figure that a user reads counts as their prediction if it comes this soon, in seconds.
+const ON_ARRIVAL_S: u32 = 15;
+
 impl Queue {
     /// Returns a user's place in the queue.
     pub(super) fn place(&mut self, at: u32, now_s: u32) -> Place {
         let Entry { class, second, .. } = self.users[at];
         let class = usize::from(class);
-        let ahead = self.waiting[class]
-            .ahead_of_last(second)
-            .unwrap_or_else(|| {
-                if self.counted_s != now_s {
-                    self.waiting.iter_mut().for_each(BySecond::count);
-                    self.counted_s = now_s;
-                }
-                self.waiting[class].ahead(second)
-            });
+        if self.counted_s != now_s {
+            self.waiting.iter_mut().for_each(BySecond::count);
+            self.counted_s = now_s;
+        }
+        let ahead = self.waiting[class].ahead(second);
+        let wait = self.expected_wait(at, now_s);
+        if let Some(waited_s @ ..=ON_ARRIVAL_S) = now_s.checked_sub(second) {
+            self.users[at].set_prediction(waited_s, wait);
+        }
         Place {
             class: self.users[at].class,
             ahead: ahead.saturating_add(self.gates.ahead(self.users[at].class, second)),
-            wait: self.expected_wait(at, now_s),
+            wait,
             enter_within_s: None,
         }
     }
@@ -34,11 +39,17 @@ impl Queue {
 
     fn expected_wait(&self, at: u32, now_s: u32) -> Option<Wait> {
         let Entry { class, second, .. } = self.users[at];
-        self.forecast.wait(class, second, now_s)
+        // A forecast from before a surge would promise its users the wait of a quiet moment.
+        let unknown_s = self.forecast.made_s.saturating_sub(UNREPORTED_S);
+        if second >= unknown_s && self.arrivals.surged_s() >= Some(unknown_s) {
+            return None;
+        }
+        let before = |second| self.waiting[usize::from(class)].ahead(second);
+        self.forecast.wait_in_queue(class, second, now_s, &before)
     }
 }
 
-/// Accuracy of the waits predicted on arrival.
+/// Accuracy of the waits predicted on arrival, or within seconds of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Accuracy {
     /// Users who got a prediction and have been called since.

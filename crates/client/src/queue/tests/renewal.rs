@@ -216,3 +216,34 @@ fn a_user_is_told_the_wait_that_the_forecast_has_for_their_arrival_second() {
     );
     assert_eq!(accuracy.quarters[22 * 4 / 18], 1);
 }
+
+#[test]
+fn users_of_a_surge_get_no_figure_until_a_forecast_knows_of_it() {
+    let mut queue = queue(quiet(), &grant(0, 0, &[]));
+    let forecast = |queue: &mut Queue, made_s: u32| {
+        let entries = vec![ExpectedEntry {
+            arrived_s: made_s,
+            p50_s: made_s + 60,
+            p90_s: made_s + 90,
+        }];
+        let classes = vec![ClassForecast { class: 0, entries }];
+        let granted = QueueGrant {
+            forecast: Some(RegionForecast { made_s, classes }.into()),
+            ..grant(made_s.into(), 0, &[])
+        };
+        queue.report(at(made_s.into()));
+        queue.granted(at(made_s.into()), LATE, &granted);
+    };
+    forecast(&mut queue, 1);
+    let arrive = |_| match queue.arrive(at(3), 0) {
+        Arrival::Waiting(user, place) => (user, place.wait),
+        other => panic!("{other:?}"),
+    };
+    let users: Vec<_> = (0..100).map(arrive).collect();
+    assert!(users[0].1.is_some() && users[99].1.is_none());
+    forecast(&mut queue, 6);
+    let UserState::Waiting(place) = queue.poll(at(6), users[99].0.id) else {
+        panic!("seated");
+    };
+    assert!(place.wait.is_some());
+}
