@@ -20,8 +20,8 @@ const MINUTES: usize = 4;
 const STEADY: f64 = 0.07;
 /// Steady arrivals are expected to last this long, in seconds.
 const LASTING_S: f64 = 600.0;
-/// A burst shows in the arrivals of this many seconds, and is expected to last as long again.
-const BURST_S: u32 = 3;
+/// Seconds that show a burst, or the end of a rush. A burst is expected to last as long again.
+const NEWEST_S: u32 = 3;
 
 /// Arrivals of a class in the last windows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,29 +79,34 @@ impl RecentArrivals {
         is_steady: bool,
         waiting: &BTreeMap<u32, u64>,
     ) -> ExpectedArrivals {
+        // A steady flood of bots can hide the rush of a small class.
+        let is_steady = is_steady && Self::are_steady(std::iter::once(self), now_s);
         let per_s = self.minutes(now_s).iter().sum::<f64>() / (60 * MINUTES) as f64;
         let mut expected = ExpectedArrivals {
             rush: self.rush(now_s),
+            burst: Flow::default(),
             steady: Flow {
                 per_s: if is_steady { per_s } else { 0.0 },
                 lasts_s: LASTING_S,
             },
-            burst: Flow::default(),
         };
         // Both follow whole windows. If the newest arrivals are far fewer, the rush has broken off.
-        let windows = if now_s % WINDOW_S < BURST_S { 2 } else { 1 };
+        let windows = if now_s % WINDOW_S < NEWEST_S { 2 } else { 1 };
         let newest_s = f64::from(now_s % WINDOW_S + (windows - 1) * WINDOW_S);
         let newest = self.in_windows(now_s, 0, windows as usize);
         let most = 2.0 * (newest + 3.0 * (newest + 1.0).sqrt());
         expected.rush.all *= (most / expected.rush.between(-newest_s, 0.0)).min(1.0);
         expected.steady.per_s = expected.steady.per_s.min(most / newest_s);
-        let (burst_s, newest) = (f64::from(BURST_S), now_s.saturating_sub(BURST_S)..=now_s);
-        let newest: f64 = waiting.range(newest).map(|(_, &users)| users as f64).sum();
-        let surplus = newest - 3.0 * newest.sqrt() - expected.between(0.0, burst_s);
-        expected.burst = Flow {
-            per_s: surplus.max(0.0) / burst_s,
-            lasts_s: burst_s,
-        };
+        // The users of a single second are no burst that goes on.
+        let newest = waiting.range(now_s.saturating_sub(NEWEST_S)..=now_s);
+        let is_burst = newest.clone().count() > 1;
+        let newest: f64 = newest.map(|(_, &users)| users as f64).sum();
+        let lasts_s = f64::from(NEWEST_S);
+        let surplus = newest - 3.0 * newest.sqrt() - expected.between(0.0, lasts_s);
+        if is_burst && surplus > 0.0 {
+            let per_s = surplus / lasts_s;
+            expected.burst = Flow { per_s, lasts_s };
+        }
         expected
     }
 

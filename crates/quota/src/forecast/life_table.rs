@@ -13,6 +13,9 @@ use crate::messages::settings::rules::SessionRules;
 /// A prior counts as much as this many ended sessions of one age: of the pool, and of a class.
 const POOL_PRIOR: f64 = 8.0;
 const CLASS_PRIOR: f64 = 30.0;
+/// A class learns nothing from its pool if their sessions differ by this factor, as in a flood of
+/// bots.
+const UNLIKE: f64 = 1.5;
 /// An age counts half for the pool's mean rate if this many sessions have passed through it.
 const FEW_SESSIONS: f64 = 10.0;
 /// Until the counts say otherwise, sessions have at most an hour left on average.
@@ -26,7 +29,7 @@ pub(super) const HANDOVER_S: f64 = 1.0;
 /// A number for each of the [ages](SESSION_AGES_S).
 type ByAge = [f64; SESSION_AGES];
 
-/// What is known about the sessions of a class, or of all classes.
+/// The counts of the sessions of a class, or of all classes.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Evidence {
     ended: ByAge,
@@ -42,7 +45,7 @@ impl Evidence {
         let parts = counted.iter().flat_map(|class| &class.sessions);
         for (age, part) in parts.enumerate() {
             let (all, ended) = part.numbers();
-            // The pool counts open sessions at the end of each window. That misses much of the time
+            // The pool counts open sessions at the end of each window. It misses much of the time
             // of short sessions, and counts the newest ones twice.
             let newest = if age == 0 { 1.0 } else { 0.5 };
             let open = (all - ended).max(ended / HIGHEST_RATE);
@@ -89,8 +92,12 @@ impl Evidence {
         rates
     }
 
+    fn rates_alone(&self) -> ByAge {
+        self.rates(&[self.mean_rate(); SESSION_AGES], POOL_PRIOR)
+    }
+
     /// The rate to expect at ages that few sessions have reached: the mean over a session's life,
-    /// as far as it is known. All ends divided by all exposure would be the rate of young sessions,
+    /// as far as counts go. All ends divided by all exposure would be the rate of young sessions,
     /// which are the most in a rush.
     fn mean_rate(&self) -> f64 {
         let (mut open, mut ends, mut time) = (1.0, 0.0, 0.0);
@@ -102,7 +109,7 @@ impl Evidence {
             let sessions = whole / width + ended / 2.0;
             let rate = (ended / exposure).max(f64::EPSILON);
             let ending = open * -(-rate * width * exposure / whole).exp_m1();
-            // Older ages say more about those that follow.
+            // Older ages say more about the ages that follow.
             let trust = sessions / (sessions + FEW_SESSIONS) * first_window(age + 1) as f64;
             ends += trust * ending;
             time += trust * ending / rate;
@@ -152,7 +159,7 @@ impl LifeTable {
     /// Returns the table of each class, for steps of one window. Some session must have ended.
     pub fn of_classes(classes: &[Evidence], limit: Option<usize>) -> Vec<Self> {
         let all = Evidence::sum(classes);
-        let pool = all.rates(&[all.mean_rate(); SESSION_AGES], POOL_PRIOR);
+        let pool = all.rates_alone();
         let expected = |of: &Evidence| -> f64 {
             let ages = of.exposure.iter().zip(&pool);
             ages.map(|(exposure, rate)| exposure * rate).sum()
@@ -162,8 +169,11 @@ impl LifeTable {
             // The sessions of a class end this many times as fast as those of the pool.
             let expected = ended(&all) * expected(class) / expected(&all);
             let times = (ended(class) + CLASS_PRIOR) / (expected + CLASS_PRIOR);
-            let prior = pool.map(|rate| rate * times);
-            Self::new(class.rates(&prior, CLASS_PRIOR), limit)
+            let rates = match times.max(1.0 / times) < UNLIKE {
+                true => class.rates(&pool.map(|rate| rate * times), CLASS_PRIOR),
+                false => class.rates_alone(),
+            };
+            Self::new(rates, limit)
         };
         classes.iter().map(of_class).collect()
     }

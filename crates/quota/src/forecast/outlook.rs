@@ -282,7 +282,7 @@ fn entries(
         let next = busy.enters.partition_point(|it| it.arrived_s < arrived_s);
         let busy = busy.enters.get(next).or(busy.enters.last());
         let late_s = busy.map_or(enters_s, |busy| busy.enters_s.max(enters_s));
-        // Chance plays twice: in the sessions that have ended, and in those that have to end first.
+        // Both counts vary by chance: the sessions that have ended, and the ends before this turn.
         let chance = (1.0 / ended + 1.0 / (turn.after + 1.0)).sqrt();
         let part = 1.0 / LATE_PART + NINE_IN_TEN * chance;
         let step_s = if turn.after < CROWD { 0.0 } else { STEP_S };

@@ -56,7 +56,7 @@ pub(super) struct ClassOutlook {
     pub sessions: Vec<f64>,
     /// Windows that its users have waited in the current window, and how many of them gave up.
     pub newest_waits: (f64, f64),
-    /// Whether its users can enter when the forecast is made.
+    /// Whether its users can enter at the start of the forecast.
     pub is_open_now: bool,
     /// Users who enter in the next minute.
     pub soon: f64,
@@ -158,7 +158,7 @@ impl RegionOutlook {
 
     /// Follows a change of modes.
     pub fn set_terms(&mut self, is_open: bool, terms: TermsByClass) {
-        // As in the real queue, a class saves up nothing while it is shut.
+        // A class saves up nothing while it is shut, as in the real queue.
         let queues = self.queues.iter().zip(&self.terms);
         let competed = queues.filter(|(queue, terms)| {
             queue.users > 0 && !terms.is_shut && terms.priority == ClassPriority::Normal
@@ -275,7 +275,7 @@ impl RegionOutlook {
     }
 }
 
-/// What the current window shows of the users' patience. At the start of a rush, the pool has
+/// Returns the waiting and the departures of the current window. Early in a rush, the pool has
 /// counted nothing else.
 fn newest_waits(class: &ClassQueue, now_s: u32) -> (f64, f64) {
     let older = |age_s| {

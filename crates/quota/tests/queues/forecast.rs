@@ -159,8 +159,8 @@ fn a_planned_pause_lengthens_the_wait_until_its_end() {
 fn there_is_no_figure_until_three_sessions_have_ended() {
     let mut region = Region::empty();
     region.report(SLOTS, SLOTS as u32, 0, Vec::new());
-    for ended in [2, 1] {
-        while region.now_s() % 610 != 609 {
+    for (at_s, ended) in [(609, 2), (639, 1)] {
+        while region.now_s() < at_s {
             region.report(SLOTS, 0, 0, Vec::new());
         }
         assert!(region.state.outlook("ent").is_none());
