@@ -25,7 +25,7 @@ pub struct Coordinator {
     state: State,
     random: fastrand::Rng,
     configured: u64,
-    /// What the calendar will do, and when.
+    /// Calendar entries, with their times.
     planned: Vec<(Ms, CalendarEntry)>,
     /// The newest forecast of the waits.
     forecast: Forecast,

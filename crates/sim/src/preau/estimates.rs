@@ -8,8 +8,10 @@ use crate::run::Estimates;
 
 /// Largest error with a count of its own, in per cent. Larger ones count as this one.
 const MOST_PERCENT: usize = 1_000;
-/// One user in `SAMPLE` asks for their estimate again and again.
-const SAMPLE: u32 = 64;
+/// One user in `SAMPLE` asks for their estimate again and again...
+const SAMPLE: usize = 64;
+/// ... or more of them, if the sample would have fewer users than this.
+const FEWEST_SAMPLED: usize = 1_000;
 /// A jump is at least this long, in seconds...
 const JUMP_S: u32 = 60;
 /// ... and at least 1 / `JUMP_PART` of the remaining wait.
@@ -28,8 +30,46 @@ pub struct EstimateMeter {
     later_errors: Errors,
     /// Waiting users of the sample, and the answers that they got.
     sample: BTreeMap<u32, Vec<Answer>>,
+    /// The sample has one user in this many.
+    one_in: u32,
+    #[cfg(test)]
+    pub first: FirstFigures,
     polls: u64,
     jumps: u64,
+}
+
+/// The first figure that users read, on arrival or later. A forecast that withholds its figures
+/// can't hide from it.
+#[cfg(test)]
+#[derive(Debug, Default)]
+pub struct FirstFigures {
+    /// When each session ended.
+    pub ended_s: Vec<u32>,
+    /// For each answer without a figure to a user of the sample: (arrival, time of the answer).
+    pub missing_s: Vec<(u32, u32)>,
+    /// The error of the first figure of each user of the sample, in per cent of the actual wait.
+    pub errors: Vec<f64>,
+    /// When each user of the sample arrived, and the first answer with a figure.
+    users: BTreeMap<u32, (u32, Option<Answer>)>,
+}
+
+#[cfg(test)]
+impl FirstFigures {
+    fn reads(&mut self, user: u32, now_s: u32, wait: Option<Wait>) {
+        let (arrived_s, first) = self.users.entry(user).or_insert((now_s, None));
+        match wait.map(|wait| now_s + wait.p50_s) {
+            Some(enters_s) => _ = first.get_or_insert(Answer { now_s, enters_s }),
+            None => self.missing_s.push((*arrived_s, now_s)),
+        }
+    }
+
+    fn enters(&mut self, user: u32, now_s: u32) {
+        if let Some((_, Some(first))) = self.users.remove(&user) {
+            let waited_s = f64::from(now_s - first.now_s).max(1.0);
+            let error_s = f64::from(now_s.abs_diff(first.enters_s));
+            self.errors.push(error_s / waited_s * 100.0);
+        }
+    }
 }
 
 /// An answer to a waiting user.
@@ -49,6 +89,9 @@ impl EstimateMeter {
             errors: Errors::new(),
             later_errors: Errors::new(),
             sample: BTreeMap::new(),
+            one_in: (users / FEWEST_SAMPLED).clamp(1, SAMPLE) as u32,
+            #[cfg(test)]
+            first: FirstFigures::default(),
             polls: 0,
             jumps: 0,
         }
@@ -56,11 +99,19 @@ impl EstimateMeter {
 
     /// Records what a user is told on arrival.
     pub fn arrives(&mut self, user: u32, wait: Option<Wait>) {
+        if user.is_multiple_of(self.one_in) {
+            self.sample.insert(user, Vec::new());
+        }
         let Some(wait) = wait else { return };
         let told = [wait.p50_s, wait.p90_s];
         self.told_s[user as usize] = told.map(|s| s.clamp(1, u16::MAX.into()) as u16);
-        if user.is_multiple_of(SAMPLE) {
-            self.sample.insert(user, Vec::new());
+    }
+
+    /// Records what a user reads, if they belong to the sample.
+    #[cfg(test)]
+    pub fn reads(&mut self, user: u32, now_s: u32, wait: Option<Wait>) {
+        if self.sample.contains_key(&user) {
+            self.first.reads(user, now_s, wait);
         }
     }
 
@@ -91,6 +142,8 @@ impl EstimateMeter {
 
     /// Records that a user is admitted now, after `waited_s`.
     pub fn enters(&mut self, user: u32, now_s: u32, waited_s: f64) {
+        #[cfg(test)]
+        self.first.enters(user, now_s);
         for answer in self.sample.remove(&user).unwrap_or_default() {
             let left_s = now_s.saturating_sub(answer.now_s);
             let told_s = answer.enters_s - answer.now_s;

@@ -4,6 +4,8 @@ mod coordinator;
 mod estimates;
 mod front_end;
 mod gates;
+#[cfg(test)]
+mod generated_mornings;
 mod policy;
 mod portals;
 
@@ -194,10 +196,12 @@ impl Preau {
                 run.seat(user);
             }
             Arrival::Waiting(entry, place) => {
+                front_end.register_user(entry.index, user);
                 if !run.is_bot(user) {
                     self.estimates.arrives(user, place.wait);
+                    #[cfg(test)]
+                    self.note_figure(run, user, chosen, place.wait);
                 }
-                front_end.register_user(entry.index, user);
                 (
                     self.front_end_of[user as usize],
                     self.queue_id_of[user as usize],
@@ -314,6 +318,8 @@ impl Preau {
                 let state = queue.peek(queue_time(run.now), self.queue_id_of[user as usize]);
                 if let UserState::Waiting(place) = state {
                     self.estimates.polls(user, now_s, place.wait);
+                    #[cfg(test)]
+                    self.note_figure(run, user, front_end.into(), place.wait);
                 }
             } else {
                 self.estimates.leaves(user);

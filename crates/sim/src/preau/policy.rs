@@ -39,6 +39,8 @@ impl Policy for Preau {
     }
 
     fn ended(&mut self, run: &mut Run<'_>, user: u32) {
+        #[cfg(test)]
+        (self.estimates.first.ended_s).push(super::Coordinator::cluster_s(run.now));
         self.leave(run, user);
     }
 
