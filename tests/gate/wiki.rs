@@ -1,4 +1,5 @@
-//! Debian's DokuWiki behind gates or with a connector, in Chromium. The steps are in `tests/browser`.
+//! Debian's DokuWiki behind gates or with a connector, in Chromium. The steps are in
+//! `tests/browser`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

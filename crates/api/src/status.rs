@@ -2,7 +2,8 @@
 //!
 //! Each error has a gRPC status code and a stable reason that programs can rely on. The reason and its metadata
 //! are sent as `google.rpc.ErrorInfo`, the field of an invalid request as `google.rpc.BadRequest`, and a retry
-//! delay as `google.rpc.RetryInfo`. Many libraries can't read these, so the reason is also a trailer.
+//! delay as `google.rpc.RetryInfo`. Many libraries can't read these, so the reason is also a
+//! trailer.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -63,7 +63,8 @@ impl FrontEnd {
         self.queue.arrive(clock::now(), class)
     }
 
-    /// Like [`FrontEnd::arrive`], for a user with a key. A user who is here already keeps their place.
+    /// Like [`FrontEnd::arrive`], for a user with a key. A user who is here already keeps their
+    /// place.
     ///
     /// # Errors
     /// If the front-end accepts no users now, or the pool's rules have no such class.

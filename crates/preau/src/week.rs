@@ -1,4 +1,4 @@
-//! What a pool's calendar does in each region during seven days, in local time.
+//! The changes of a pool's calendar in each region during seven days, in local time.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub struct RegionsWeek {
 /// One local day.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Day {
-    /// As in `2027-04-06`.
+    /// Local date, as in `2027-04-06`.
     pub date: String,
     #[serde(skip)]
     weekday: String,
@@ -41,7 +41,7 @@ pub struct Change {
     pub unix_s: i64,
     /// Local time, as in `08:45`.
     pub time: String,
-    /// As in a budget file.
+    /// The name that it has in a budget file.
     pub action: &'static str,
     /// Null for all users.
     pub class: Option<String>,

@@ -14,7 +14,8 @@ impl Admission {
         front_end.take_pass(code, user.pass.as_deref())
     }
 
-    /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as it is.
+    /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as
+    /// it is.
     pub(super) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
         let proof = user.pass.as_ref();
         let pass = proof.and_then(|proof| front_end.pass_class(proof));

@@ -258,7 +258,8 @@ async fn invalid_requests_of_operators_change_nothing() {
             invalid,
             "changes[0].change: nothing given, expected one of set_pool, remove_pool, set_region, \
              remove_region, set_rules, set_mode, set_capacity, set_zone, set_reserve, set_calendar, set_access, \
-             remove_access, recover_pool, set_portal, set_pass, remove_pass, set_option and set_term"
+             remove_access, recover_pool, set_portal, set_pass, remove_pass, set_option and \
+             set_term"
                 .into(),
         ),
         (

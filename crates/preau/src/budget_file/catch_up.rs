@@ -17,7 +17,7 @@ use crate::output::pools::mode_name;
 /// A region and a class. Either can be empty.
 type Place<'a> = (&'a str, &'a str);
 
-/// What the calendar of one pool would have changed by now.
+/// Changes that the calendar of one pool would have made by now.
 #[derive(Debug, Default)]
 pub struct CatchUp {
     pub pool: String,

@@ -80,7 +80,8 @@ fn days_off(schools: &Schools, regions: &[&str], any: bool) -> Result<DaysOff, S
         let off = schools.of(other)?;
         if !any && off.periods != all.periods {
             return Err(format!(
-                "regions {first:?} and {other:?} have different holidays; add for_each_region = true"
+                "regions {first:?} and {other:?} have different holidays; \
+                 add for_each_region = true"
             ));
         }
         all.periods = periods::common(&all.periods, &off.periods);

@@ -27,7 +27,7 @@ pub struct Diff {
     changes: Vec<Step>,
     /// Items that the file does not name, and that stay.
     left_alone: Vec<Item>,
-    /// What the calendars would have done by now. It follows all other changes.
+    /// Changes that the calendars would have made by now. They follow all other changes.
     #[serde(skip)]
     pub late: Vec<Change>,
 }

@@ -1,4 +1,4 @@
-//! What a budget file leads to at a given time, without a cluster.
+//! The state that a budget file leads to at a given time, without a cluster.
 
 use api::v1;
 use jiff::Timestamp;

@@ -12,10 +12,10 @@ use crate::toml_file::TomlTable;
 const FIELD: &str = "school_calendar";
 /// Most different files that one pool and its regions name.
 const MAX_FILES: usize = 64;
-/// No school goes on for so many days without holidays.
+/// Most days between two holidays.
 const LONGEST_TERM: Day = 90;
 
-/// What a pool or region says about its school calendar.
+/// The settings of a pool or region for its school calendar.
 #[derive(Debug, Clone, Default)]
 pub struct School {
     files: Vec<String>,
@@ -98,7 +98,7 @@ impl Schools {
     }
 }
 
-/// A file, and what it has for each place that was asked for.
+/// A file, with a cache of the days off by place.
 struct File {
     holidays: Holidays,
     by_place: BTreeMap<String, Option<DaysOff>>,

@@ -75,7 +75,7 @@ struct New {
     /// Make a certificate for a node.
     #[arg(long, requires = "hosts")]
     node: bool,
-    /// Host name or IP address at which others reach the node, or a gate's session API. Repeat for each.
+    /// Host name or IP address of the node, or of a gate's session API. Repeat for each.
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     /// Name that the certificates of this cluster's nodes share: `tls.peer_name` in their settings.

@@ -60,7 +60,7 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
     }
 }
 
-/// Joins each line with those that continue it, and numbers them.
+/// Joins folded lines, and numbers them.
 fn unfolded(text: &str) -> Vec<(usize, String)> {
     let mut lines: Vec<(usize, String)> = Vec::new();
     let end = if text.contains('\n') { '\n' } else { '\r' };

@@ -46,7 +46,7 @@ pub struct Holidays {
     rows: Vec<Row>,
     /// The first days of school years, which end summers.
     returns: Vec<Row>,
-    /// What was left out or assumed.
+    /// Notes on omitted rows and assumed dates.
     pub notes: BTreeSet<String>,
 }
 

@@ -101,7 +101,7 @@ impl Columns {
             .filter(|&at| !cell(Some(at)).is_empty())
             .map(read)
             .transpose()?;
-        // The second date is the morning on which school resumes. That is never a Saturday: the
+        // The second date is the morning on which school resumes. A Saturday is off: the
         // bridge of Ascension ends with one.
         let is_saturday = |day| date_of(day).is_some_and(|it| it.weekday() == Weekday::Saturday);
         let last = match back {
@@ -122,7 +122,7 @@ impl Columns {
 }
 
 /// Reads a date. With a time, it is a midnight in France, which exports write in any time zone and
-/// spreadsheets without one: the nearest midnight is meant.
+/// spreadsheets without one: the nearest midnight counts.
 fn day(text: &str) -> Result<Day, String> {
     let at = date::moment(text, &TimeZone::UTC).map_err(|cure| match text.parse::<f64>() {
         Ok(_) => "; format the column as dates before you save it".to_owned(),

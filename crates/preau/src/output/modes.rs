@@ -2,7 +2,7 @@
 
 use api::v1;
 
-/// A mode in a pool, and whom it concerns.
+/// A mode in a pool, with its region and class.
 #[derive(Debug, Clone, Copy)]
 pub struct Place<'a> {
     /// Empty for the whole pool.
@@ -34,7 +34,7 @@ pub fn modes(pool: &v1::Pool) -> Vec<Place<'_>> {
     places
 }
 
-/// Returns the mode of a pool, region or class, with its reason. `None` if the region or the class does not exist.
+/// Returns the mode of a pool, region or class that exists, with its reason.
 pub fn mode_of<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<(v1::Mode, &'a str)> {
     let modes = modes(pool);
     let find = |class: &str| {

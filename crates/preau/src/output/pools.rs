@@ -166,7 +166,7 @@ pub struct CalendarEntry {
     pub next_unix_s: Option<i64>,
     /// The next occurrence in the entry's time zone.
     pub next: Option<String>,
-    /// For an entry on school days: the last date whose holidays are known.
+    /// For an entry on school days: the last date of the school calendar.
     pub holidays_known_until: Option<String>,
     #[serde(skip)]
     pub message: v1::CalendarEntry,

@@ -120,7 +120,7 @@ fn parents_are_closed_only_where_pupils_are_in_class() {
         ["bretagne", "corse", "occitanie"]
     );
     assert_eq!(closed(&budget, "2026-03-31T19:00:00Z"), ["guadeloupe"]);
-    // What the last school day has closed stays closed through the holidays.
+    // The last school day's closing lasts through the holidays.
     let at_night = budget.replace("'7h30'", "'19h00'");
     assert_eq!(closed(&at_night, "2026-08-15T13:00:00Z").len(), 5);
     assert_eq!(

@@ -36,9 +36,9 @@ pub(crate) enum Value {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Override {
-    /// What the operator has set.
+    /// The operator's value.
     pub own: Value,
-    /// What would be in force without it.
+    /// The value without the override.
     pub usual: Value,
     /// Seconds since 1970 (UTC).
     pub until_s: Option<i64>,

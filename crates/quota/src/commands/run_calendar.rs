@@ -75,7 +75,7 @@ impl State {
 }
 
 impl Pool {
-    /// Makes the change of an entry. That of a region or class that was removed does nothing.
+    /// Makes the change of an entry. It does nothing if its region or class is gone.
     fn run(&mut self, entry: &CalendarEntry, now_s: u32) -> Option<()> {
         if let Action::SetCapacity(slots) = entry.action {
             match self.overrides.get_mut(&Key::Capacity) {

@@ -11,7 +11,7 @@ use crate::messages::reply::Outcome;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 
-/// What a holder says about its runs with lower epochs.
+/// A holder's word on its runs with lower epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EarlierRuns {
     MayGoOn,

@@ -1,4 +1,4 @@
-//! What an operator sets in an emergency holds against the calendar, and can be taken back.
+//! Overrides hold against the calendar, and an operator can take them back.
 
 use proptest::prelude::*;
 use quota::{

@@ -26,7 +26,7 @@ const CASES: [&str; 3] = [
 /// The requests of the last two cases, in Lua. A user is released 500 users later.
 const REQUESTS: [&str; 2] = [
     "for n = 1, 10000 do add('Acquire', 'in-' .. n) end",
-    "for n = 0, 9999 do add('Acquire', 'new-' .. n) add('Release', 'new-' .. (n - 500) % 10000) end",
+    "for n = 0, 9999 do add('Acquire', 'new' .. n) add('Release', 'new' .. (n - 500) % 10000) end",
 ];
 
 /// Runs the benchmark.
@@ -50,11 +50,12 @@ async fn measure(
     let mut cluster = start_cluster(environment, dir.path(), SLOTS, DEFAULT_TTL_MS / 1_000).await?;
     let (nodes, secret) = (cluster.children.addresses(), dir.path().join("secret"));
     write(&secret, SECRET)?;
+    // An upstream on plain HTTP gives the cookie the name that the users send. It gets no request.
     let settings = format!(
-        "session_api = {{ listen = 'API', portals = [{{ name = 'a', secret = {secret:?} }}] }}"
+        "upstream = 'http://127.0.0.1:9'\n\
+         session_api = {{ listen = 'API', portals = [{{ name = 'a', secret = {secret:?} }}] }}"
     );
     let gates = Gates::start((&environment.preau, dir.path()), &nodes, count, &settings).await?;
-    let mut user = seat(&gates.addresses, 1).await?.remove(0);
     let api = format!("http://{}", gates.apis[0]);
     let scripts = [script(dir.path(), 0)?, script(dir.path(), 1)?];
     // The lease has to grow first.
@@ -62,6 +63,7 @@ async fn measure(
         wrk(&api, script, Duration::from_secs(8))?;
     }
     tokio::time::sleep(CALM).await;
+    let mut user = seat(&gates.addresses, 1).await?.remove(0);
 
     let (mut rates, first) = (
         vec![Vec::new(); CASES.len()],

@@ -12,7 +12,7 @@ use crate::output::thousands;
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
-    /// Let at most so many users in, within the usual capacity. For a region, `all` ignores its portal's health.
+    /// Most users at once, within the usual capacity. `all` ignores a slow portal in a region.
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots, conflicts_with = "class")]
     slots: Option<u64>,
     /// Let everyone in: no capacity, ceiling, closing hours or longest session.
@@ -119,7 +119,7 @@ fn everyone(pool: &v1::Pool, name: &str) -> Vec<Change> {
         pool: name.into(),
         rules: Some(rules),
     }));
-    // What the calendar could close later is held open too.
+    // Places that the calendar could close later stay open too.
     let entries = pool.calendar.iter().filter_map(|it| it.entry.as_ref());
     let shut = modes(pool)
         .into_iter()

@@ -110,7 +110,7 @@ fn changed(mut before: Vec<Change>, after: Vec<Change>, change: &Change) -> Audi
     let mut after = match after.into_iter().next() {
         // This one has the defaults of a new pool.
         Some(pool @ Change::SetPool(_)) => pool,
-        // An override can keep another value in force than the one that was asked for.
+        // An override can keep another value in force than the request's.
         Some(mode @ Change::SetMode { .. }) => mode,
         _ => change.clone(),
     };

@@ -24,7 +24,7 @@ pub struct Dates {
     /// The first and last days of at most [`MAX_EXCEPTIONS`] periods that are left out. They are
     /// sorted, and don't overlap.
     pub except: Vec<(Day, Day)>,
-    /// If the exceptions are holidays: the last day whose holidays are known. The entry goes on
+    /// If the exceptions are holidays: the last day of the school calendar. The entry goes on
     /// after it, because a portal that stays closed on a school day is the greater harm.
     pub known_until: Option<Day>,
 }

@@ -92,7 +92,7 @@ export const texts = (f) => {
     ],
     school_calendar_ends: ({ last_day: day }) => [
       `Le calendrier scolaire s’arrête au ${f.date(day)}`,
-      'Ensuite, tous les jours de semaine comptent comme jours de classe. Ajoutez l’année suivante.',
+      'Ensuite, tout jour de semaine compte comme jour de classe. Ajoutez l’année suivante.',
     ],
     certificate_expires: ({ node, days }) => [
       days < 0
@@ -202,7 +202,8 @@ export const texts = (f) => {
     inZone: (names, zone) => `${names} (fuseau ${zone})`,
     noChange: 'aucun changement',
     weekActions: {
-      open: 'ouverture', close: 'fermeture', pause: 'pause', resume: 'reprise', capacity: 'capacité',
+      open: 'ouverture', close: 'fermeture', pause: 'pause', resume: 'reprise',
+      capacity: 'capacité',
     },
     byCalendar: 'calendrier',
     next: (time, what) => `À ${time}, ${what}.`,
