@@ -110,6 +110,8 @@ async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
     let file = cluster.file("budget.toml");
     std::fs::write(&file, budget).unwrap();
     cluster.run(&["apply", "-f", file.to_str().unwrap()]);
+    // The night has begun, and new hours are in force at once.
+    cluster.run(&["pool", "open", "ent"]);
     for (is_ahead, mode) in [(true, "closed"), (false, "open")] {
         switch(&cluster, "MONTH_AHEAD", is_ahead);
         eventually(mode, || async {
