@@ -1,6 +1,7 @@
 """Prints the names of the tests that `cargo test` leaves out because they are long.
 
-Usage: long_tests.py computing|waiting. The first kind can run at any priority.
+Usage: long_tests.py computing|isolated|cluster|waiting. The first kind can run at any priority.
+The second shares no port or file with the third, and runs beside it. The last is the rest.
 
 They carry `#[ignore = "long: …"]`. Tests that are ignored for another reason are not listed: some are processes that
 other tests start, and some need a special build or a quarter of an hour.
@@ -12,13 +13,21 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 LONG = re.compile(r'#\[ignore = "long: [^"]*"\]\s*(?:#\[[^\n]*\]\s*)*(?:async )?fn (\w+)')
-COMPUTING = [ROOT / "crates/sim", ROOT / "tests/model", ROOT / "tests/simulation"]
+KINDS = {
+    "computing": ["crates/sim", "tests/model", "tests/simulation"],
+    "isolated": ["tests/chaos", "crates/preau/tests/book"],
+    "cluster": ["tests/cluster"],
+}
+
+
+def kind(file):
+    has = (name for name, dirs in KINDS.items() if any(file.is_relative_to(ROOT / d) for d in dirs))
+    return next(has, "waiting")
 
 
 def main():
-    wanted = {"computing": True, "waiting": False}[sys.argv[1]]
     files = [*ROOT.glob("crates/**/*.rs"), *ROOT.glob("tests/**/*.rs")]
-    files = [file for file in files if any(map(file.is_relative_to, COMPUTING)) == wanted]
+    files = [file for file in files if kind(file) == sys.argv[1]]
     sources = [file.read_text("utf-8") for file in files]
     found = sorted(name for source in sources for name in LONG.findall(source))
     marked = sum(source.count('#[ignore = "long: ') for source in sources)
