@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::connect::{Connection, Connector};
 use api::status::{self, Reason};
 use api::v1;
-use quota::{Command, NEWEST_VERSION, Refusal, Reply, State};
+use quota::{Change, Command, Mode, NEWEST_VERSION, Refusal, Reply, State};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -149,10 +149,20 @@ impl Context {
     }
 
     /// Refuses a command that some member could not read. A new cluster may be about to raise its
-    /// version, and a backup may need that too.
+    /// version. A backup may need that too, and only then is a pause an override.
     async fn check_version(&self, command: &Command) -> Result<(), Status> {
+        let is_pause = |it: &Change| {
+            matches!(
+                it,
+                Change::SetMode {
+                    mode: Mode::Paused,
+                    ..
+                }
+            )
+        };
         let needed = match command {
             Command::Restore(restore) if restore.is_last => NEWEST_VERSION,
+            Command::Configure(it) if it.changes.iter().any(is_pause) => NEWEST_VERSION,
             command => command.version(),
         };
         if self.replica.with_state(State::version) < needed {
