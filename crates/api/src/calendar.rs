@@ -2,7 +2,7 @@
 
 use quota::{Action, CalendarEntry, Dates, Refusal, When};
 
-use crate::convert::non_empty;
+use crate::names::non_empty;
 use crate::status::invalid;
 use crate::v1;
 

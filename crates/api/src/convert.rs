@@ -8,20 +8,10 @@ use quota::{
 };
 use tonic::Status;
 
+use crate::names::{class_name, non_empty};
 use crate::queue::class_modes;
 use crate::status::Reason;
 use crate::v1;
-
-/// Returns the name of the class at this position in the rules.
-pub(crate) fn class_name(rules: &Rules, class: u8) -> String {
-    let class = rules.classes.get(usize::from(class));
-    class.map(|class| class.name.clone()).unwrap_or_default()
-}
-
-/// Converts a text field of a message. An empty one counts as missing.
-pub(crate) fn non_empty(text: String) -> Option<String> {
-    Some(text).filter(|text| !text.is_empty())
-}
 
 impl From<v1::LeaseRequest> for Take {
     fn from(request: v1::LeaseRequest) -> Self {

@@ -9,6 +9,7 @@ pub mod connect;
 mod connection;
 mod convert;
 mod gate;
+mod names;
 mod option;
 mod pass;
 mod queue;

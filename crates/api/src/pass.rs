@@ -3,7 +3,7 @@
 use quota::limits::MAX_PASSES;
 use quota::{Pass, PassCount, PassStatus, Refusal};
 
-use crate::convert::non_empty;
+use crate::names::non_empty;
 use crate::status::invalid;
 use crate::v1;
 

@@ -8,7 +8,7 @@ use quota::{
 };
 
 use crate::calendar::entry;
-use crate::convert::non_empty;
+use crate::names::non_empty;
 use crate::queue::{mode, rules};
 use crate::status::invalid;
 use crate::v1;
@@ -317,5 +317,20 @@ impl v1::Override {
     /// Returns the change that ends the override, if this release knows it.
     pub fn change(&self) -> Option<&v1::change::Change> {
         self.usual.as_ref()?.change.as_ref()
+    }
+}
+
+impl v1::Pool {
+    /// Returns the mode behind an operator's override, and when it comes back, in seconds since
+    /// 1970. An empty region stands for the whole pool, and an empty class for all users.
+    pub fn usual_mode(&self, region: &str, class: &str) -> Option<(&v1::SetMode, Option<i64>)> {
+        self.overrides.iter().find_map(|it| match it.change()? {
+            v1::change::Change::SetMode(usual)
+                if usual.region == region && usual.class == class =>
+            {
+                Some((usual, it.until_unix_s))
+            }
+            _ => None,
+        })
     }
 }

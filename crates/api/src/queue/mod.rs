@@ -13,7 +13,7 @@ use quota::{
     Rules, SessionRules, Step, TokenClaim,
 };
 
-use crate::convert::class_name;
+use crate::names::class_name;
 use crate::pass;
 use crate::status::invalid;
 use crate::v1;

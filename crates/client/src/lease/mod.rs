@@ -6,6 +6,7 @@
 mod admitter;
 mod file;
 mod keeper;
+mod known;
 mod queue_reports;
 mod requests;
 mod sizing;
@@ -18,8 +19,9 @@ pub use file::{LeaseFile, LeaseFileError};
 #[cfg(test)]
 pub use keeper::SavedLease;
 pub use keeper::{Keeper, Settings, usable};
+pub use known::Known;
 pub use queue_reports::{request, response};
 pub use requests::{Answer, Refused, Request, Tag};
 pub use status::Status;
 pub use task::{POLL_EVERY, Running, SharedAdmitter, Task};
-pub use wire::{Known, Names, granted, refused};
+pub use wire::{Names, granted, refused};

@@ -7,7 +7,7 @@ use quota::{
     QueueReport, RegionForecast, Step,
 };
 
-use super::wire::Known;
+use super::known::Known;
 use crate::seats::MAX_SEATS;
 use crate::shared_queue::KnownRules;
 

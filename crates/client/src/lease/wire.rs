@@ -10,6 +10,7 @@ use api::v1::restart_service_client::RestartServiceClient;
 use quota::{Directory, GateReport, Grant, LeaseId};
 use tonic::{Code, Status};
 
+use super::known::Known;
 use super::queue_reports;
 use super::requests::{Answer, Refused, Request};
 use crate::nodes::{self, Nodes};
@@ -21,19 +22,6 @@ pub struct Names {
     pub pool: String,
     pub region: String,
     pub holder: String,
-}
-
-/// What the front-end knows already. Answers leave it out.
-#[derive(Debug, Default)]
-pub struct Known {
-    /// The pool's rules and passes.
-    pub rules: KnownRules,
-    /// When the region's newest forecast was made, in seconds of cluster time; 0 for none.
-    pub forecast_s: u32,
-    /// A gate's addition to its renewals.
-    pub gate: Option<GateReport>,
-    /// Whether the holder's earlier runs have stopped for certain.
-    pub takes_over: bool,
 }
 
 /// Outcome of a request.

@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status};
 
 use super::call_counts::CallCounts;
 use super::forward::{self, Forwarder};
-use super::permissions::Permissions;
+use super::standing::Permissions;
 use crate::access::{Caller, RequestLimiter};
 use crate::config::Config;
 use crate::forecasts::Forecasts;

@@ -13,6 +13,7 @@ mod maintenance;
 mod paging;
 mod permissions;
 mod restart;
+mod standing;
 
 pub(crate) use budget::Budget;
 pub(crate) use call_counts::{CallCounts, CountedCall};

@@ -11,6 +11,7 @@ mod life_table;
 mod modes;
 mod outlook;
 mod region;
+mod step;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

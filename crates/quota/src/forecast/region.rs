@@ -11,7 +11,7 @@ use crate::admission::sessions::WINDOW_S;
 use crate::budget::mode::Modes;
 use crate::budget::region::Region;
 use crate::forecast::life_table::{self, HANDOVER_S, LifeTable};
-use crate::forecast::outlook::{Chances, PARTS, RATE_S, Step, parts, whole};
+use crate::forecast::step::{Chances, PARTS, RATE_S, Step, parts, whole};
 use crate::messages::queue_report::Bucket;
 use crate::messages::settings::rules::{ClassPriority, Rules};
 use crate::messages::time::ClusterTime;

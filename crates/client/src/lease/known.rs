@@ -1,0 +1,18 @@
+//! What a request says besides the keeper's wishes.
+
+use quota::GateReport;
+
+use crate::shared_queue::KnownRules;
+
+/// What the front-end knows already. Answers leave it out.
+#[derive(Debug, Default)]
+pub struct Known {
+    /// The pool's rules and passes.
+    pub rules: KnownRules,
+    /// When the region's newest forecast was made, in seconds of cluster time; 0 for none.
+    pub forecast_s: u32,
+    /// A gate's addition to its renewals.
+    pub gate: Option<GateReport>,
+    /// Whether the holder's earlier runs have stopped for certain.
+    pub takes_over: bool,
+}
