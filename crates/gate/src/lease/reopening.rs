@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::calendar_entry::Action;
-use api::v1::change::Change;
 use client::Nodes;
 use client::queue::Modes;
 use quota::Mode;
@@ -156,16 +155,11 @@ fn opening(pool: &v1::Pool, place: Place<'_>, mode: v1::Mode) -> Option<i64> {
         let ending = entries.clone().filter(|(action, _)| ends(mode, action));
         ending.filter_map(|(_, next_s)| next_s).min()
     };
-    let overridden = pool.overrides.iter().find_map(|it| match it.change()? {
-        Change::SetMode(usual) if (usual.region.as_str(), usual.class.as_str()) == place => {
-            Some((usual.mode(), it.until_unix_s))
-        }
-        _ => None,
-    });
     let has_own_pauses = entries
         .clone()
         .any(|(action, _)| matches!(action, Action::Pause(_)));
-    match overridden {
+    let overridden = pool.usual_mode(place.0, place.1);
+    match overridden.map(|(usual, until_s)| (usual.mode(), until_s)) {
         Some((usual, Some(until_s))) if is_open(usual) => Some(until_s),
         Some((usual, Some(until_s))) => Some(by_calendar(usual)?.max(until_s)),
         // The calendar only ends its own pause, and not the operator's.
@@ -243,7 +237,7 @@ mod tests {
                 mode: usual.into(),
                 ..v1::SetMode::default()
             };
-            let usual = Some(Change::SetMode(usual).into());
+            let usual = Some(v1::change::Change::SetMode(usual).into());
             let pool = v1::Pool {
                 calendar: vec![
                     entry(

@@ -52,26 +52,38 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
 /// Returns the capacities that a pool's calendar will set next, each with the seconds until then, in the order of the times. The
 /// leader may be about to set the first one.
 pub(crate) fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
-    let mut next = Vec::new();
     let mut overrides = state.overrides(pool).into_iter();
     if overrides.any(|it| matches!(it.usual, Change::SetCapacity { .. })) {
         return Vec::new();
     }
-    for entry in state.calendar(pool) {
-        let Action::SetCapacity(capacity) = entry.scheduled.entry.action else {
-            continue;
-        };
-        let Some(rule) = rule(&entry) else {
-            continue;
-        };
-        let due = rule.due(Some(entry.scheduled.after_s()), now_s);
-        let times = due.into_iter().chain(rule.next(now_s));
-        next.extend(times.map(|at_s| (at_s, capacity)));
+    upcoming(state, pool, now_s, |entry| match entry.action {
+        Action::SetCapacity(capacity) => Some(capacity),
+        _ => None,
+    })
+}
+
+/// Returns what `pick` takes from a pool's entries, for each due or next occurrence, with the
+/// seconds until then.
+fn upcoming<T: Clone>(
+    state: &State,
+    pool: &str,
+    now_s: i64,
+    pick: impl Fn(&CalendarEntry) -> Option<T>,
+) -> Vec<(u32, T)> {
+    let mut next = Vec::new();
+    for view in state.calendar(pool) {
+        if let Some(picked) = pick(&view.scheduled.entry)
+            && let Some(rule) = rule(&view)
+        {
+            let due = rule.due(Some(view.scheduled.after_s()), now_s);
+            let times = due.into_iter().chain(rule.next(now_s));
+            next.extend(times.map(|at_s| (at_s, picked.clone())));
+        }
     }
     next.sort_by_key(|(at_s, _)| *at_s);
     let in_s = |at_s: i64| u32::try_from(at_s.max(now_s) - now_s).ok();
     next.into_iter()
-        .filter_map(|(at_s, capacity)| Some((in_s(at_s)?, capacity)))
+        .filter_map(|(at_s, picked)| Some((in_s(at_s)?, picked)))
         .collect()
 }
 
@@ -98,25 +110,15 @@ pub(crate) fn entry_status(entry: &EntryView<'_>, now_s: i64) -> v1::CalendarSta
 /// Returns the openings, closures and pauses that a pool's calendar will apply next, each with the
 /// seconds until then, in the order of the times. The leader may be about to apply the first ones.
 pub(crate) fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
-    let (mut next, overrides) = (Vec::new(), state.overrides(pool));
-    for view in state.calendar(pool) {
-        let entry = &view.scheduled.entry;
+    let overrides = state.overrides(pool);
+    upcoming(state, pool, now_s, |entry| {
         let is_overridden = overrides.iter().any(|it| {
             matches!(&it.usual, Change::SetMode { region, class, .. }
                 if (region, class) == (&entry.region, &entry.class))
         });
         let is_mode = !matches!(entry.action, Action::SetCapacity(_));
-        if let Some(rule) = rule(&view).filter(|_| is_mode && !is_overridden) {
-            let due = rule.due(Some(view.scheduled.after_s()), now_s);
-            let times = due.into_iter().chain(rule.next(now_s));
-            next.extend(times.map(|at_s| (at_s, entry.clone())));
-        }
-    }
-    next.sort_by_key(|(at_s, _)| *at_s);
-    let in_s = |at_s: i64| u32::try_from(at_s.max(now_s) - now_s).ok();
-    next.into_iter()
-        .filter_map(|(at_s, entry)| Some((in_s(at_s)?, entry)))
-        .collect()
+        (is_mode && !is_overridden).then(|| entry.clone())
+    })
 }
 
 /// Returns the name of the entry's time zone: its own, its region's, or the default.

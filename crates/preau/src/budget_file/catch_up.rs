@@ -11,7 +11,7 @@ use quota::{Mode, State, Term};
 use super::budget::Budget;
 use super::pool::Pool;
 use super::values::{Values, number, text};
-use crate::output::modes::{mode_of, place_text, usual_mode};
+use crate::output::modes::{mode_of, place_text};
 use crate::output::pools::mode_name;
 
 /// A region and a class. Either can be empty.
@@ -100,7 +100,9 @@ impl CatchUp {
     ) -> Option<()> {
         let (mode, reason) = planned_mode(plan, &self.pool, at)?;
         let mode = v1::Mode::from(mode);
-        let usual = usual_mode(now, at.0, at.1).map(|(it, _)| (it.mode(), it.reason.as_str()));
+        let usual = now
+            .usual_mode(at.0, at.1)
+            .map(|(it, _)| (it.mode(), it.reason.as_str()));
         let (from, why) = usual
             .or(mode_of(now, at.0, at.1))
             .unwrap_or((v1::Mode::Open, ""));

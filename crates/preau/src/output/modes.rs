@@ -62,17 +62,3 @@ pub fn place_text(pool: &str, region: &str, class: &str) -> String {
         region => format!("{class}region {region:?} of pool {pool:?}"),
     }
 }
-
-/// Returns the mode behind an operator's override of this place, and when it comes back.
-pub fn usual_mode<'a>(
-    pool: &'a v1::Pool,
-    region: &str,
-    class: &str,
-) -> Option<(&'a v1::SetMode, Option<i64>)> {
-    pool.overrides.iter().find_map(|it| match it.change()? {
-        v1::change::Change::SetMode(usual) if usual.region == region && usual.class == class => {
-            Some((usual, it.until_unix_s))
-        }
-        _ => None,
-    })
-}

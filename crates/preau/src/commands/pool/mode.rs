@@ -10,7 +10,7 @@ use crate::cluster::{self, Names};
 use crate::failure::Failure;
 use crate::flag_values::{TypedTime, parse_end};
 use crate::output::Output;
-use crate::output::modes::{mode_of, modes, place_text, usual_mode};
+use crate::output::modes::{mode_of, modes, place_text};
 use crate::output::pools::mode_name;
 use crate::output::time::zoned_text;
 
@@ -131,7 +131,7 @@ impl Args {
     fn is_set(&self, pool: &v1::Pool, mode: v1::Mode) -> bool {
         let region = self.region.as_deref().unwrap_or_default();
         let class = self.class.as_deref().unwrap_or_default();
-        let term = usual_mode(pool, region, class).map(|(_, until_s)| until_s);
+        let term = pool.usual_mode(region, class).map(|(_, until_s)| until_s);
         let mut entries = pool.calendar.iter().filter_map(|it| it.entry.as_ref());
         let may_be_calendars = mode == v1::Mode::Paused
             && entries.any(|it| it.region == region && it.class == class && is_pause(it));
@@ -196,7 +196,7 @@ fn is_pause(entry: &v1::CalendarEntry) -> bool {
 /// Returns the usual mode of a place that an operator has paused, drained or frozen.
 fn behind_stop<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<&'a v1::SetMode> {
     let (now, _) = mode_of(pool, region, class)?;
-    let usual = usual_mode(pool, region, class)?.0;
+    let usual = pool.usual_mode(region, class)?.0;
     (![v1::Mode::Open, v1::Mode::Closed].contains(&now)).then_some(usual)
 }
 

@@ -28,8 +28,8 @@ pub struct Args {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
-    let name = cluster.pool_name(&args.name, false).await?;
     let names = cluster.names(false).await?;
+    let name = names.pool(&args.name);
     let region = args.region.as_ref().map(|it| names.region(&name, it));
     let mut of_pool = false;
     let decide = |pool: Option<&v1::Pool>| {

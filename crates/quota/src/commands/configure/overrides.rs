@@ -3,9 +3,8 @@
 use crate::budget::overrides::{Key, Override, Value};
 use crate::commands::configure::draft::{Draft, PoolDraft};
 use crate::messages::refusal::Refusal;
-use crate::messages::settings::change::{Change, SetPool, SetRegion, Term};
-use crate::messages::settings::portal::PortalSettings;
-use crate::messages::settings::rules::{Mode, Rules};
+use crate::messages::settings::change::{Change, SetPool, Term};
+use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
 impl Draft {
@@ -128,7 +127,6 @@ fn with_value(mut change: Change, value: Value) -> Change {
 impl PoolDraft {
     /// Returns the change that sets a setting to what it is. `None` if its region or class is gone.
     fn setting(&self, pool: &str, key: &Key) -> Option<Change> {
-        let pool = pool.to_owned();
         Some(match key {
             Key::Mode { region, class } => {
                 class
@@ -139,34 +137,15 @@ impl PoolDraft {
                     None => &self.modes,
                     Some(region) => &self.regions.get(region)?.modes,
                 };
-                super::settings::mode(&pool, region.as_deref(), class.as_deref(), modes)
+                super::settings::mode(pool, region.as_deref(), class.as_deref(), modes)
             }
             Key::Capacity => Change::SetCapacity {
-                pool,
+                pool: pool.into(),
                 capacity: self.capacity,
             },
-            Key::Ceiling { region: name } => {
-                let region = self.regions.get(name)?;
-                Change::SetRegion(SetRegion {
-                    pool,
-                    name: name.clone(),
-                    nominal: region.nominal,
-                    ceiling: region.ceiling,
-                    weight: region.weight,
-                })
-            }
-            Key::PortalSlots { region } => {
-                let portal: PortalSettings = self.regions.get(region)?.portal;
-                Change::SetPortal {
-                    pool,
-                    region: region.clone(),
-                    portal,
-                }
-            }
-            Key::Sessions => Change::SetRules {
-                pool,
-                rules: Rules::clone(&self.rules),
-            },
+            Key::Ceiling { region } => self.regions.get(region)?.terms(pool, region),
+            Key::PortalSlots { region } => self.regions.get(region)?.portal(pool, region),
+            Key::Sessions => self.rules(pool),
         })
     }
 

@@ -144,7 +144,7 @@ impl PoolDraft {
         })
     }
 
-    fn rules(&self, name: &str) -> Change {
+    pub(super) fn rules(&self, name: &str) -> Change {
         Change::SetRules {
             pool: name.into(),
             rules: self.rules.clone(),
@@ -178,7 +178,7 @@ impl PoolDraft {
 }
 
 impl RegionDraft {
-    fn terms(&self, pool: &str, name: &str) -> Change {
+    pub(super) fn terms(&self, pool: &str, name: &str) -> Change {
         Change::SetRegion(SetRegion {
             pool: pool.into(),
             name: name.into(),
@@ -196,7 +196,7 @@ impl RegionDraft {
         }
     }
 
-    fn portal(&self, pool: &str, name: &str) -> Change {
+    pub(super) fn portal(&self, pool: &str, name: &str) -> Change {
         Change::SetPortal {
             pool: pool.into(),
             region: name.into(),
