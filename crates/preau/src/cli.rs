@@ -2,17 +2,17 @@
 //!
 //! A command's own flags and help text are in the command's file.
 
+use admin::failure::Failure;
+use admin::output::Output;
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    access, apply, audit, backup, cert, doctor, holder, init, key, leader, lease, member, pass,
-    pool, region, restore, status, ticket, watch,
+    access, apply, audit, backup, cert, console, doctor, holder, init, key, leader, lease, member,
+    pass, pool, region, report, restore, status, ticket, watch,
 };
-use crate::failure::Failure;
 use crate::migrate;
-use crate::output::Output;
 use crate::serve::{config_check, recover};
-use crate::{bench, completion, console, dev, gate, plan, replay, report, run, serve};
+use crate::{bench, completion, dev, gate, plan, replay, run, serve};
 
 /// Share a budget of user sessions fairly between regions.
 #[derive(Debug, Parser)]

@@ -1,9 +1,8 @@
 //! `preau completion`: shell completion scripts.
 
+use admin::failure::Failure;
+use admin::output::print_line;
 use clap_complete::Shell;
-
-use crate::failure::Failure;
-use crate::output::print_line;
 
 /// Print a completion script for your shell.
 #[derive(Debug, clap::Args)]

@@ -2,48 +2,34 @@
 //!
 //! `cli.rs` lists the commands. The code of each is here:
 //!
-//! - `run`, `serve`, `gate`, `console`, `dev`, `bench`, `migrate` and `replay` have a folder of
-//!   that name; `config check` is in `serve/`.
-//! - `plan` and `completion` have a file of that name.
+//! - `run`, `serve`, `gate`, `dev`, `bench`, `plan`, `migrate` and `replay` have a folder of that
+//!   name; `config check` is in `serve/`.
+//! - `completion` has a file of that name.
 //! - Every other command is in `commands/`.
 //!
-//! The commands share `cluster/` (calls to a cluster), `budget_file/` (files of pools and regions), `output/` (tables
-//! and JSON) and `local/` (clusters on this machine). `diagnosis/` finds what is wrong with a
-//! cluster. `flag_values/` and `toml_file.rs` read what operators type. `words/` has the French and
-//! English that the console and the report share.
+//! `local/` starts clusters on this machine. The crates `admin`, `budget_file` and `preau_console`
+//! have the rest of what commands share.
 
 mod bench;
-mod budget_file;
 mod cli;
-mod cluster;
 mod commands;
 mod completion;
-mod console;
 mod dev;
-mod diagnosis;
-mod failure;
-mod flag_values;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
-mod holidays;
 mod local;
 mod log;
 mod migrate;
 mod open_files;
-mod output;
 mod plan;
 mod replay;
-mod report;
 mod run;
 mod serve;
 mod server;
 mod signals;
 #[doc(hidden)]
 pub mod test_support;
-mod toml_file;
-mod week;
-mod words;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;

@@ -1,8 +1,8 @@
 //! Start and signals of the processes `preau serve` and `preau gate`.
 
+use admin::failure::Failure;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::failure::Failure;
 use crate::log::Log;
 
 /// Starts the log, and returns what receives SIGHUP.

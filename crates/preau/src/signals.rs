@@ -1,8 +1,7 @@
 //! Messages between a service manager and its processes: "stop", by SIGTERM and SIGINT, and "I'm ready".
 
+use admin::failure::Failure;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::failure::Failure;
 
 /// Tells systemd that this process has started (`Type=notify`). Does nothing if another program started it.
 pub fn notify_ready() {

@@ -6,15 +6,15 @@
 use clap::CommandFactory as _;
 
 pub use crate::dev::simulate;
-pub use crate::failure::Failure;
 pub use crate::local::children::Children;
 pub use crate::local::leader::{Leader, Leaders};
 pub use crate::local::processes::Processes;
 pub use crate::local::{Home, Ports, free};
 pub use crate::open_files::make_room;
-pub use crate::output::{print_line, table, thousands};
 pub use crate::serve::settings::{DEFAULT_LISTEN, SETTINGS, Setting, Value};
 pub use crate::signals::Signals;
+pub use admin::failure::Failure;
+pub use admin::output::{print_line, table, thousands};
 
 /// Returns the description of the command line.
 pub fn command_line() -> clap::Command {

@@ -11,18 +11,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::Output;
 use api::v1;
 use api::v1::change::Change;
 use client::{Nodes, Options};
 use tokio::task::JoinSet;
 
-use crate::cluster;
-use crate::failure::Failure;
-use crate::flag_values::whole;
 use crate::local::children::Children;
 use crate::local::leader::Leaders;
 use crate::local::{Home, Ports};
-use crate::output::Output;
 use crate::signals::Signals;
 
 use holder::{End, Holder, Run};

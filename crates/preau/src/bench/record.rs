@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use admin::failure::Failure;
 use serde::Serialize;
 
 use super::calls::{Answer, Failed, Request};
 use super::stats::{code_name, micros};
-use crate::failure::Failure;
 
 /// File with requests and answers.
 #[derive(Debug)]

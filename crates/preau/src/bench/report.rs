@@ -2,12 +2,12 @@
 
 use std::io::{IsTerminal as _, Write as _};
 
+use admin::output::{table, thousands};
 use serde::Serialize;
 
 use super::holder::Run;
 use super::stats::Figures;
 use crate::local::leader::Leaders;
-use crate::output::{table, thousands};
 
 /// Results of a run.
 #[derive(Debug, Serialize)]

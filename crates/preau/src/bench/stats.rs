@@ -5,11 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use admin::failure::Failure;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use tonic::Code;
-
-use crate::failure::Failure;
 
 /// Longest latency that the histogram tells apart, in microseconds. Longer ones count as this one.
 const LONGEST_US: u64 = 600 * 1_000_000;

@@ -1,16 +1,15 @@
 //! `preau access`: who may do what.
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::{Output, note, table};
 use api::v1;
 use api::v1::AccessEntry;
 use api::v1::change::Change;
+use budget_file::access::{ROLES, parse_role, role_name};
 use clap::Subcommand;
 use input::name;
 use serde::Serialize;
-
-use crate::budget_file::access::{ROLES, parse_role, role_name};
-use crate::cluster;
-use crate::failure::Failure;
-use crate::output::{Output, note, table};
 
 /// Give roles to callers, take them away, and list them.
 ///

@@ -1,14 +1,13 @@
 //! `preau apply`: change pools, regions and roles to match a file.
 
+use admin::cluster::{self, Changed, Cluster, Names};
+use admin::failure::Failure;
+use admin::output::pool_tables::over_capacity_text;
+use admin::output::pools::OverCapacity;
+use admin::output::{Output, note, print_line, thousands};
+use budget_file::diff::Diff;
+use budget_file::{Budget, CatchUp};
 use serde::Serialize;
-
-use crate::budget_file::diff::Diff;
-use crate::budget_file::{Budget, CatchUp};
-use crate::cluster::{self, Changed, Cluster, Names};
-use crate::failure::Failure;
-use crate::output::pool_tables::over_capacity_text;
-use crate::output::pools::OverCapacity;
-use crate::output::{Output, note, print_line, thousands};
 
 /// Change pools, regions and roles to match a file.
 ///

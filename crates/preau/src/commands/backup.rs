@@ -4,15 +4,14 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use admin::cluster::{self, budget};
+use admin::failure::Failure;
+use admin::output::time::local_text;
+use admin::output::{Output, thousands};
 use api::v1;
 use quota::State;
 use serde::Serialize;
 use tempfile::NamedTempFile;
-
-use crate::cluster::{self, budget};
-use crate::failure::Failure;
-use crate::output::time::local_text;
-use crate::output::{Output, thousands};
 
 /// Write a backup of the budget and the access list to a file.
 ///

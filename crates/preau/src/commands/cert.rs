@@ -4,15 +4,14 @@ use std::fs::{DirBuilder, OpenOptions};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::Output;
 use clap::Subcommand;
 use node::DEFAULT_PEER_NAME;
 use serde::Serialize;
 use tls::CertificateDer;
 use tls::authority::{Authority, Subject};
-
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::Output;
 
 /// Create certificates for nodes, front-ends and operators.
 ///

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use admin::cluster::{self, budget, request_id};
+use admin::failure::Failure;
+use admin::output::{Output, row, table, thousands};
 use api::v1;
 use clap::Subcommand;
 use serde::Serialize;
 
 use super::lease::Filter;
-use crate::cluster::{self, budget, request_id};
-use crate::failure::Failure;
-use crate::output::{Output, row, table, thousands};
 
 /// List and remove holders, the front-ends that hold leases.
 #[derive(Debug, clap::Args)]

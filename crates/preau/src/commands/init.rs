@@ -1,12 +1,12 @@
 //! `preau init`: create a cluster.
 
+use admin::cluster::{self, host_port};
+use admin::failure::Failure;
+use admin::output::Output;
 use api::v1;
 use serde::Serialize;
 
 use super::member::Member;
-use crate::cluster::{self, host_port};
-use crate::failure::Failure;
-use crate::output::Output;
 
 /// Create a cluster from nodes that run and belong to none yet.
 ///

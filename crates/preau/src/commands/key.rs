@@ -1,11 +1,10 @@
 //! `preau key`: keys for signing tickets and seats.
 
+use admin::failure::Failure;
+use admin::output::Output;
 use clap::Subcommand;
 use client::keys::new_key;
 use serde::Serialize;
-
-use crate::failure::Failure;
-use crate::output::Output;
 
 /// Create keys that front-ends sign tickets and seats with.
 #[derive(Debug, clap::Args)]

@@ -1,13 +1,12 @@
 //! `preau leader`: which node leads.
 
+use admin::cluster::{self, cluster as service};
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::Output;
 use api::v1;
 use clap::Subcommand;
 use serde::Serialize;
-
-use crate::cluster::{self, cluster as service};
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::Output;
 
 /// Move leadership to another node.
 #[derive(Debug, clap::Args)]

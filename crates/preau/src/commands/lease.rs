@@ -2,16 +2,15 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use admin::cluster::{self, Cluster, lease};
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::{Output, table, thousands};
 use api::v1;
 use api::v1::restart_service_client::RestartServiceClient;
 use clap::Subcommand;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
-
-use crate::cluster::{self, Cluster, lease};
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::{Output, table, thousands};
 
 /// List, take, renew and return leases by hand.
 #[derive(Debug, clap::Args)]

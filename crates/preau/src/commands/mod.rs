@@ -1,10 +1,11 @@
-//! The operator's commands, one file for each. `preau pool`, `preau audit` and `preau doctor` have a folder.
+//! The operator's commands, one file for each. Large ones have a folder.
 
 pub mod access;
 pub mod apply;
 pub mod audit;
 pub mod backup;
 pub mod cert;
+pub mod console;
 pub mod doctor;
 pub mod holder;
 pub mod init;
@@ -15,6 +16,7 @@ pub mod member;
 pub mod pass;
 pub mod pool;
 pub mod region;
+pub mod report;
 pub mod restore;
 pub mod status;
 pub mod ticket;

@@ -1,17 +1,16 @@
 //! `preau pass`: codes that give a group its class without a login.
 
+use admin::cluster::{self, Names};
+use admin::failure::Failure;
+use admin::flag_values::{TypedTime, parse_end, whole};
+use admin::output::calendar::local_time;
+use admin::output::{Output, table, thousands};
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
 use client::tokens::PassCode;
 use quota::limits::MAX_PASS_USERS;
 use serde::Serialize;
-
-use crate::cluster::{self, Names};
-use crate::failure::Failure;
-use crate::flag_values::{TypedTime, parse_end, whole};
-use crate::output::calendar::local_time;
-use crate::output::{Output, table, thousands};
 
 /// Give a group of users a class without a login.
 ///

@@ -1,19 +1,18 @@
 //! `preau region`: the regions of a pool.
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::Output;
+use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
+use admin::output::pools::Pools;
 use api::v1;
 use api::v1::change::Change;
+use budget_file::portal::{FixedSlots, parse_slots};
 use clap::Subcommand;
 use quota::limits::{MAX_MIN_GATES, MAX_SLOTS, MAX_WEIGHT, SLOW_MS};
 
 use super::pool::read_pool;
-use crate::budget_file;
-use crate::budget_file::portal::{FixedSlots, parse_slots};
-use crate::cluster;
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::Output;
-use crate::output::pool_tables::{REGION_COLUMNS, regions_table};
-use crate::output::pools::Pools;
 
 /// List, show, set and remove the regions of a pool.
 #[derive(Debug, clap::Args)]

@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
+use admin::cluster::{self, Cluster, budget, request_id};
+use admin::failure::Failure;
+use admin::output::time::local_text;
+use admin::output::{Output, thousands};
 use api::v1;
 use quota::limits::{MAX_BACKUP_BYTES, MAX_RESTORE_PART_BYTES};
 
 use super::apply::RECOVERS;
 use super::backup::Content;
-use crate::cluster::{self, Cluster, budget, request_id};
-use crate::failure::Failure;
-use crate::output::time::local_text;
-use crate::output::{Output, thousands};
 
 /// Restore a backup on a new cluster, after the loss of all nodes' data.
 ///

@@ -1,13 +1,12 @@
 //! `preau status`: the state of every node, pool and region.
 
+use admin::cluster;
+use admin::diagnosis::{Finding, NO_CLUSTER, Node, Problem, Status, Survey, diagnose};
+use admin::failure::Failure;
+use admin::output::pool_tables::{pools_table, regions_table};
+use admin::output::pools::Pool;
+use admin::output::{Output, bytes, table, thousands};
 use serde::Serialize;
-
-use crate::cluster;
-use crate::diagnosis::{Finding, NO_CLUSTER, Node, Problem, Status, Survey, diagnose};
-use crate::failure::Failure;
-use crate::output::pool_tables::{pools_table, regions_table};
-use crate::output::pools::Pool;
-use crate::output::{Output, bytes, table, thousands};
 
 /// Show the state of every node, pool and region.
 ///
@@ -42,7 +41,7 @@ struct Diagnosed {
 
 impl Diagnosed {
     fn text(&self) -> String {
-        self.status.text(&self.findings)
+        text(&self.status, &self.findings)
     }
 }
 
@@ -54,91 +53,87 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     output.show(&Diagnosed { status, findings }, Diagnosed::text)
 }
 
-impl Node {
-    fn row(&self) -> Vec<String> {
-        let id = self.node_id.map_or("?".into(), |id| id.to_string());
-        let mut row = vec![id, self.address.clone(), self.role.to_owned()];
-        if self.reachable {
-            let indexes = [
-                self.last_log_index,
-                self.applied_index,
-                self.lag,
-                self.snapshot_index,
-            ];
-            row.push(self.term.to_string());
-            row.extend(indexes.map(thousands));
-            row.push(bytes(self.disk_bytes));
-            row.push(format!("{} s", thousands(self.uptime_ms / 1_000)));
-            row.push(self.version.clone());
-        }
-        row
+fn node_row(node: &Node) -> Vec<String> {
+    let id = node.node_id.map_or("?".into(), |id| id.to_string());
+    let mut row = vec![id, node.address.clone(), node.role.to_owned()];
+    if node.reachable {
+        let indexes = [
+            node.last_log_index,
+            node.applied_index,
+            node.lag,
+            node.snapshot_index,
+        ];
+        row.push(node.term.to_string());
+        row.extend(indexes.map(thousands));
+        row.push(bytes(node.disk_bytes));
+        row.push(format!("{} s", thousands(node.uptime_ms / 1_000)));
+        row.push(node.version.clone());
+    }
+    row
+}
+
+/// Returns the first line: whether the cluster works, and what to do if it doesn't.
+fn headline(status: &Status) -> String {
+    let majority = status.majority();
+    if status.cluster_id.is_empty() {
+        NO_CLUSTER.to_owned()
+    } else if status.reachable_voters < majority {
+        format!(
+            "NO MAJORITY: {} of {} nodes answer, {majority} are needed. Start the others, or mend their network.\n\
+             Front-ends keep their slots until their leases expire.",
+            status.reachable_voters, status.voters
+        )
+    } else if let Some(id) = status.leader_id.filter(|_| status.commits == Some(false)) {
+        format!("NO COMMIT: node {id} leads, but the cluster takes no change")
+    } else if let Some(id) = status.leader_id {
+        format!("cluster {}, led by node {id}", status.cluster_id)
+    } else {
+        "NO LEADER: the nodes are electing one, which takes about two seconds".to_owned()
     }
 }
 
-impl Status {
-    /// Returns the first line: whether the cluster works, and what to do if it doesn't.
-    fn headline(&self) -> String {
-        let majority = self.majority();
-        if self.cluster_id.is_empty() {
-            NO_CLUSTER.to_owned()
-        } else if self.reachable_voters < majority {
-            format!(
-                "NO MAJORITY: {} of {} nodes answer, {majority} are needed. Start the others, or mend their network.\n\
-                 Front-ends keep their slots until their leases expire.",
-                self.reachable_voters, self.voters
-            )
-        } else if let Some(id) = self.leader_id.filter(|_| self.commits == Some(false)) {
-            format!("NO COMMIT: node {id} leads, but the cluster takes no change")
-        } else if let Some(id) = self.leader_id {
-            format!("cluster {}, led by node {id}", self.cluster_id)
-        } else {
-            "NO LEADER: the nodes are electing one, which takes about two seconds".to_owned()
+fn text(status: &Status, findings: &[Finding]) -> String {
+    let mut nodes = table(&[
+        ">NODE",
+        "ADDRESS",
+        "ROLE",
+        ">TERM",
+        ">LAST ENTRY",
+        ">APPLIED",
+        ">LAG",
+        ">SNAPSHOT",
+        ">DISK",
+        ">UPTIME",
+        "VERSION",
+    ]);
+    for node in &status.nodes {
+        nodes.add_row(node_row(node));
+    }
+    let mut text = format!("{}\n\n{}", headline(status), nodes.trim_fmt());
+    if let Some(version) = status.cluster_version {
+        text += &format!("\n\ncluster version {version}");
+    }
+    for finding in findings {
+        text += &format!("\n\n{}", finding.text());
+    }
+    let budget = status.budget.as_ref();
+    if let Some(budget) = budget.filter(|budget| !budget.pools.is_empty()) {
+        if status.stale {
+            text += "\n\nNo leader answered: these pools and regions are from one node, and may be out of date.";
+        }
+        let pools = pools_table(&budget.pools).trim_fmt();
+        let regions = regions_table(&budget.pools).trim_fmt();
+        for portals in budget.pools.iter().map(Pool::portals_text) {
+            if !portals.is_empty() {
+                text += &format!("\n\n{portals}");
+            }
+        }
+        text += &format!("\n\n{pools}\n\n{regions}");
+        let classes = budget.pools.iter().flat_map(Pool::class_modes);
+        let classes: Vec<String> = classes.collect();
+        if !classes.is_empty() {
+            text += &format!("\n\n{}", classes.join("\n"));
         }
     }
-
-    fn text(&self, findings: &[Finding]) -> String {
-        let mut nodes = table(&[
-            ">NODE",
-            "ADDRESS",
-            "ROLE",
-            ">TERM",
-            ">LAST ENTRY",
-            ">APPLIED",
-            ">LAG",
-            ">SNAPSHOT",
-            ">DISK",
-            ">UPTIME",
-            "VERSION",
-        ]);
-        for node in &self.nodes {
-            nodes.add_row(node.row());
-        }
-        let mut text = format!("{}\n\n{}", self.headline(), nodes.trim_fmt());
-        if let Some(version) = self.cluster_version {
-            text += &format!("\n\ncluster version {version}");
-        }
-        for finding in findings {
-            text += &format!("\n\n{}", finding.text());
-        }
-        let budget = self.budget.as_ref();
-        if let Some(budget) = budget.filter(|budget| !budget.pools.is_empty()) {
-            if self.stale {
-                text += "\n\nNo leader answered: these pools and regions are from one node, and may be out of date.";
-            }
-            let pools = pools_table(&budget.pools).trim_fmt();
-            let regions = regions_table(&budget.pools).trim_fmt();
-            for portals in budget.pools.iter().map(Pool::portals_text) {
-                if !portals.is_empty() {
-                    text += &format!("\n\n{portals}");
-                }
-            }
-            text += &format!("\n\n{pools}\n\n{regions}");
-            let classes = budget.pools.iter().flat_map(Pool::class_modes);
-            let classes: Vec<String> = classes.collect();
-            if !classes.is_empty() {
-                text += &format!("\n\n{}", classes.join("\n"));
-            }
-        }
-        text
-    }
+    text
 }

@@ -3,16 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::cluster::{self, Cluster, lease};
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::{Output, thousands};
 use api::v1;
 use clap::Subcommand;
 use client::keys::KeyFile;
 use client::tokens::{Scope, Token};
 use serde::Serialize;
-
-use crate::cluster::{self, Cluster, lease};
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::{Output, thousands};
 
 /// Verify tickets and seats, the tokens that users carry.
 #[derive(Debug, clap::Args)]

@@ -3,18 +3,17 @@
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
+use admin::cluster::{self, Cluster};
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::calendar::local_time;
+use admin::output::pool_tables::{pools_table, regions_table};
+use admin::output::pools::Pools;
+use admin::output::screen::redraw;
+use admin::output::{Output, json, print_line, thousands};
 use jiff::Timestamp;
 use serde::Serialize;
 use tokio::time::MissedTickBehavior;
-
-use crate::cluster::{self, Cluster};
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::calendar::local_time;
-use crate::output::pool_tables::{pools_table, regions_table};
-use crate::output::pools::Pools;
-use crate::output::screen::redraw;
-use crate::output::{Output, json, print_line, thousands};
 
 /// Follow pools and regions live.
 ///

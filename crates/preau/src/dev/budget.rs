@@ -1,7 +1,7 @@
 //! The budget that `preau dev` loads, at the scale and speed of the simulation.
 
-use crate::budget_file::Budget;
-use crate::failure::Failure;
+use admin::failure::Failure;
+use budget_file::Budget;
 
 const FRANCE: &str = include_str!("../../../../deploy/france.toml");
 

@@ -2,8 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use admin::failure::Failure;
+use admin::output::Output;
+use budget_file::Budget;
 use client::queue::Accuracy;
 use client::{Holder, Nodes};
+use preau_console::{Began, Demo};
 
 use super::monitor::{Monitor, Sample};
 use super::morning::{self, Assumed, Pupils};
@@ -11,10 +15,6 @@ use super::screen::Screen;
 use super::summary::{Class, Region, Summary};
 use super::users::{self, BudgetCheck, Counts, RegionUsers};
 use crate::bench::code_name;
-use crate::budget_file::Budget;
-use crate::console::{Began, Demo};
-use crate::failure::Failure;
-use crate::output::Output;
 
 /// Interval between two steps of the simulation.
 const STEP: Duration = Duration::from_millis(10);

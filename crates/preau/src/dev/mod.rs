@@ -13,15 +13,15 @@ mod users;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::{Output, print_line};
 use client::Options;
+use preau_console::{Began, Console};
 
-use crate::cluster::Cluster;
-use crate::console::{Began, Console};
-use crate::failure::Failure;
-use crate::flag_values::whole;
 use crate::local::embedded::Embedded;
 use crate::local::{FIRST_PORT, Home, Ports};
-use crate::output::{Output, print_line};
 use crate::signals::Signals;
 
 use load::{Load, Pages};

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use admin::cluster;
+use admin::failure::Failure;
 use api::v1;
 use client::Nodes;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::cluster;
-use crate::failure::Failure;
 use crate::local::leader::Leaders;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

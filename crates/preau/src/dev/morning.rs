@@ -3,9 +3,8 @@
 //! The number of pupils, their regions and the time zones are facts. Everything else is an assumption, listed in
 //! [`Assumed`].
 
+use admin::failure::Failure;
 use serde::Serialize;
-
-use crate::failure::Failure;
 
 /// Pupils in France. Each region's part is proportional to its population.
 const PUPILS: u64 = 12_000_000;

@@ -3,18 +3,17 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
 use axum::Router;
 use axum::response::Html;
+use budget_file::Budget;
 use crowd::{Crowd, Running};
 use futures_util::future::join_all;
 use gate::{Config, Gate, SessionApi};
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-
-use crate::budget_file::Budget;
-use crate::cluster::Cluster;
-use crate::failure::Failure;
 
 /// Ports of the gates, if they are free.
 const PORTS: [u16; 3] = [8_080, 8_081, 8_082];
@@ -85,7 +84,8 @@ impl Portal {
                 }],
                 ..SessionApi::default()
             });
-            gates.push(Gate::start(config.clone()).await?);
+            let gate = Gate::start(config.clone()).await;
+            gates.push(gate.map_err(crate::gate::failure)?);
         }
         let crowd = match crowd {
             0 => None,

@@ -2,6 +2,9 @@
 
 use std::io::{IsTerminal as _, Write as _};
 
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::output::screen::redraw;
 use crossterm::cursor::{Hide, Show};
 use crossterm::execute;
 use crossterm::terminal::{
@@ -9,9 +12,6 @@ use crossterm::terminal::{
 };
 
 use super::summary::Summary;
-use crate::failure::Failure;
-use crate::output::Output;
-use crate::output::screen::redraw;
 
 /// Dropping this restores the terminal.
 pub enum Screen {

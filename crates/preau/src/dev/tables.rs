@@ -1,7 +1,8 @@
 //! The figures of `preau dev` for people.
 
+use admin::output::{table, thousands};
+
 use super::summary::{Class, Summary};
-use crate::output::{table, thousands};
 
 impl Summary {
     /// Returns the figures on one line, for a log.

@@ -6,15 +6,15 @@ mod names;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use admin::failure::Failure;
+use admin::output::print_line;
+use admin::toml_file;
 use gate::{Config, Gate};
 
-use crate::failure::Failure;
 use crate::log::{Log, LogFormat, parse_filter};
 use crate::open_files;
-use crate::output::print_line;
 use crate::server::{self, Hangups};
 use crate::signals::{Signals, notify_ready};
-use crate::toml_file;
 
 /// Run a waiting room in front of a portal.
 ///
@@ -109,7 +109,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     }
     let config = args.config()?;
     if args.check {
-        Gate::check(&config)?;
+        Gate::check(&config).map_err(failure)?;
         return print_line("the configuration is valid");
     }
     config
@@ -166,7 +166,7 @@ pub async fn start(config: Config) -> Result<Gate, Failure> {
     // A proxy also opens a connection to the portal for each request.
     let per_user = 1 + u64::from(config.upstream.is_some());
     open_files::make_room(connections.saturating_mul(per_user));
-    let gate = Gate::start(config).await?;
+    let gate = Gate::start(config).await.map_err(failure)?;
     let (listen, admin) = (gate.listen(), gate.admin());
     tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
     Ok(gate)
@@ -194,5 +194,13 @@ pub async fn serve_until_signal(
         signal = signals.next() => Err(Failure::operation(format!(
             "the gate stopped before it had finished, because of a second {signal}"
         ))),
+    }
+}
+
+/// Converts the error of a gate that can't start. Unless it can't listen, a setting is wrong.
+pub fn failure(error: gate::StartError) -> Failure {
+    match error {
+        gate::StartError::Listen { .. } => Failure::operation(error.to_string()),
+        error => Failure::usage(error.to_string()),
     }
 }

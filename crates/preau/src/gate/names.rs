@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use admin::cluster::{Cluster, Names};
 use api::connect::{Connector, Statement};
 use client::Options;
 use gate::Config;
 use input::name::suggestion;
-
-use crate::cluster::{Cluster, Names};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

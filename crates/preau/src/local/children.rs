@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use admin::failure::Failure;
+
 use super::home::Home;
 use super::processes::Processes;
-use crate::failure::Failure;
 
 /// Three node processes. Dropping this stops them.
 #[derive(Debug)]

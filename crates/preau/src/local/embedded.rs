@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use admin::failure::Failure;
 use node::{Config, Node};
 
 use super::home::Home;
-use crate::failure::Failure;
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 

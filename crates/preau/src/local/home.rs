@@ -4,13 +4,13 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
 use api::v1;
 use client::Options;
 use tempfile::TempDir;
 
 use super::leader::Leaders;
-use crate::cluster::Cluster;
-use crate::failure::Failure;
 
 /// Nodes of a local cluster: the fewest that survive the loss of one.
 const NODES: usize = 3;
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn a_home_takes_three_ports_from_the_one_given() {
         let home = Home::new(None, Ports::From(FIRST_PORT)).unwrap();
-        assert_eq!(home.addresses().join(","), crate::cluster::DEFAULT_NODES);
+        assert_eq!(home.addresses().join(","), admin::cluster::DEFAULT_NODES);
         for port in [0, 65_534] {
             let message = Home::new(None, Ports::From(port)).unwrap_err().to_string();
             assert!(message.contains(&format!("--port: {port} given, expected 1 to 65533")));

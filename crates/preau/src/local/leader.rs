@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
 use client::Options;
-
-use crate::cluster::Cluster;
-use crate::failure::Failure;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A node that takes longer to answer is ignored.

@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use admin::failure::Failure;
 use rustix::process::{Pid, Signal, kill_process};
-
-use crate::failure::Failure;
 
 /// How long a process may take to end after SIGTERM.
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);

@@ -6,9 +6,9 @@ use std::backtrace::Backtrace;
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use admin::output::colours_allowed;
 use tracing_subscriber::EnvFilter;
 
-use crate::output::colours_allowed;
 use stderr::QueuedStderr;
 
 /// Whether a thread writes the queue.

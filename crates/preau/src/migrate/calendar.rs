@@ -2,10 +2,9 @@
 
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
+use budget_file::calendar::parse_minute;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
-
-use crate::budget_file::calendar::parse_minute;
 
 #[derive(Debug, Deserialize)]
 pub struct Entry {

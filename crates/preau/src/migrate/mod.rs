@@ -6,13 +6,13 @@
 mod calendar;
 mod export;
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::toml_file;
 use serde::Serialize;
 
-use crate::cluster;
 use crate::commands::apply::RECOVERS;
-use crate::failure::Failure;
-use crate::output::Output;
-use crate::toml_file;
 use export::Export;
 
 /// Carry a budget over from a data directory of format 2, from before release 0.1.0.

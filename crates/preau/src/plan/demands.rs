@@ -1,12 +1,11 @@
 //! The plan file: one capacity, and regions with their demands.
 
+use admin::output::{row, table, thousands};
+use admin::toml_file::TomlTable;
+use budget_file::Terms;
 use quota::limits::{MAX_REGIONS_PER_POOL, MAX_SLOTS};
 use quota::{RegionRequest, share};
 use serde::Serialize;
-
-use crate::budget_file::Terms;
-use crate::output::{row, table, thousands};
-use crate::toml_file::TomlTable;
 
 /// Columns that the table of every plan begins with.
 pub const HEADINGS: [&str; 6] = [

@@ -4,19 +4,19 @@ pub mod demands;
 
 use std::collections::BTreeMap;
 
+use admin::failure::Failure;
+use admin::flag_values::{TypedTime, parse_moment};
+use admin::output::time::zoned_text;
+use admin::output::{Output, table, thousands};
+use admin::toml_file;
+use admin::week::Week;
+use budget_file::{Budget, Pool};
 use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
 use quota::{Mode, PoolView, RegionRequest, RegionView, State, share};
 use serde::Serialize;
 
-use crate::budget_file::{Budget, Pool};
-use crate::failure::Failure;
-use crate::flag_values::{TypedTime, parse_moment};
-use crate::output::time::zoned_text;
-use crate::output::{Output, table, thousands};
-use crate::toml_file;
-use crate::week::Week;
 use demands::{Demands, HEADINGS};
 
 /// How far `--at` may be in the future, in seconds.

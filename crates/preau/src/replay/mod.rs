@@ -5,12 +5,11 @@ mod table;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use admin::failure::Failure;
+use admin::flag_values::{decimal, whole};
+use admin::output::Output;
 use indicatif::{ProgressBar, ProgressStyle};
 use sim::{Morning, PolicyKind, Results, Scenario};
-
-use crate::failure::Failure;
-use crate::flag_values::{decimal, whole};
-use crate::output::Output;
 
 /// Simulate a school morning under one or more admission policies.
 ///

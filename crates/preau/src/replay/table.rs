@@ -1,8 +1,7 @@
 //! The results of a simulation as a table, with a column for each policy.
 
+use admin::output::{bytes, table, thousands};
 use sim::Results;
-
-use crate::output::{bytes, table, thousands};
 
 /// Returns a table of the runs.
 pub fn results(runs: &[Results]) -> String {

@@ -3,13 +3,12 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
+use admin::output::{note, thousands};
 use api::v1;
 use api::v1::change::Change;
-
-use crate::budget_file::{Pool, Region};
-use crate::cluster::Cluster;
-use crate::failure::Failure;
-use crate::output::{note, thousands};
+use budget_file::{Pool, Region};
 
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
 const SESSION: v1::SessionRules = v1::SessionRules {

@@ -5,11 +5,11 @@ use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use admin::failure::Failure;
+use admin::output::json;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::backup::write_private;
-use crate::failure::Failure;
-use crate::output::json;
 
 const LAST_START: &str = "last-start.json";
 

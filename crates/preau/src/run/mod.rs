@@ -10,18 +10,18 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::{Output, thousands};
 use client::Options;
 use gate::Gate;
+use preau_console::Console;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
-use crate::cluster::Cluster;
-use crate::console::Console;
-use crate::failure::Failure;
-use crate::flag_values::whole;
 use crate::local::FIRST_PORT;
 use crate::log::{Log, LogFormat, parse_filter};
-use crate::output::{Output, thousands};
 use crate::serve::start_node;
 use crate::signals::{Signals, notify_ready};
 use crate::{gate as gate_command, server};
@@ -112,7 +112,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if config.keys.is_none() {
         config.keys = Some(data.keys()?);
     }
-    Gate::check(&config)?;
+    Gate::check(&config).map_err(gate_command::failure)?;
     let mut hangups = server::prepare(Log {
         filter: args.log_filter.clone(),
         format: args.log_format,

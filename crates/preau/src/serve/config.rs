@@ -2,16 +2,16 @@
 
 use std::path::PathBuf;
 
+use admin::failure::Failure;
+use admin::output::note;
+use admin::toml_file::{self, TomlTable};
 use input::{echo, name, number};
 use node::{Config, DEFAULT_PEER_NAME, NewCluster, Tls};
 use toml::de::DeValue;
 
 use super::flags::{Given, GivenSettings, Overrides};
 use super::settings::{DEFAULT_LISTEN, DEFAULT_LOG_FILTER, SETTINGS, Setting, Value, WHOLE_NUMBER};
-use crate::failure::Failure;
 use crate::log::{Log, LogFormat, parse_filter};
-use crate::output::note;
-use crate::toml_file::{self, TomlTable};
 
 /// Settings whose environment variables also give an operator's commands their certificate.
 const SHARED_WITH_OPERATORS: [&str; 3] = ["tls.ca", "tls.cert", "tls.key"];

@@ -1,11 +1,11 @@
 //! `preau config check`: check a node's configuration without starting the node.
 
+use admin::failure::Failure;
+use admin::output::Output;
 use clap::Subcommand;
 use serde::Serialize;
 
 use super::config::ConfigArgs;
-use crate::failure::Failure;
-use crate::output::Output;
 
 /// Check a node's configuration.
 #[derive(Debug, clap::Args)]

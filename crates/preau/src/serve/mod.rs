@@ -9,9 +9,9 @@ pub mod flags;
 pub mod recover;
 pub mod settings;
 
+use admin::failure::Failure;
 use node::{Node, StartError};
 
-use crate::failure::Failure;
 use crate::open_files;
 use crate::server;
 use crate::signals::{Signals, notify_ready};

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::time::local_text;
+use admin::output::{Output, thousands};
 use serde::Serialize;
 
 use super::config::ConfigArgs;
 use crate::commands::apply::RECOVERS;
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::time::local_text;
-use crate::output::{Output, thousands};
 
 /// Bring a cluster back from its last node, because the disks of a majority are lost for good.
 ///

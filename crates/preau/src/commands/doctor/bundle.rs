@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use admin::cluster::Cluster;
+use admin::diagnosis::Status;
+use admin::failure::Failure;
+use admin::output::time::utc_text;
+use admin::toml_file;
 use api::v1;
+use budget_file::audit_event::Event;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use super::Report;
-use crate::cluster::Cluster;
-use crate::commands::audit::Event;
-use crate::diagnosis::Status;
-use crate::failure::Failure;
-use crate::output::time::utc_text;
 use crate::serve::config;
-use crate::toml_file;
 
 /// How far back the changes go.
 const CHANGES_OF: SignedDuration = SignedDuration::from_hours(7 * 24);

@@ -7,13 +7,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
+use admin::diagnosis::SOON_DAYS;
+use admin::failure::Failure;
+use admin::output::{bytes, thousands};
 use node::Config;
 
 use super::Report;
-use crate::diagnosis::SOON_DAYS;
-use crate::failure::Failure;
 use crate::open_files;
-use crate::output::{bytes, thousands};
 
 /// How often to write and sync, unless the disk is so slow that it takes longer than [`MAX_DISK_TEST`].
 const SYNCS: usize = 50;

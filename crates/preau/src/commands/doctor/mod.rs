@@ -7,17 +7,19 @@
 mod bundle;
 mod machine;
 mod nodes;
+#[cfg(test)]
+mod tests;
 
 use std::path::PathBuf;
 
+use admin::cluster;
+use admin::diagnosis::{Finding, Severity};
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::toml_file;
 use serde::Serialize;
 
-use crate::cluster;
-use crate::diagnosis::{Finding, Severity};
-use crate::failure::Failure;
-use crate::output::Output;
 use crate::serve::config;
-use crate::toml_file;
 
 /// Check this machine and the cluster, and say what to repair first.
 ///

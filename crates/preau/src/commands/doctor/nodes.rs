@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use admin::cluster::Cluster;
+use admin::diagnosis::{Problem, Status, Survey, diagnose};
+use admin::output::pools::Pool;
 use api::status::Reason;
 
 use super::Report;
-use crate::cluster::Cluster;
-use crate::diagnosis::{Problem, Status, Survey, diagnose};
-use crate::output::pools::Pool;
 
 /// Checks every node that one of them knows. Returns what they say, if one answers.
 pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
@@ -73,7 +73,7 @@ mod tests {
     use api::v1;
 
     use super::*;
-    use crate::output::pools::Pools;
+    use admin::output::pools::Pools;
 
     #[test]
     fn regions_with_users_and_an_unwatched_portal_are_named() {

@@ -5,17 +5,16 @@ mod relocate;
 
 use std::time::Duration;
 
+use admin::cluster::{self, Cluster, cluster as service};
+use admin::diagnosis::NO_CLUSTER;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::{Output, table, thousands};
 use api::status::Reason;
 use api::v1;
 use clap::Subcommand;
 use serde::Serialize;
 use tokio::time::sleep;
-
-use crate::cluster::{self, Cluster, cluster as service};
-use crate::diagnosis::NO_CLUSTER;
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::{Output, table, thousands};
 
 pub use address::Member;
 

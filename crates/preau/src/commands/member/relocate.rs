@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use admin::cluster::{self, Cluster, maintenance};
+use admin::failure::Failure;
+use admin::output::Output;
 use api::v1;
 use serde::Serialize;
 use tokio::time::sleep;
 
 use super::address::Member;
-use crate::cluster::{self, Cluster, maintenance};
-use crate::failure::Failure;
-use crate::output::Output;
 
 /// Time for the nodes to find each other, and to elect a leader.
 const STORED_WITHIN: Duration = Duration::from_secs(20);

@@ -1,14 +1,12 @@
 //! `preau pool capacity`: how many users get in, for a pool or one of its regions.
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::{Output, thousands};
 use api::v1;
 use api::v1::change::Change;
 use input::number;
 use quota::limits::MAX_SLOTS;
-
-use crate::budget_file;
-use crate::cluster;
-use crate::failure::Failure;
-use crate::output::{Output, thousands};
 
 /// Change how many slots a pool or one of its regions may hold at once.
 ///

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use admin::output::modes::{mode_of, modes};
+use admin::output::thousands;
 use api::v1;
 use api::v1::change::Change;
+use budget_file::{Region, portal};
 use quota::limits::MAX_SLOTS;
-
-use crate::budget_file::{Region, portal};
-use crate::output::modes::{mode_of, modes};
-use crate::output::thousands;
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {

@@ -6,15 +6,15 @@ mod mode;
 mod reset;
 mod set;
 
+use admin::cluster::{self, Cluster};
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::output::pool_tables::{POOL_COLUMNS, pools_table};
+use admin::output::pools::{Pool, Pools};
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
 
-use crate::cluster::{self, Cluster};
-use crate::failure::Failure;
-use crate::output::Output;
-use crate::output::pool_tables::{POOL_COLUMNS, pools_table};
-use crate::output::pools::{Pool, Pools};
 use limits::Limits;
 
 /// List, show, set and remove pools; open, pause, drain, freeze and close them.

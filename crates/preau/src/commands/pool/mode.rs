@@ -1,18 +1,18 @@
 //! `preau pool open`, `pause`, `drain`, `freeze` and `close`: whether a pool, region or class admits users.
 
+use admin::cluster::{self, Names};
+use admin::failure::Failure;
+use admin::flag_values::{TypedTime, parse_end};
+use admin::output::Output;
+use admin::output::modes::{mode_of, modes, place_text};
+use admin::output::pools::mode_name;
+use admin::output::time::zoned_text;
 use api::v1;
 use api::v1::change::Change;
 use quota::Term;
 use quota::limits::MAX_REASON_BYTES;
 
 use super::limits::Limits;
-use crate::cluster::{self, Names};
-use crate::failure::Failure;
-use crate::flag_values::{TypedTime, parse_end};
-use crate::output::Output;
-use crate::output::modes::{mode_of, modes, place_text};
-use crate::output::pools::mode_name;
-use crate::output::time::zoned_text;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {

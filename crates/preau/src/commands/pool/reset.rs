@@ -1,12 +1,11 @@
 //! `preau pool reset`: back to the usual values after an emergency.
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::output::modes::{mode_of, place_text};
+use admin::output::overrides::Override;
 use api::v1;
-
-use crate::cluster;
-use crate::failure::Failure;
-use crate::output::Output;
-use crate::output::modes::{mode_of, place_text};
-use crate::output::overrides::Override;
 
 /// Put back what pause, drain, freeze, --until, --slots and --everyone have changed.
 ///

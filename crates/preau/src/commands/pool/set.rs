@@ -1,18 +1,17 @@
 //! `preau pool set`: create or change a pool.
 
+use admin::cluster;
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::Output;
 use api::v1;
-use clap::ValueEnum;
-use quota::limits::{DRIFT_PPM, MAX_CLASSES, MAX_SLOTS, TTL_MS};
-
-use crate::budget_file::Pool;
-use crate::budget_file::rules::{
+use budget_file::Pool;
+use budget_file::rules::{
     MAX_LIMIT_S, MAX_PRIORITY_AFTER_S, MAX_RECLAIM_AFTER_S, check_reclaim, check_session,
     parse_class,
 };
-use crate::cluster;
-use crate::failure::Failure;
-use crate::flag_values::whole;
-use crate::output::Output;
+use clap::ValueEnum;
+use quota::limits::{DRIFT_PPM, MAX_CLASSES, MAX_SLOTS, TTL_MS};
 
 /// Create a pool, or change one. Flags that you leave out change nothing.
 ///

@@ -1,0 +1,15 @@
+//! Calls to a cluster, which every operator's command makes.
+
+mod changes;
+mod connection;
+mod flags;
+mod history;
+mod names;
+mod reads;
+mod services;
+
+pub use changes::Changed;
+pub use connection::{Cluster, host_port};
+pub use flags::{Args, DEFAULT_NODES};
+pub use names::Names;
+pub use services::{budget, cluster, lease, maintenance, request_id};

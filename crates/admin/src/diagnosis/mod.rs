@@ -1,0 +1,30 @@
+//! Finds the problems of a cluster, for `preau doctor`, `preau status` and the console.
+//!
+//! A [`Survey`] returns a [`Status`], and [`diagnose`] its [`Problem`]s. `findings` puts them into
+//! words for a terminal. The console's page has its own, in two languages.
+
+mod budget;
+mod findings;
+mod nodes;
+mod problem;
+pub mod status;
+mod survey;
+
+pub use findings::{Finding, Severity};
+pub use problem::Problem;
+pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};
+pub use survey::Survey;
+
+/// Returns what is wrong in a cluster whose nodes answer, the most urgent first.
+pub fn diagnose(status: &Status) -> Vec<Problem> {
+    if status.cluster_id.is_empty() {
+        return [vec![Problem::NoCluster], nodes::upkeep(status)].concat();
+    }
+    let mut found = Vec::from_iter(nodes::consensus(status));
+    found.extend(budget::gates(status));
+    found.extend(budget::queues(status));
+    found.extend(nodes::members(status));
+    found.extend(budget::modes(status));
+    found.extend(nodes::upkeep(status));
+    found
+}

@@ -1,0 +1,199 @@
+//! Files of days without school: the ministry's school calendar, the public holidays, iCalendar.
+
+mod ical;
+pub mod periods;
+mod table;
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use admin::days::day_text;
+use input::{echo, name};
+use jiff::civil::Date;
+use node::calendar::{date_of, day_of};
+use quota::Day;
+
+use periods::Period;
+
+/// The ministry's file has about 20 kB for each year.
+pub const MAX_FILE_BYTES: u64 = 4 << 20;
+/// Longer holidays are a slip in the year.
+const MAX_HOLIDAY_DAYS: Day = 200;
+/// A summer whose end the file doesn't have lasts this long, unless it ends with August.
+const SUMMER_DAYS: Day = 56;
+
+/// A row of a table, or an event.
+#[derive(Debug, Clone, Default)]
+struct Row {
+    line: usize,
+    /// Such as "Vacances de Noël".
+    title: String,
+    /// Whom it is for; empty for all.
+    population: String,
+    /// Zones and académies; none for everywhere.
+    places: Vec<String>,
+    days: Period,
+}
+
+/// The days without school in one file.
+#[derive(Debug, Clone, Default)]
+pub struct Holidays {
+    rows: Vec<Row>,
+    /// The first days of school years, which end summers.
+    returns: Vec<Row>,
+    /// Notes on omitted rows and assumed dates.
+    pub notes: BTreeSet<String>,
+}
+
+/// The days without school in one place.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DaysOff {
+    pub periods: Vec<Period>,
+    /// The last day that the file says something about.
+    pub known_until: Day,
+}
+
+/// Returns what all spellings of a place share: `Zone A` and `a`, `La Réunion` and `reunion`.
+pub fn place_key(place: &str) -> String {
+    let key = name::key(place);
+    let prefixes = ["zone-", "academie-de-", "academie-d-", "la-"];
+    let short = prefixes
+        .iter()
+        .fold(&*key, |key, it| key.strip_prefix(it).unwrap_or(key));
+    short.to_owned()
+}
+
+impl Holidays {
+    /// Parses a file of any of the three kinds.
+    ///
+    /// # Errors
+    /// The first line that is wrong.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let mut file = Self::default();
+        let start = text.trim_start().get(..6).unwrap_or_default();
+        let rows = match start.eq_ignore_ascii_case("BEGIN:") {
+            true => ical::events(text, &mut file.notes)?,
+            false => table::rows(text)?,
+        };
+        let mut for_teachers = 0;
+        for row in rows {
+            let (first, last) = row.days;
+            if !(0..MAX_HOLIDAY_DAYS).contains(&(last - first)) {
+                return Err(format!(
+                    "line {}: {} to {} given, expected an end within {MAX_HOLIDAY_DAYS} days after \
+                     the beginning",
+                    row.line,
+                    day_text(first),
+                    day_text(last)
+                ));
+            }
+            let words = name::key(&format!("{} {}", row.title, row.population));
+            if (words.contains("enseignant") && !words.contains("eleve"))
+                || words.starts_with("prerentree")
+            {
+                for_teachers += 1;
+            } else if words.starts_with("rentree") {
+                file.returns.push(row);
+            } else {
+                file.rows.push(row);
+            }
+        }
+        if for_teachers > 0 {
+            let note = format!("rows for teachers only are left out ({for_teachers})");
+            file.notes.insert(note + ": the pupils' holidays count");
+        }
+        match (file.rows.is_empty(), for_teachers) {
+            (false, _) => Ok(file),
+            (true, 0) => Err("no day without school found, expected at least one".into()),
+            (true, _) => Err("only rows for teachers found, expected those for pupils".into()),
+        }
+    }
+
+    /// Whether it has single days, such as public holidays, and not the school's holidays.
+    pub fn has_single_days(&self) -> bool {
+        self.rows
+            .iter()
+            .all(|row| row.days.0 == row.days.1 && !row.is_start_of_summer())
+    }
+
+    /// Returns the zones that have rows, or the académies if it has no zones.
+    pub fn zones(&self) -> BTreeSet<&str> {
+        let zones = self.rows.iter().filter_map(|row| row.places.first());
+        zones.map(String::as_str).collect()
+    }
+
+    /// Returns the days off in a zone or académie, or `None` if no row is for it.
+    pub fn days_off(&self, place: &str, notes: &mut BTreeSet<String>) -> Option<DaysOff> {
+        let key = place_key(place);
+        let is_there =
+            |row: &&Row| row.places.is_empty() || row.places.iter().any(|it| place_key(it) == key);
+        let rows: Vec<&Row> = self.rows.iter().filter(is_there).collect();
+        // Holidays for everywhere are not the whole year of a place that the file doesn't know.
+        let is_known = self.zones().is_empty() || rows.iter().any(|it| !it.places.is_empty());
+        (is_known || self.has_single_days()).then_some(())?;
+        let mut periods = periods::merged(rows.iter().map(|row| row.days));
+        let returns = self.returns.iter().filter(is_there);
+        let returns: BTreeSet<Day> = returns.map(|row| row.days.0).collect();
+        let summers = rows.iter().filter(|row| row.is_start_of_summer());
+        let summers: BTreeSet<Day> = summers.map(|row| row.days.0).collect();
+        let summers = summers
+            .into_iter()
+            .filter(|first| !periods::contains(&periods, first + 7));
+        let summers: Vec<Period> = summers
+            .map(|first| summer(first, &returns, notes))
+            .collect();
+        periods = periods::merged(periods.into_iter().chain(summers));
+        let everyone = ["", "eleves", "tous"];
+        let some = rows.iter().map(|row| &row.population);
+        for population in some
+            .filter(|it| !everyone.contains(&name::key(it).as_str()))
+            .take(8)
+        {
+            let population = echo::value(population);
+            notes.insert(format!(
+                "the holidays of \"{population}\" count for all pupils"
+            ));
+        }
+        let (_, last) = *periods.last()?;
+        let known_until = match self.has_single_days() {
+            true => day_of(date_of(last)?.last_of_year()),
+            false => last,
+        };
+        Some(DaysOff {
+            periods,
+            known_until,
+        })
+    }
+}
+
+impl Row {
+    /// The ministry publishes a summer's first day long before its last one.
+    fn is_start_of_summer(&self) -> bool {
+        let title = name::key(&self.title);
+        let is_summer = title.starts_with("debut-des-") || title.starts_with("vacances-d-ete");
+        self.days.0 == self.days.1 && is_summer
+    }
+}
+
+/// Returns the summer that begins on a day. It ends before one of the `returns`, if there is one.
+fn summer(first: Day, returns: &BTreeSet<Day>, notes: &mut BTreeSet<String>) -> Period {
+    if let Some(back) = returns.range(first + 1..first + MAX_HOLIDAY_DAYS).next() {
+        return (first, back - 1);
+    }
+    let in_july = date_of(first).filter(|date| (6..=7).contains(&date.month()));
+    let august = in_july.and_then(|date| Date::new(date.year(), 8, 31).ok());
+    let last = august.map_or(first + SUMMER_DAYS, day_of);
+    notes.insert(format!(
+        "the holidays from {} have no end in the file, and are taken to last until {}",
+        day_text(first),
+        day_text(last)
+    ));
+    (first, last)
+}
+
+/// Returns the number of a date that can be a holiday.
+fn plausible(date: Date) -> Option<Day> {
+    (1970..=2200).contains(&date.year()).then(|| day_of(date))
+}

@@ -1,0 +1,32 @@
+//! Budget files: pools, regions and roles as a TOML file describes them.
+//!
+//! `preau apply` compares a file with the cluster (`diff.rs`); `preau pool set` and `preau region set` change the same
+//! fields by flags.
+
+#![allow(missing_docs, reason = "only the `preau` command uses this crate")]
+
+pub mod access;
+pub mod audit_event;
+mod budget;
+pub mod calendar;
+mod catch_up;
+mod dates;
+pub mod diff;
+pub mod holidays;
+mod planned;
+mod pool;
+pub mod portal;
+mod region;
+pub mod rules;
+mod school;
+mod spelling;
+mod time_zones;
+pub mod values;
+
+#[cfg(test)]
+mod tests;
+
+pub use budget::Budget;
+pub use catch_up::CatchUp;
+pub use pool::Pool;
+pub use region::{Region, Terms, option_values, zone_name};

@@ -1,0 +1,219 @@
+//! Events of the last hours that the page marks on its lines: what operators and calendars changed, and new leaders.
+
+use admin::output::pools::mode_name;
+use api::v1;
+use api::v1::audit_record::Event;
+use api::v1::change::Change;
+use api::v1::members_changed;
+use budget_file::audit_event::Event as AuditEvent;
+use serde::ser::SerializeMap as _;
+use serde::{Serialize, Serializer};
+
+use crate::words::{Description, Language};
+
+/// Records of one caller within this time, about the same change, are one mark.
+const TOGETHER_MS: u64 = 2_000;
+
+/// An event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Mark {
+    /// Number of the first audit record.
+    pub number: u64,
+    pub unix_ms: u64,
+    /// The caller's name; empty for the calendar, and without TLS.
+    who: String,
+    /// The caller's comment.
+    why: String,
+    /// Null for an event of the whole cluster.
+    pool: Option<String>,
+    /// Empty for the whole pool.
+    regions: Vec<String>,
+    /// The calendar entry that made the change.
+    entry: Option<String>,
+    #[serde(flatten)]
+    what: What,
+    words: Words,
+}
+
+/// The event in each language of the page. In JSON, these are sentences.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Words {
+    fr: Description,
+    en: Description,
+}
+
+impl Serialize for Words {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(2))?;
+        map.serialize_entry("fr", &self.fr.sentence())?;
+        map.serialize_entry("en", &self.en.sentence())?;
+        map.end()
+    }
+}
+
+/// Kind of event, for programs. The page shows [`Words`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum What {
+    Mode {
+        mode: &'static str,
+        /// Empty for all users.
+        class: String,
+    },
+    Capacity {
+        slots: u64,
+    },
+    Region {
+        nominal: u64,
+        ceiling: Option<u64>,
+    },
+    Leader {
+        node: u64,
+    },
+    /// Any other change, in the words of `preau audit`.
+    Other {
+        text: String,
+    },
+}
+
+/// Returns the marks of audit records, oldest first.
+pub fn marks(mut records: Vec<v1::AuditRecord>) -> Vec<Mark> {
+    records.sort_by_key(|record| record.number);
+    let mut marks: Vec<Mark> = Vec::new();
+    for mark in records.into_iter().filter(matters).map(Mark::from) {
+        match marks.last_mut() {
+            Some(last) if last.includes(&mark) => {
+                last.regions.extend(mark.regions);
+                last.words.fr.regions.clone_from(&last.regions);
+                last.words.en.regions.clone_from(&last.regions);
+            }
+            _ => marks.push(mark),
+        }
+    }
+    marks
+}
+
+/// Whether the lines may show a record's effect. New pools and regions have no lines yet, and zones and roles change none.
+fn matters(record: &v1::AuditRecord) -> bool {
+    let Some(Event::SettingChanged(changed)) = &record.event else {
+        return true;
+    };
+    let after = changed
+        .after
+        .as_ref()
+        .and_then(|after| after.change.as_ref());
+    !changed.before.is_empty()
+        && matches!(
+            after,
+            Some(
+                Change::SetMode(_)
+                    | Change::SetCapacity(_)
+                    | Change::SetPool(_)
+                    | Change::SetRegion(_)
+                    | Change::SetReserve(_)
+                    | Change::SetPortal(_)
+            )
+        )
+}
+
+impl Mark {
+    /// Whether the other mark is the same change of another region.
+    fn includes(&self, other: &Self) -> bool {
+        let is_same = self.what == other.what && !matches!(self.what, What::Other { .. });
+        is_same
+            && self.words.en.is_like(&other.words.en)
+            && !self.regions.is_empty()
+            && !other.regions.is_empty()
+            && (&self.pool, &self.who, &self.why, &self.entry)
+                == (&other.pool, &other.who, &other.why, &other.entry)
+            && other.unix_ms.abs_diff(self.unix_ms) <= TOGETHER_MS
+    }
+}
+
+impl From<v1::AuditRecord> for Mark {
+    fn from(record: v1::AuditRecord) -> Self {
+        let (change, entry) = match &record.event {
+            Some(Event::SettingChanged(changed)) => (changed.after.clone(), None),
+            Some(Event::CalendarEntryRun(run)) => (run.after.clone(), Some(run.entry.clone())),
+            _ => (None, None),
+        };
+        let what = match change.and_then(|change| change.change) {
+            Some(Change::SetMode(set)) => What::Mode {
+                mode: mode_name(set.mode()),
+                class: set.class,
+            },
+            Some(
+                Change::SetCapacity(v1::SetCapacity { capacity, .. })
+                | Change::SetPool(v1::SetPool { capacity, .. }),
+            ) => What::Capacity { slots: capacity },
+            Some(Change::SetRegion(v1::SetRegion {
+                nominal, ceiling, ..
+            })) => What::Region { nominal, ceiling },
+            _ => other(&record),
+        };
+        let words = Words {
+            fr: Description::new(record.event.as_ref(), Language::Fr),
+            en: Description::new(record.event.as_ref(), Language::En),
+        };
+        Self {
+            number: record.number,
+            unix_ms: record.unix_ms,
+            who: record.caller,
+            why: record.comment,
+            pool: words.en.pool.clone(),
+            regions: words.en.regions.clone(),
+            entry,
+            what,
+            words,
+        }
+    }
+}
+
+fn other(record: &v1::AuditRecord) -> What {
+    if let Some(Event::MembersChanged(members)) = &record.event
+        && let Some(members_changed::Change::NewLeader(node)) = members.change
+    {
+        return What::Leader { node };
+    }
+    What::Other {
+        text: AuditEvent::new(record.event.clone()).what,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn paused(region: &str) -> v1::AuditRecord {
+        let mode = |mode: v1::Mode| v1::Change {
+            change: Some(Change::SetMode(v1::SetMode {
+                pool: "ent".into(),
+                region: region.into(),
+                mode: mode.into(),
+                ..v1::SetMode::default()
+            })),
+        };
+        v1::AuditRecord {
+            event: Some(Event::SettingChanged(v1::SettingChanged {
+                before: vec![mode(v1::Mode::Open)],
+                after: Some(mode(v1::Mode::Paused)),
+            })),
+            ..v1::AuditRecord::default()
+        }
+    }
+
+    #[test]
+    fn the_same_change_of_two_regions_is_one_mark_with_both_names() {
+        let marks = marks(vec![paused("corse"), paused("la-reunion")]);
+        let expected = serde_json::json!([{
+            "number": 0, "unix_ms": 0, "who": "", "why": "", "entry": null,
+            "pool": "ent", "regions": ["corse", "la-reunion"],
+            "kind": "mode", "mode": "paused", "class": "",
+            "words": {
+                "fr": "Corse et La Réunion\u{a0}: mise en pause",
+                "en": "Corse and La Réunion: paused",
+            },
+        }]);
+        assert_eq!(serde_json::to_value(marks).unwrap(), expected);
+    }
+}
