@@ -6,6 +6,7 @@
 
 #![allow(missing_docs, reason = "only the `preau` command uses this crate")]
 
+pub mod class_options;
 pub mod cluster;
 pub mod days;
 pub mod diagnosis;

@@ -4,6 +4,7 @@
 mod audit;
 mod calendar;
 mod change;
+mod class;
 pub mod codec;
 pub mod connect;
 mod connection;

@@ -1,19 +1,16 @@
 //! The rules for a pool's queue and sessions, in budget files and flags.
 
-use admin::output::pools::{priority_name, reclaim_name};
+use admin::class_options;
+use admin::output::pools::reclaim_name;
 use admin::toml_file::TomlTable;
 use api::v1;
-use api::v1::ClassPriority;
 use input::name::plain;
-use input::number::{split_list, whole};
 use quota::limits::{
-    DEFAULT_PRIORITY_AFTER_S, MAX_CLASSES, MAX_NAME_BYTES, MAX_WEIGHT, PRIORITY_AFTER_S,
-    RECLAIM_AFTER_S, SESSION_S,
+    DEFAULT_PRIORITY_AFTER_S, MAX_CLASSES, PRIORITY_AFTER_S, RECLAIM_AFTER_S, SESSION_S,
 };
 
 use super::values::{Values, number, text};
 
-const PRIORITY_EXPECTED: &str = "\"first\", \"normal\" or \"last\"";
 /// Largest `priority_after_s`.
 pub const MAX_PRIORITY_AFTER_S: u32 = *PRIORITY_AFTER_S.end();
 /// Largest `reclaim_after_s`.
@@ -24,10 +21,7 @@ pub const MAX_LIMIT_S: u32 = *SESSION_S.end();
 /// Returns the rules of a pool that sets none.
 pub fn default() -> v1::Rules {
     with_defaults(v1::Rules {
-        classes: vec![v1::Class {
-            name: "everyone".into(),
-            ..Default::default()
-        }],
+        classes: vec![class_options::named("everyone")],
         ..Default::default()
     })
 }
@@ -35,10 +29,7 @@ pub fn default() -> v1::Rules {
 /// Sets every unset field to its default, so that two sets of rules can be compared.
 pub fn with_defaults(mut rules: v1::Rules) -> v1::Rules {
     for class in &mut rules.classes {
-        class.weight.get_or_insert(1);
-        if class.priority() == ClassPriority::Unspecified {
-            class.set_priority(ClassPriority::Normal);
-        }
+        class_options::set_defaults(class);
     }
     rules
         .priority_after_s
@@ -71,27 +62,16 @@ pub fn take(table: &mut TomlTable<'_>) -> Result<v1::Rules, String> {
     if let Some(expected) = check_reclaim(&rules) {
         return Err(table.invalid("reclaim", "\"shorten\"", expected));
     }
-    let classes = take_classes(table)?;
+    let classes = table.named_tables(
+        ("class", MAX_CLASSES),
+        "class of a pool",
+        class_options::take,
+        |class| &class.name,
+    )?;
     if !classes.is_empty() {
         rules.classes = classes;
     }
     Ok(rules)
-}
-
-fn take_classes(table: &mut TomlTable<'_>) -> Result<Vec<v1::Class>, String> {
-    let take = |class: &mut TomlTable<'_>| {
-        let name = class.required_name()?;
-        let weight = class.number("weight", 1..=MAX_WEIGHT.into())?.unwrap_or(1);
-        let priority = class.parsed("priority", PRIORITY_EXPECTED, parse_priority)?;
-        Ok(v1::Class {
-            name,
-            weight: u32::try_from(weight).ok(),
-            priority: priority.unwrap_or(ClassPriority::Normal).into(),
-        })
-    };
-    table.named_tables(("class", MAX_CLASSES), "class of a pool", take, |it| {
-        &it.name
-    })
 }
 
 fn take_session(table: &mut TomlTable<'_>) -> Result<v1::SessionRules, String> {
@@ -166,56 +146,9 @@ pub fn values(rules: &v1::Rules) -> Values {
         seconds("session.min_s", Some(session.min_s)),
     ];
     for (class, number) in rules.classes.iter().zip(1..) {
-        let priority = match class.priority() {
-            ClassPriority::Unspecified | ClassPriority::Normal => "",
-            ClassPriority::First => ", goes first",
-            ClassPriority::Last => ", goes last",
-        };
-        let weight = class.weight.unwrap_or(1);
-        let value = format!("(number {number}, weight {weight}{priority})");
+        let options = class_options::in_words(class, |(_, english)| english, |n| n.to_string());
+        let value = format!("(number {number}, {options})");
         values.push(text(format!("class {:?}", class.name), value));
     }
     values
-}
-
-fn parse_priority(name: &str) -> Option<ClassPriority> {
-    [
-        ClassPriority::First,
-        ClassPriority::Normal,
-        ClassPriority::Last,
-    ]
-    .into_iter()
-    .find(|priority| priority_name(*priority) == plain(name))
-}
-
-/// Parses a class in a flag: `NAME[,weight=N][,priority=first|normal|last]`.
-pub fn parse_class(text: &str) -> Result<v1::Class, String> {
-    let mut parts = split_list(text).into_iter();
-    let name = parts.next().unwrap_or_default();
-    if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
-        return Err(format!(
-            "expected a name of 1 to {MAX_NAME_BYTES} bytes first"
-        ));
-    }
-    let mut class = v1::Class {
-        name: name.into(),
-        weight: Some(1),
-        priority: ClassPriority::Normal.into(),
-    };
-    for part in parts {
-        let weight = part.strip_prefix("weight=");
-        let weight = weight.and_then(|weight| u32::try_from(whole(weight)?).ok());
-        let priority = part.strip_prefix("priority=").and_then(parse_priority);
-        match (weight, priority) {
-            (Some(weight @ 1..=MAX_WEIGHT), _) => class.weight = Some(weight),
-            (_, Some(priority)) => class.set_priority(priority),
-            _ => {
-                return Err(format!(
-                    "{part:?}: expected \"weight=N\", with N from 1 to {MAX_WEIGHT}, or \"priority=first\", \
-                     \"priority=normal\" or \"priority=last\""
-                ));
-            }
-        }
-    }
-    Ok(class)
 }

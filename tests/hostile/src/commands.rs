@@ -529,15 +529,15 @@ fn entry(data: &mut Unstructured<'_>) -> arbitrary::Result<CalendarEntry> {
 fn rules(data: &mut Unstructured<'_>) -> arbitrary::Result<Rules> {
     let count = data.int_in_range(0..=3)?;
     let class = |(n, data): (usize, &mut Unstructured<'_>)| -> arbitrary::Result<Class> {
-        Ok(Class {
-            name: CLASSES[n].into(),
-            weight: data.int_in_range(0..=5)?,
-            priority: *data.choose(&[
+        Ok(Class::new(
+            CLASSES[n],
+            data.int_in_range(0..=5)?,
+            *data.choose(&[
                 ClassPriority::First,
                 ClassPriority::Normal,
                 ClassPriority::Last,
             ])?,
-        })
+        ))
     };
     let mut classes = Vec::new();
     for n in 0..count {

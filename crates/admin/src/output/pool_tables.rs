@@ -1,5 +1,7 @@
 //! Pools and regions as tables and sentences.
 
+use std::iter::once;
+
 use comfy_table::Table;
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
 
@@ -7,6 +9,7 @@ use super::numbers::thousands;
 use super::overrides::overrides_text;
 use super::pools::{ClassMode, OverCapacity, Pool, Region, Rules};
 use super::table::table;
+use crate::class_options::{OPTIONS, Values};
 
 /// Explains the columns of [`pools_table`] in `--help`.
 pub const POOL_COLUMNS: &str = "\
@@ -277,10 +280,19 @@ fn unless_empty(rows: &Table) -> String {
 
 impl Rules {
     fn text(&self) -> String {
-        let mut rows = table(&["CLASS", ">WEIGHT", "PRIORITY"]);
+        let headings = OPTIONS.iter().map(|option| match option.values {
+            Values::Number(..) => format!(">{}", option.key.to_uppercase()),
+            Values::Choice(_) => option.key.to_uppercase(),
+        });
+        let headings: Vec<String> = once("CLASS".into()).chain(headings).collect();
+        let mut rows = table(&headings.iter().map(String::as_str).collect::<Vec<_>>());
         for class in &self.classes {
-            let weight = class.weight.to_string();
-            rows.add_row([class.name.as_str(), &weight, class.priority]);
+            let options = OPTIONS.iter().map(|option| option.text(&class.0));
+            rows.add_row(
+                once(class.0.name.clone())
+                    .chain(options)
+                    .collect::<Vec<_>>(),
+            );
         }
         let positive = |seconds: u32| Some(seconds).filter(|&seconds| seconds > 0);
         let limits: Vec<String> = [

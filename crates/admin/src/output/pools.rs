@@ -2,10 +2,11 @@
 
 use api::v1;
 use quota::limits::DEFAULT_SLOW_MS;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::calendar::{action_text, local_time, when_text};
 use super::overrides::Override;
+use crate::class_options::OPTIONS;
 use crate::days::day_text;
 
 /// Pools, and the revision of the budget that they are from.
@@ -106,11 +107,15 @@ pub struct Rules {
 }
 
 /// A class of users.
-#[derive(Debug, Clone, Serialize)]
-pub struct Class {
-    pub name: String,
-    pub weight: u32,
-    pub priority: &'static str,
+#[derive(Debug, Clone)]
+pub struct Class(pub v1::Class);
+
+impl Serialize for Class {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let name = ("name", self.0.name.as_str().into());
+        let options = OPTIONS.iter().map(|it| (it.key, it.json(&self.0)));
+        serializer.collect_map(std::iter::once(name).chain(options))
+    }
 }
 
 /// A class that is not open.
@@ -239,15 +244,6 @@ pub fn mode_name(mode: v1::Mode) -> &'static str {
     }
 }
 
-/// Returns the name that budget files and flags have for the priority of a class.
-pub fn priority_name(priority: v1::ClassPriority) -> &'static str {
-    match priority {
-        v1::ClassPriority::First => "first",
-        v1::ClassPriority::Normal | v1::ClassPriority::Unspecified => "normal",
-        v1::ClassPriority::Last => "last",
-    }
-}
-
 /// Returns the name that budget files and flags have for a way to reclaim slots.
 pub fn reclaim_name(reclaim: v1::Reclaim) -> &'static str {
     match reclaim {
@@ -356,15 +352,7 @@ impl From<v1::Rules> for Rules {
             warning_s: session.warning_s,
             min_s: session.min_s,
             proof_of_work: rules.proof_of_work,
-            classes: rules
-                .classes
-                .into_iter()
-                .map(|class| Class {
-                    priority: priority_name(class.priority()),
-                    name: class.name,
-                    weight: class.weight.unwrap_or(1),
-                })
-                .collect(),
+            classes: rules.classes.into_iter().map(Class).collect(),
         }
     }
 }

@@ -88,11 +88,7 @@ fn changes() -> Vec<Change> {
         slots: 7,
     };
     let rules = Rules {
-        classes: vec![Class {
-            name: "exams".into(),
-            weight: 2,
-            priority: ClassPriority::First,
-        }],
+        classes: vec![Class::new("exams", 2, ClassPriority::First)],
         priority_after_s: 60,
         session: SessionRules {
             max_s: Some(3_600),

@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 
 use quota::limits::{MAX_BUCKETS, MAX_CLAIMS_PER_REPORT, MAX_CLASSES};
 use quota::{
-    Bucket, ClaimState, Class, ClassCount, ClassMode, ClassPriority, ExpectedEntry, LeaseId, Mode,
-    PassStatus, PortalAnswers, QueueGrant, QueueReport, Reclaim, Refusal, RegionForecast, Renew,
-    Rules, SessionRules, Step, TokenClaim,
+    Bucket, ClaimState, ClassCount, ClassMode, ExpectedEntry, LeaseId, Mode, PassStatus,
+    PortalAnswers, QueueGrant, QueueReport, Reclaim, Refusal, RegionForecast, Renew, Rules,
+    SessionRules, Step, TokenClaim,
 };
 
+use crate::class::class;
 use crate::names::class_name;
 use crate::pass;
 use crate::status::invalid;
@@ -291,17 +292,12 @@ pub(crate) fn mode(field: &str, mode: i32) -> Result<Mode, Refusal> {
 
 impl From<&Rules> for v1::Rules {
     fn from(rules: &Rules) -> Self {
-        let classes = rules.classes.iter().map(|class| v1::Class {
-            name: class.name.clone(),
-            weight: Some(class.weight),
-            priority: v1::ClassPriority::from(class.priority).into(),
-        });
         let reclaim = match rules.reclaim {
             Reclaim::Wait => v1::Reclaim::Wait,
             Reclaim::Shorten => v1::Reclaim::Shorten,
         };
         Self {
-            classes: classes.collect(),
+            classes: rules.classes.iter().map(Into::into).collect(),
             priority_after_s: Some(rules.priority_after_s),
             session: Some(v1::SessionRules {
                 max_s: rules.session.max_s,
@@ -314,30 +310,6 @@ impl From<&Rules> for v1::Rules {
             reclaim_after_s: rules.reclaim_after_s,
             proof_of_work: rules.proof_of_work,
         }
-    }
-}
-
-impl From<ClassPriority> for v1::ClassPriority {
-    fn from(priority: ClassPriority) -> Self {
-        match priority {
-            ClassPriority::First => Self::First,
-            ClassPriority::Normal => Self::Normal,
-            ClassPriority::Last => Self::Last,
-        }
-    }
-}
-
-/// Converts the priority of a class. `field` is its path for error messages.
-fn class_priority(field: &str, priority: i32) -> Result<ClassPriority, Refusal> {
-    match v1::ClassPriority::try_from(priority) {
-        Ok(v1::ClassPriority::Unspecified | v1::ClassPriority::Normal) => Ok(ClassPriority::Normal),
-        Ok(v1::ClassPriority::First) => Ok(ClassPriority::First),
-        Ok(v1::ClassPriority::Last) => Ok(ClassPriority::Last),
-        Err(_) => Err(invalid(
-            field,
-            priority,
-            "normal (1), first (2) or last (3)",
-        )),
     }
 }
 
@@ -357,14 +329,7 @@ pub(crate) fn rules(field: &str, rules: v1::Rules) -> Result<Rules, Refusal> {
     };
     let session = rules.session.unwrap_or_default();
     let classes = rules.classes.into_iter().enumerate();
-    let classes = classes.map(|(i, class)| {
-        let field = format!("{field}.classes[{i}].priority");
-        Ok(Class {
-            priority: class_priority(&field, class.priority)?,
-            name: class.name,
-            weight: class.weight.unwrap_or(1),
-        })
-    });
+    let classes = classes.map(|(i, it)| class(&format!("{field}.classes[{i}]"), it));
     Ok(Rules {
         classes: classes.collect::<Result<_, Refusal>>()?,
         priority_after_s: rules

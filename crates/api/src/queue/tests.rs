@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use quota::{Action, Admission, CalendarEntry, ClassForecast, Grant, Schedule, When};
+use quota::{
+    Action, Admission, CalendarEntry, Class, ClassForecast, ClassPriority, Grant, Schedule, When,
+};
 
 use super::*;
 use crate::calendar::entry;
 
 fn rules() -> Rules {
-    let class = |name: &str, priority| Class {
-        name: name.into(),
-        weight: 2,
-        priority,
-    };
+    let class = |name: &str, priority| Class::new(name, 2, priority);
     Rules {
         classes: vec![
             class("teachers", ClassPriority::First),

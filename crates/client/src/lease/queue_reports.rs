@@ -183,8 +183,8 @@ mod tests {
     fn rules() -> v1::Rules {
         let class = |name: &str, priority: v1::ClassPriority| v1::Class {
             name: name.into(),
-            weight: None,
             priority: priority.into(),
+            ..Default::default()
         };
         v1::Rules {
             classes: vec![

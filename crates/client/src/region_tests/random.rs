@@ -65,11 +65,7 @@ fn action(faults: bool) -> impl Strategy<Value = Action> {
 impl Region {
     /// A region with two ordinary classes and one that is served first. One front-end has a reserve.
     fn eventful() -> Self {
-        let class = |name: &str, weight, priority| Class {
-            name: name.into(),
-            weight,
-            priority,
-        };
+        let class = |name: &str, weight, priority| Class::new(name, weight, priority);
         let rules = Rules {
             classes: vec![
                 class("a", 2, ClassPriority::Normal),

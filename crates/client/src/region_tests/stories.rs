@@ -173,11 +173,7 @@ fn a_session_continues_at_another_front_end() {
 
 #[test]
 fn classes_served_first_enter_first_and_weights_share_the_rest() {
-    let class = |name: &str, weight, priority| Class {
-        name: name.into(),
-        weight,
-        priority,
-    };
+    let class = |name: &str, weight, priority| Class::new(name, weight, priority);
     let classes = vec![
         class("pupils", 3, ClassPriority::Normal),
         class("others", 1, ClassPriority::Normal),

@@ -2,6 +2,7 @@
 //!
 //! The patterns name every field, so a new setting doesn't compile without its words.
 
+use admin::class_options;
 use api::v1;
 use api::v1::change::Change;
 use jiff::Timestamp;
@@ -262,22 +263,12 @@ impl List {
         };
         self.add(t("contrôle anti-robots", "bot check"), check);
         for (class, rank) in classes.iter().zip(1..) {
-            let v1::Class {
-                name,
-                weight,
-                priority: _,
-            } = class;
-            let priority = match class.priority() {
-                v1::ClassPriority::Unspecified | v1::ClassPriority::Normal => "",
-                v1::ClassPriority::First => t(", passe en premier", ", goes first"),
-                v1::ClassPriority::Last => t(", passe en dernier", ", goes last"),
-            };
-            let weight = language.number(weight.unwrap_or(1).into());
-            let weight = format!("{} {weight}", t("poids", "weight"));
-            let name = language.quoted(language.class(name));
+            let words = |(french, english)| t(french, english);
+            let options = class_options::in_words(class, words, |n| language.number(n));
+            let name = language.quoted(language.class(&class.name));
             self.add(
                 &format!("{} {name}", t("classe", "class")),
-                &format!("{} {rank}, {weight}{priority}", t("rang", "rank")),
+                &format!("{} {rank}, {options}", t("rang", "rank")),
             );
         }
     }

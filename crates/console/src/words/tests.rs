@@ -64,8 +64,8 @@ fn mode(mode: i32) -> Change {
 fn rules(nth: i32) -> Change {
     let class = v1::Class {
         name: format!("x{nth}"),
-        weight: None,
         priority: nth,
+        ..Default::default()
     };
     let rules = v1::Rules {
         classes: vec![class],

@@ -25,8 +25,8 @@ async fn configure(cluster: &Cluster, id: &str, change: Change) {
 async fn set_classes(cluster: &Cluster) {
     let class = |name: &str, priority: v1::ClassPriority| v1::Class {
         name: name.into(),
-        weight: None,
         priority: priority.into(),
+        ..Default::default()
     };
     let set = v1::SetRules {
         pool: "ent".into(),
@@ -278,7 +278,7 @@ async fn a_queue_of_the_largest_size_is_answered() {
     let class = |name: &String| v1::Class {
         name: name.clone(),
         weight: Some(1_000_000),
-        priority: v1::ClassPriority::Normal.into(),
+        ..Default::default()
     };
     let set = v1::SetRules {
         pool: "ent".into(),

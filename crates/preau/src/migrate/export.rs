@@ -209,14 +209,10 @@ impl Rules {
     fn convert(&self) -> v1::Rules {
         let classes = self.classes.iter().map(|class| {
             let priority = match class.first {
-                true => v1::ClassPriority::First,
-                false => v1::ClassPriority::Normal,
+                true => quota::ClassPriority::First,
+                false => quota::ClassPriority::Normal,
             };
-            v1::Class {
-                name: class.name.clone(),
-                weight: Some(class.weight),
-                priority: priority.into(),
-            }
+            v1::Class::from(&quota::Class::new(&class.name, class.weight, priority))
         });
         let reclaim = match self.reclaim {
             Reclaim::Drain => v1::Reclaim::Wait,

@@ -1,7 +1,10 @@
-//! Checks the reference of the budget file, which is written by hand.
+//! Checks the reference of the budget file, which is mostly written by hand.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::class_options::{OPTIONS, named};
+
+use crate::markdown::{table, with_separators};
 use crate::pages::page;
 
 /// Every kind of table, in a file that sets an unknown key there.
@@ -27,6 +30,23 @@ const TABLES: [(&str, &str); 8] = [
         "[[pool.region]]\nname = \"a\"\nnominal = 0\n[[pool.region.holder]]\nname = \"a\"\nreserve = 1",
     ),
 ];
+
+pub fn table_of_class_options() -> String {
+    let name = ["`name`", "required", "", "Name of the class."].map(str::to_owned);
+    let options = OPTIONS.iter().map(|option| {
+        let (key, default) = (format!("`{}`", option.key), option.json(&named("")));
+        [
+            key,
+            default.to_string(),
+            with_separators(&option.range()),
+            option.meaning.into(),
+        ]
+    });
+    table(
+        ["key", "default", "range", "meaning"],
+        std::iter::once(name).chain(options),
+    )
+}
 
 #[test]
 fn budget_file_reference_has_every_key_and_no_other() {

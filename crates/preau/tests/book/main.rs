@@ -34,6 +34,7 @@ fn generate(name: &str) -> Option<String> {
         "commands" => command_reference::text(),
         "node-settings" => node_settings::table_of_settings(),
         "budget-limits" => budget_limits::table_of_limits(),
+        "class-options" => budget_file::table_of_class_options(),
         "errors" => errors::table_of_errors(),
         "node-metrics" => metrics::table_of_metrics(&node::metric_descriptions()),
         "gate-metrics" => metrics::table_of_metrics(&gate::metric_descriptions()),

@@ -147,11 +147,7 @@ impl Country {
     pub fn reporting(shape: Shape, capacity: u64) -> Self {
         let mut country = Self::without_leases(shape, capacity);
         country.interval_ms = REPORTS_MS;
-        let class = |name: &str, weight, priority| Class {
-            name: name.into(),
-            weight,
-            priority,
-        };
+        let class = |name: &str, weight, priority| Class::new(name, weight, priority);
         let rules = Rules {
             classes: vec![
                 class("teachers", 1, ClassPriority::First),

@@ -260,16 +260,16 @@ pub fn change(verb: &str, line: &mut Line<'_>, entries: Vec<Line<'_>>) -> Change
 fn rules(line: &mut Line<'_>) -> Rules {
     let class = |text: &str| {
         let mut parts = text.split(':');
-        Class {
-            name: parts.next().unwrap().into(),
-            weight: parts.next().map_or(1, |weight| weight.parse().unwrap()),
-            priority: match parts.next() {
+        Class::new(
+            parts.next().unwrap(),
+            parts.next().map_or(1, |weight| weight.parse().unwrap()),
+            match parts.next() {
                 None => ClassPriority::Normal,
                 Some("first") => ClassPriority::First,
                 Some("last") => ClassPriority::Last,
                 Some(other) => panic!("{other}: no such priority"),
             },
-        }
+        )
     };
     let reclaim = match line.flag("shorten") {
         true => Reclaim::Shorten,

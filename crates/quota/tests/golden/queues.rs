@@ -18,11 +18,7 @@ fn at(time_ms: u64, commands: Vec<Command>) -> Batch {
 }
 
 fn rules() -> Rules {
-    let class = |name: &str, weight, priority| Class {
-        name: name.into(),
-        weight,
-        priority,
-    };
+    let class = |name: &str, weight, priority| Class::new(name, weight, priority);
     Rules {
         classes: vec![
             class("enseignants", 1, ClassPriority::First),

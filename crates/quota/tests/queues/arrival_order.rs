@@ -86,11 +86,7 @@ impl FrontEnd {
 
 fn started(slots: u64) -> State {
     let mut state = State::newest();
-    let class = |name: &str, weight| Class {
-        name: name.into(),
-        weight,
-        priority: ClassPriority::Normal,
-    };
+    let class = |name: &str, weight| Class::new(name, weight, ClassPriority::Normal);
     let rules = Rules {
         classes: vec![class("a", 500), class("b", 1_000), class("crowd", 1)],
         priority_after_s: 86_400,

@@ -109,11 +109,7 @@ impl Region {
 }
 
 fn class(name: &str, weight: u32, priority: ClassPriority) -> Class {
-    Class {
-        name: name.into(),
-        weight,
-        priority,
-    }
+    Class::new(name, weight, priority)
 }
 
 proptest! {

@@ -108,11 +108,7 @@ pub fn event() -> impl Strategy<Value = Event> {
 }
 
 pub fn rules(reclaim_after_s: Option<u32>) -> Rules {
-    let class = |name: &str, weight, priority| Class {
-        name: name.into(),
-        weight,
-        priority,
-    };
+    let class = |name: &str, weight, priority| Class::new(name, weight, priority);
     Rules {
         classes: vec![
             class("teachers", 1, ClassPriority::First),

@@ -24,11 +24,7 @@ fn rules_refused(change: impl FnOnce(&mut Rules), field: &str, words: &str) {
 
 #[test]
 fn rules_with_invalid_fields() {
-    let class = |name: String, weight| Class {
-        name,
-        weight,
-        priority: ClassPriority::Normal,
-    };
+    let class = |name: String, weight| Class::new(name, weight, ClassPriority::Normal);
     let classes = |count: usize| -> Vec<Class> {
         (0..count)
             .map(|i| class(i.to_string(), MAX_WEIGHT))

@@ -217,11 +217,7 @@ fn changes(scenario: &Scenario) -> Vec<Change> {
                 classes: scenario
                     .classes()
                     .into_iter()
-                    .map(|class| Class {
-                        name: class.name,
-                        weight: class.weight,
-                        priority: class.priority,
-                    })
+                    .map(|class| Class::new(class.name, class.weight, class.priority))
                     .collect(),
                 priority_after_s: scenario.rules.priority_after_s,
                 reclaim_after_s: scenario.rules.reclaim_after_s.or(Some(longest_s)),

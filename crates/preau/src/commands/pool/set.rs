@@ -1,5 +1,6 @@
 //! `preau pool set`: create or change a pool.
 
+use admin::class_options::{self, OPTIONS};
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
@@ -8,7 +9,6 @@ use api::v1;
 use budget_file::Pool;
 use budget_file::rules::{
     MAX_LIMIT_S, MAX_PRIORITY_AFTER_S, MAX_RECLAIM_AFTER_S, check_reclaim, check_session,
-    parse_class,
 };
 use clap::ValueEnum;
 use quota::limits::{DRIFT_PPM, MAX_CLASSES, MAX_SLOTS, TTL_MS};
@@ -50,12 +50,8 @@ pub struct Args {
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Queue and sessions")]
 struct Rules {
-    /// A class of users, as NAME[,weight=N][,priority=first|normal|last]. Repeat for each class; together they replace the
-    /// pool's classes [new pool: everyone].
-    ///
-    /// Classes with `priority=first` are admitted before all others, and those with `priority=last` while no other user waits.
-    /// The others share the freed slots by weight.
-    #[arg(long = "class", value_name = "CLASS", value_parser = parse_class)]
+    #[arg(long = "class", value_name = "CLASS", value_parser = class_options::parse_flag)]
+    #[arg(help = class_help(), long_help = long_class_help())]
     classes: Vec<v1::Class>,
     /// After waiting this many seconds, a user goes before all later arrivals of every class, 1 to 86,400
     /// [new pool: 600].
@@ -100,6 +96,20 @@ enum Reclaim {
     Wait,
     /// Apply --session-when-waiting-s to the newest sessions.
     Shorten,
+}
+
+fn class_help() -> String {
+    format!(
+        "A class of users, as {}. Repeat for each class; together they replace the pool's classes \
+         [new pool: everyone]",
+        class_options::flag_syntax()
+    )
+}
+
+fn long_class_help() -> String {
+    OPTIONS.iter().fold(class_help() + ".\n", |help, option| {
+        format!("{help}\n`{}`: {}", option.key, option.meaning)
+    })
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {

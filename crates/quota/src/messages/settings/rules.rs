@@ -41,6 +41,17 @@ pub struct Class {
     pub priority: ClassPriority,
 }
 
+impl Class {
+    /// Returns a class whose further options have their defaults.
+    pub fn new(name: impl Into<String>, weight: u32, priority: ClassPriority) -> Self {
+        Self {
+            name: name.into(),
+            weight,
+            priority,
+        }
+    }
+}
+
 /// When the users of a class are admitted, compared with the other classes of their region.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -113,11 +124,7 @@ impl Mode {
 
 impl Default for Rules {
     fn default() -> Self {
-        let everyone = Class {
-            name: "everyone".into(),
-            weight: 1,
-            priority: ClassPriority::Normal,
-        };
+        let everyone = Class::new("everyone", 1, ClassPriority::Normal);
         Self {
             classes: vec![everyone],
             priority_after_s: DEFAULT_PRIORITY_AFTER_S,
