@@ -8,6 +8,7 @@ COPY Cargo.toml Cargo.lock ./
 COPY crates crates
 COPY deploy/france.toml deploy/france.toml
 COPY deploy/data deploy/data
+COPY deploy/scenarios/2021-04-06.toml deploy/scenarios/
 COPY proto proto
 COPY tests tests
 # What `preau --version` shows beside the version.

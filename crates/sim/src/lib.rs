@@ -18,6 +18,7 @@ mod results;
 mod run;
 mod scenario;
 mod users;
+mod visits;
 
 pub use clock::{Offset, TimeOfDay};
 pub use meter::Sample;
@@ -30,3 +31,4 @@ pub use scenario::{
     Scenario, Sessions, Shape,
 };
 pub use users::ScriptedUser;
+pub use visits::Visit;

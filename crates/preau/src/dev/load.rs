@@ -10,7 +10,7 @@ use client::{Holder, Nodes};
 use preau_console::{Began, Demo};
 
 use super::monitor::{Monitor, Sample};
-use super::morning::{self, Assumed, Pupils};
+use super::morning::{self, Pupils};
 use super::screen::Screen;
 use super::summary::{Class, Region, Summary};
 use super::users::{self, BudgetCheck, Counts, RegionUsers};
@@ -36,8 +36,7 @@ pub struct Pages {
 pub struct Load {
     rng: fastrand::Rng,
     pupils: Vec<Pupils>,
-    /// Names of the classes, each with the share of users in it and the classes before it.
-    classes: Vec<(String, f64)>,
+    classes: Vec<String>,
     summary: Summary,
 }
 
@@ -49,13 +48,13 @@ impl Load {
                 "the file's first pool has no region, expected at least one for the simulated users",
             ));
         };
-        let assumed = Assumed::default();
         let regions: Vec<String> = pool.regions.iter().map(|r| r.name.clone()).collect();
         let classes: Vec<String> = pool.rules.classes.iter().map(|c| c.name.clone()).collect();
+        let (assumed, pupils) = morning::pupils(&regions, &classes, scale)?;
         Ok(Self {
             rng: fastrand::Rng::with_seed(seed),
-            pupils: morning::pupils(&regions, scale, &assumed)?,
-            classes: assumed.classes(&classes),
+            pupils,
+            classes: classes.clone(),
             summary: Summary {
                 pool: pool.name.clone(),
                 scale,

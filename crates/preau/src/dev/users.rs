@@ -7,6 +7,7 @@ use std::time::Duration;
 use client::queue::{Accuracy, Event};
 use client::{FrontEnd, QueueAnswer, QueueStatus};
 use quota::Wait;
+use sim::Visit;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 
@@ -67,6 +68,7 @@ struct User {
     /// The user's ticket or seat.
     token: String,
     admitted: bool,
+    session_s: f64,
 }
 
 /// End of a session, in nanoseconds of the morning, and its user's id. The earliest comes first.
@@ -80,10 +82,9 @@ pub struct RegionUsers {
     pupils: Pupils,
     assumed: Assumed,
     rng: fastrand::Rng,
-    /// Names of the classes, each with the share of users in it and the classes before it.
-    classes: Vec<(String, f64)>,
-    /// Arrival times that are left in the current morning, latest first.
-    arrivals_s: Vec<f64>,
+    classes: Vec<String>,
+    /// Visits that are left in the current morning, latest first.
+    visits: Vec<Visit>,
     /// Mornings that have begun. They follow each other without a pause.
     mornings: u64,
     users: BTreeMap<u64, User>,
@@ -96,7 +97,7 @@ pub struct RegionUsers {
 impl RegionUsers {
     pub fn new(
         front_end: FrontEnd,
-        classes: &[(String, f64)],
+        classes: &[String],
         pupils: Pupils,
         assumed: Assumed,
         rng: fastrand::Rng,
@@ -109,7 +110,7 @@ impl RegionUsers {
             rng,
             counts: vec![Counts::default(); classes.len()],
             classes: classes.to_vec(),
-            arrivals_s: Vec::new(),
+            visits: Vec::new(),
             mornings: 0,
             users: BTreeMap::new(),
             polls: VecDeque::new(),
@@ -126,8 +127,8 @@ impl RegionUsers {
             self.leave(id, budget);
         }
         self.handle_events(now_s, budget);
-        while self.next_arrival(now_s).is_some() {
-            self.arrive(now_s, budget);
+        while let Some(visit) = self.next_visit(now_s) {
+            self.arrive(visit, now_s, budget);
         }
         for _ in 0..self.polls.len().div_ceil(STEPS_PER_POLL) {
             if let Some(id) = self.polls.pop_front() {
@@ -157,12 +158,10 @@ impl RegionUsers {
         }
     }
 
-    fn arrive(&mut self, now_s: f64, budget: &mut BudgetCheck) {
-        let drawn = self.rng.f64();
-        let class = self.classes.partition_point(|&(_, up_to)| up_to <= drawn);
-        let class = class.min(self.classes.len() - 1);
+    fn arrive(&mut self, visit: Visit, now_s: f64, budget: &mut BudgetCheck) {
+        let class = visit.class;
         self.counts[class].arrived += 1;
-        let answer = match self.front_end.arrive(&self.classes[class].0) {
+        let answer = match self.front_end.arrive(&self.classes[class]) {
             Ok(answer) => answer,
             Err(_) => {
                 self.counts[class].lost += 1;
@@ -186,6 +185,7 @@ impl RegionUsers {
             class,
             token: token.clone(),
             admitted: false,
+            session_s: visit.session_s,
         };
         self.users.insert(id, user);
         self.polls.push_back(id);
@@ -231,7 +231,7 @@ impl RegionUsers {
         self.counts[user.class].admitted += 1;
         self.counts[user.class].in_use += 1;
         budget.admit();
-        let end = now_s + self.assumed.session_s(&mut self.rng);
+        let end = now_s + user.session_s;
         self.ends.push(Reverse((nanos(end), id)));
     }
 
@@ -247,16 +247,16 @@ impl RegionUsers {
     }
 
     /// Takes the next arrival up to `now_s`.
-    fn next_arrival(&mut self, now_s: f64) -> Option<f64> {
+    fn next_visit(&mut self, now_s: f64) -> Option<Visit> {
         let length = self.assumed.length_s();
-        while self.arrivals_s.is_empty() && self.mornings as f64 * length <= now_s {
+        while self.visits.is_empty() && self.mornings as f64 * length <= now_s {
             let begins = self.mornings as f64 * length;
-            self.arrivals_s = self.pupils.arrivals(&self.assumed, &mut self.rng);
-            self.arrivals_s.reverse();
-            self.arrivals_s.iter_mut().for_each(|time| *time += begins);
+            self.visits = self.pupils.visits(&self.assumed, self.rng.u64(..));
+            self.visits.reverse();
+            self.visits.iter_mut().for_each(|it| it.arrival_s += begins);
             self.mornings += 1;
         }
-        self.arrivals_s.pop_if(|time| *time <= now_s)
+        self.visits.pop_if(|it| it.arrival_s <= now_s)
     }
 
     /// Returns the figures of each class.
