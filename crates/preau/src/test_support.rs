@@ -5,6 +5,8 @@
 
 use clap::CommandFactory as _;
 
+pub use crate::bench::calls::{Answer, Request, call};
+pub use crate::bench::holder::Holder;
 pub use crate::dev::simulate;
 pub use crate::local::children::Children;
 pub use crate::local::leader::{Leader, Leaders};

@@ -2,28 +2,37 @@
 
 use std::time::Duration;
 
-use api::connect::Connection;
 use api::v1;
 use api::v1::lease_service_client::LeaseServiceClient;
 use client::Nodes;
+use tonic::client::GrpcService;
+use tonic::codegen::{Body, Bytes, StdError};
 use tonic::{Code, Status};
 
 /// Timeout of a call, including attempts on other nodes.
 const WITHIN: Duration = Duration::from_secs(5);
 
 /// Request of a holder.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Request {
+    /// Takes a lease.
     Take(v1::LeaseRequest),
+    /// Keeps it.
     Renew(v1::RenewRequest),
+    /// Gives it back.
     Return(v1::ReturnRequest),
 }
 
 /// Answer to a successful request.
 #[derive(Debug, Clone, Copy)]
 pub enum Answer {
-    Granted(v1::Grant),
-    Returned { slots: u64 },
+    /// The lease, and the revision of the pool's rules if the request reported a queue.
+    Granted(v1::Grant, u64),
+    /// The lease has ended.
+    Returned {
+        /// Slots that it had.
+        slots: u64,
+    },
 }
 
 /// Failed request.
@@ -68,20 +77,27 @@ pub async fn send(nodes: &Nodes, request: &Request) -> Result<Answer, Failed> {
     Ok(nodes.call(WITHIN, call).await?)
 }
 
-async fn call(channel: Connection, request: Request) -> Result<Answer, Status> {
-    let mut client = LeaseServiceClient::new(channel);
-    match request {
-        Request::Take(take) => granted(client.lease(take).await?.into_inner().grant),
-        Request::Renew(renew) => granted(client.renew(renew).await?.into_inner().grant),
+/// Makes one attempt on this connection.
+pub async fn call<C>(connection: C, request: Request) -> Result<Answer, Status>
+where
+    C: GrpcService<tonic::body::Body, Error: Into<StdError>>,
+    C::ResponseBody: Body<Data = Bytes, Error: Into<StdError> + Send> + Send + 'static,
+{
+    let mut client = LeaseServiceClient::new(connection);
+    let (grant, queue) = match request {
+        Request::Take(take) => (client.lease(take).await?.into_inner().grant, None),
+        Request::Renew(renew) => {
+            let answer = client.renew(renew).await?.into_inner();
+            (answer.grant, answer.queue)
+        }
         Request::Return(give_back) => {
             let slots = client.r#return(give_back).await?.into_inner().returned;
-            Ok(Answer::Returned { slots })
+            return Ok(Answer::Returned { slots });
         }
-    }
-}
-
-fn granted(grant: Option<v1::Grant>) -> Result<Answer, Status> {
-    grant
-        .map(Answer::Granted)
-        .ok_or_else(|| Status::data_loss("the answer carries no grant"))
+    };
+    let grant = grant.ok_or_else(|| Status::data_loss("the answer carries no grant"))?;
+    Ok(Answer::Granted(
+        grant,
+        queue.map_or(0, |it| it.rules_revision),
+    ))
 }

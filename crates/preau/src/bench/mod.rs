@@ -1,10 +1,11 @@
 //! `preau bench`: puts load on a cluster and reports figures.
 
-mod calls;
-mod holder;
+pub mod calls;
+pub mod holder;
 mod record;
 mod report;
 mod stats;
+mod worker;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,10 +26,10 @@ use crate::local::leader::Leaders;
 use crate::local::{Home, Ports};
 use crate::signals::Signals;
 
-use holder::{End, Holder, Run};
 use record::Record;
 use report::{Progress, Report};
 use stats::Stats;
+use worker::{End, Run, Worker};
 
 pub use stats::code_name;
 
@@ -270,7 +271,7 @@ impl Lease {
         addresses: &[String],
         connections: usize,
         run: &Arc<Run>,
-    ) -> Result<Vec<Holder>, Failure> {
+    ) -> Result<Vec<Worker>, Failure> {
         let options = Options {
             connections,
             ..Options::default()
@@ -280,7 +281,7 @@ impl Lease {
         let holder = |number: u32| {
             let region = region_name(u64::from(number) % self.regions());
             let nodes = nodes.clone();
-            Holder::new(number as usize, region, nodes, self.seed, Arc::clone(run))
+            Worker::new(number as usize, region, nodes, self.seed, Arc::clone(run))
         };
         Ok((0..self.holders).map(holder).collect())
     }

@@ -160,7 +160,7 @@ fn request_line(request: &Request) -> (u64, RequestLine) {
 
 fn outcome_line(outcome: &Result<Answer, Failed>) -> OutcomeLine<'_> {
     match outcome {
-        Ok(Answer::Granted(grant)) => OutcomeLine::Granted {
+        Ok(Answer::Granted(grant, _)) => OutcomeLine::Granted {
             lease_id: grant.lease_id,
             slots: grant.slots,
             target: grant.target,
@@ -206,7 +206,7 @@ mod tests {
             ttl_ms: 10_000,
             drift_ppm: 10_000,
         };
-        record.write(sender, &renew, &Ok(Answer::Granted(grant)));
+        record.write(sender, &renew, &Ok(Answer::Granted(grant, 0)));
         record.write(sender, &renew, &Err(tonic::Status::unavailable("x").into()));
         record.finish().unwrap();
         let text = std::fs::read_to_string(&path).unwrap();

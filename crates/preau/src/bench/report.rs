@@ -5,8 +5,8 @@ use std::io::{IsTerminal as _, Write as _};
 use admin::output::{table, thousands};
 use serde::Serialize;
 
-use super::holder::Run;
 use super::stats::Figures;
+use super::worker::Run;
 use crate::local::leader::Leaders;
 
 /// Results of a run.

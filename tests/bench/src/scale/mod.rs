@@ -1,21 +1,20 @@
 //! Measures what one report per second from each holder costs, by number of holders, regions and
 //! pools.
 
-mod holders;
 mod rebalance;
 mod report;
+mod reports;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::v1::lease_service_client::LeaseServiceClient;
 use preau::test_support::Failure;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use self::holders::{Holder, NOMINAL, Tally, pool_name, region_name, take};
+use self::reports::{NOMINAL, Reporter, Tally, pool_name, region_name, take};
 use crate::connection::Connection;
 use crate::environment::{Environment, Paths, progress};
 use crate::figures::{Figures, Spread};
@@ -214,7 +213,7 @@ async fn measure(environment: &Environment, shape: Shape, seconds: u64) -> Resul
     let mut starting = JoinSet::new();
     for number in 0..shape.holders {
         let connection = connections[number % connections.len()].clone();
-        starting.spawn(Holder::start(connection, shape, number));
+        starting.spawn(Reporter::start(connection, shape, number));
     }
     let mut holders = Vec::with_capacity(shape.holders);
     while let Some(holder) = starting.join_next().await {
@@ -292,9 +291,8 @@ fn changes(shape: Shape) -> Vec<api::v1::change::Change> {
 /// Takes a lease for all slots in each pool.
 async fn take_the_rest(connection: Option<&Connection>, pools: usize) -> Result<(), Failure> {
     let connection = connection.ok_or_else(|| Failure::operation("there is no connection"))?;
-    let mut client = LeaseServiceClient::new(connection.clone());
     for pool in 0..pools {
-        take(&mut client, pool, REST.into(), REST.into(), MAX_SLOTS).await?;
+        take(connection, pool, REST.into(), REST.into(), MAX_SLOTS).await?;
     }
     Ok(())
 }

@@ -1,12 +1,10 @@
-//! Holders that report once a second, evenly spread over the second.
+//! Sends each holder's report once a second, evenly spread over the second.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use api::v1;
-use api::v1::lease_service_client::LeaseServiceClient;
-use preau::test_support::Failure;
+use preau::test_support::{Failure, Holder, Request, call};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::Shape;
@@ -56,90 +54,59 @@ impl Tally {
     }
 }
 
-/// Holder with its lease, which makes one call at a time.
-pub struct Holder {
-    client: LeaseServiceClient<Connection>,
+/// Sends a holder's reports, one call at a time.
+pub struct Reporter {
+    holder: Holder,
+    connection: Connection,
     /// When in each second the holder reports.
     offset: Duration,
-    lease: Lease,
-    rules_revision: u64,
 }
 
-/// Lease, with the sequence number of its last answered request.
-#[derive(Debug, Clone, Copy)]
-struct Lease {
-    id: u64,
-    seq: u64,
-    slots: u64,
+/// Builds the next report.
+///
+/// The holder keeps all slots and has no waiting users. With each report a session begins or ends,
+/// so that the region's demand changes.
+fn renewal(holder: &mut Holder) -> Request {
+    let slots = holder.lease().unwrap_or_default().slots;
+    let in_use = slots.min(IN_USE + 1 - holder.next_seq() % 2);
+    holder.renew(slots, in_use + SPARE, Some((in_use, Vec::new())))
 }
 
-impl Lease {
-    /// Builds the next report. It stays the same until it's answered, so that it can be sent again.
-    ///
-    /// The holder keeps all slots and has no waiting users. With each report a session begins or
-    /// ends, so that the region's demand changes.
-    fn renewal(&self, rules_revision: u64) -> v1::RenewRequest {
-        let odd = self.seq % 2;
-        let in_use = self.slots.min(IN_USE + odd);
-        v1::RenewRequest {
-            lease_id: self.id,
-            seq: self.seq + 1,
-            kept: self.slots,
-            wanted: in_use + SPARE,
-            queue: Some(v1::QueueReport {
-                in_use,
-                complete_before_s: u32::MAX,
-                counts: Vec::new(),
-                rules_revision,
-                ..v1::QueueReport::default()
-            }),
-        }
-    }
-}
-
-/// Takes the first lease of a holder.
+/// Returns a holder with its first lease.
 pub async fn take(
-    client: &mut LeaseServiceClient<Connection>,
+    connection: &Connection,
     pool: usize,
     region: String,
-    holder: String,
+    name: String,
     wanted: u64,
-) -> Result<v1::Grant, Failure> {
-    let request = v1::LeaseRequest {
-        pool: pool_name(pool),
-        region,
-        holder,
-        epoch: 1,
-        seq: 1,
-        wanted,
-        kept: 0,
-    };
-    let answer = client.lease(request).await;
+) -> Result<Holder, Failure> {
+    let mut holder = Holder::new(pool_name(pool), region, name, 1);
+    let answer = call(connection.clone(), holder.take(wanted)).await;
     let answer = answer
         .map_err(|e| Failure::operation(format!("can't take a lease: {}", error_text(&e))))?;
-    Ok(answer.into_inner().grant.unwrap_or_default())
+    holder.apply(answer);
+    Ok(holder)
 }
 
-impl Holder {
+impl Reporter {
     /// Takes the lease of holder `number`.
     pub async fn start(
         connection: Connection,
         shape: Shape,
         number: usize,
     ) -> Result<Self, Failure> {
-        let mut client = LeaseServiceClient::new(connection);
         let (pool, region) = shape.location(number);
-        let (region, holder) = (region_name(region), format!("h{number}"));
-        let grant = take(&mut client, pool, region, holder, 0).await?;
         Ok(Self {
-            client,
+            holder: take(
+                &connection,
+                pool,
+                region_name(region),
+                format!("h{number}"),
+                0,
+            )
+            .await?,
+            connection,
             offset: EVERY.mul_f64(number as f64 / shape.holders as f64),
-            lease: Lease {
-                id: grant.lease_id,
-                seq: 1,
-                slots: grant.slots,
-            },
-            rules_revision: 0,
         })
     }
 
@@ -169,13 +136,10 @@ impl Holder {
     }
 
     async fn report(&mut self) -> Result<(), String> {
-        let answer = self.client.renew(self.lease.renewal(self.rules_revision));
+        let answer = call(self.connection.clone(), renewal(&mut self.holder));
         let answer = timeout(ANSWER_WITHIN, answer).await;
         let answer = answer.map_err(|_| format!("no answer within {ANSWER_WITHIN:?}"))?;
-        let answer = answer.map_err(|e| error_text(&e))?.into_inner();
-        self.lease.seq += 1;
-        self.lease.slots = answer.grant.unwrap_or_default().slots;
-        self.rules_revision = answer.queue.unwrap_or_default().rules_revision;
+        self.holder.apply(answer.map_err(|e| error_text(&e))?);
         Ok(())
     }
 }
@@ -193,24 +157,30 @@ fn skipped(second: u64, next: u64, measured: &Range<u64>) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use api::v1;
+    use preau::test_support::Answer;
+
     use super::*;
 
     #[test]
     fn report_is_unchanged_until_answered() {
-        let lease = Lease {
-            id: 7,
-            seq: 1,
-            slots: 0,
+        let mut holder = Holder::new("p".into(), "r".into(), "h".into(), 1);
+        let mut next = |slots| {
+            let grant = v1::Grant {
+                lease_id: 7,
+                slots,
+                ..v1::Grant::default()
+            };
+            holder.apply(Answer::Granted(grant, 3));
+            assert_eq!(renewal(&mut holder), renewal(&mut holder));
+            match renewal(&mut holder) {
+                Request::Renew(renewal) => renewal,
+                other => panic!("{other:?}"),
+            }
         };
-        assert_eq!(lease.renewal(3), lease.renewal(3));
-        let renewal = lease.renewal(3);
-        assert_eq!((renewal.kept, renewal.wanted, renewal.seq), (0, SPARE, 2));
-        let settled = |seq| Lease {
-            id: 7,
-            seq,
-            slots: 19,
-        };
-        let wanted = (2..5).map(|seq| settled(seq).renewal(3).wanted - SPARE);
+        let first = next(0);
+        assert_eq!((first.kept, first.wanted, first.seq), (0, SPARE, 2));
+        let wanted = (2..5).map(|_| next(19).wanted - SPARE);
         assert_eq!(wanted.collect::<Vec<_>>(), [8, 9, 8]);
     }
 
