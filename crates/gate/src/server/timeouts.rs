@@ -1,5 +1,8 @@
 //! Timeouts for connections that don't make progress. A connection ends if the other end accepts none of an answer or
 //! sends none of a body for too long. A connection on which neither end has anything to send may stay open.
+//!
+//! Libraries don't cover the stalls: tower-http's `TimeoutBody` hides a body's length and its end,
+//! and tokio-io-timeout's stream has no place for the connection's permit.
 
 use std::io;
 use std::pin::Pin;
@@ -7,9 +10,9 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
-use hyper::body::Incoming;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
+use tower_http::timeout::DeadlineBody;
 
 use super::observed_body::{ObservedBody, Observer, Part};
 
@@ -87,10 +90,7 @@ impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for TimedStream<S, P> {
 }
 
 /// Returns a request's body that fails if its sender pauses for longer than `timeout`.
-pub const fn with_stall_timeout(
-    body: Incoming,
-    timeout: Duration,
-) -> ObservedBody<Incoming, StallTimeout> {
+pub const fn with_stall_timeout<B>(body: B, timeout: Duration) -> ObservedBody<B, StallTimeout> {
     ObservedBody::new(body, StallTimeout::new(timeout))
 }
 
@@ -99,29 +99,7 @@ pub fn with_total_timeout(body: Body, timeout: Duration) -> Body {
     if body.is_end_stream() {
         return body;
     }
-    let timer = None;
-    Body::new(ObservedBody::new(body, TotalTimeout { timeout, timer }))
-}
-
-#[derive(Debug)]
-struct TotalTimeout {
-    timeout: Duration,
-    timer: Option<Pin<Box<Sleep>>>,
-}
-
-impl Observer for TotalTimeout {
-    fn on_poll(&mut self, cx: &mut Context<'_>, part: Part) -> Part {
-        let timer = self
-            .timer
-            .get_or_insert_with(|| Box::pin(sleep(self.timeout)));
-        match timer.as_mut().poll(cx) {
-            Poll::Pending => part,
-            Poll::Ready(()) => {
-                let late: io::Error = io::ErrorKind::TimedOut.into();
-                Poll::Ready(Some(Err(late.into())))
-            }
-        }
-    }
+    Body::new(DeadlineBody::new(timeout, body))
 }
 
 /// Fails operations that are pending for too long. Most connections never have to wait, and so never get a timer.
@@ -212,6 +190,14 @@ mod tests {
         assert_eq!((byte, Arc::strong_count(&permit)), (7, 2));
         drop(far);
         assert_eq!(Arc::strong_count(&permit), 1);
+    }
+
+    #[tokio::test]
+    async fn timeouts_keep_the_length_of_a_body() {
+        let stalled = with_stall_timeout(Body::from("form"), TIMEOUT);
+        assert_eq!(stalled.size_hint().exact(), Some(4));
+        let total = with_total_timeout(Body::from("form"), TIMEOUT);
+        assert_eq!(total.size_hint().exact(), Some(4));
     }
 
     #[tokio::test(start_paused = true)]
