@@ -6,6 +6,7 @@ use std::future::Future;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
@@ -589,12 +590,21 @@ where
 /// Finds a free port below the kernel's range for outgoing connections. Otherwise the kernel could give the port
 /// of a node that is down to an outgoing connection. The node couldn't restart, or a client could connect to itself.
 pub fn free_port() -> u16 {
-    const PORTS: std::ops::Range<u16> = 10_000..32_000;
+    const BLOCK: u16 = 2_000;
+    // Test programs run side by side, so each locks a block of ports. The chaos test's are above.
+    static FIRST: LazyLock<(u16, File)> = LazyLock::new(|| {
+        let lock = |first| {
+            let file = File::create(std::env::temp_dir().join(format!("preau-ports-{first}")));
+            Some((first, file.ok().filter(|file| file.try_lock().is_ok())?))
+        };
+        let mut blocks = (10_000..30_000).step_by(BLOCK.into());
+        blocks
+            .find_map(lock)
+            .expect("ten test programs run already")
+    });
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let begin = std::process::id() * 61;
     loop {
-        let nth = begin + u32::from(NEXT.fetch_add(1, Ordering::Relaxed));
-        let port = PORTS.start + u16::try_from(nth % PORTS.len() as u32).unwrap();
+        let port = FIRST.0 + NEXT.fetch_add(1, Ordering::Relaxed) % BLOCK;
         if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return port;
         }

@@ -122,7 +122,7 @@ pub const ALL: &[Bug] = &[
         name: "closed-class-waits",
         effect: "users of a class that is closed take slots from others",
         // The simulation doesn't measure idle slots.
-        other_test: Some("cargo test -p quota --test queues no_slot_is_idle"),
+        other_test: Some("cargo test -p quota --test rules no_slot_is_idle"),
     },
     Bug {
         name: "ignore-revocation",

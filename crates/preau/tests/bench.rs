@@ -1,9 +1,7 @@
 //! Runs `preau bench` as a user does. The command starts its own cluster, and the tests check its
 //! figures.
 
-mod common;
-
-use common::{number, preau};
+use crate::common::{number, preau};
 use serde_json::Value;
 
 #[test]

@@ -1,9 +1,7 @@
 //! `preau apply`, `pool`, `region`, `lease`, `holder`, `status` and `watch`, on a real node.
 
-mod common;
-
-use common::cluster::{Cluster, eventually};
-use common::preau_with;
+use crate::common::cluster::{Cluster, eventually};
+use crate::common::preau_with;
 
 const FILE: &str = r#"
 [[pool]]

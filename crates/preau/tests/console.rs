@@ -1,15 +1,11 @@
 //! `preau console`: who may use it, and what its changes do. `tests/browser/console.mjs` opens its page.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod common;
-
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use common::cluster::Cluster;
-use common::command;
+use crate::common::cluster::Cluster;
+use crate::common::command;
 use serde_json::{Value, json};
 
 const BUDGET: &str = "[[pool]]\nname = \"ent\"\ncapacity = 100\n\

@@ -1,14 +1,6 @@
 //! `preau doctor` beside a real cluster.
-#![allow(
-    clippy::expect_used,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "tests"
-)]
 
-mod common;
-
-use common::cluster::{Cluster, eventually};
+use crate::common::cluster::{Cluster, eventually};
 use rustix::process::Signal;
 
 #[test]

@@ -1,15 +1,7 @@
 //! `preau migrate`, with files that the build of commit 64cb931 wrote: the `state` file of its data
 //! directory, and the output of its `pool list` while a holder had 500 slots.
-#![allow(
-    clippy::expect_used,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "tests"
-)]
 
-mod common;
-
-use common::cluster::{Cluster, Node};
+use crate::common::cluster::{Cluster, Node};
 use serde_json::{Value, json};
 
 const STATE: &[u8] = include_bytes!("format-2/state");

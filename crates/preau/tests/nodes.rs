@@ -1,11 +1,7 @@
 //! `preau serve`, `init`, `member`, `leader` and `status`, on real nodes.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-mod common;
-
-use common::cluster::{Cluster, Node, eventually};
-use common::{command, preau};
+use crate::common::cluster::{Cluster, Node, eventually};
+use crate::common::{command, preau};
 use rustix::process::Signal;
 
 #[test]
@@ -211,7 +207,7 @@ fn serve_refuses_wrong_settings_and_creates_nothing() {
         command
             .args(["serve", "--node-id", "1", "--data-dir"])
             .arg(&data);
-        common::Ran::from(command.args(flags).output().unwrap())
+        crate::common::Ran::from(command.args(flags).output().unwrap())
     };
     let err = serve(&["--listen", &listen]).failed(1);
     assert!(

@@ -1,9 +1,6 @@
 //! `preau replay`: its JSON output, its report and its errors.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
-mod common;
-
-use common::preau;
+use crate::common::preau;
 use serde_json::Value;
 
 const QUIET: &str = concat!(

@@ -1,11 +1,9 @@
 //! Rules for the queue, modes, reserves, the calendar and tokens, on a real node.
 
-mod common;
-
+use crate::common::cluster::{Cluster, eventually};
+use crate::common::preau;
 use client::keys::Keys;
 use client::tokens::{Scope, SeatTerm, Token};
-use common::cluster::{Cluster, eventually};
-use common::preau;
 use jiff::Timestamp;
 use serde_json::json;
 

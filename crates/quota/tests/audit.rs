@@ -1,9 +1,6 @@
 //! The limits of the audit trail.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use quota::limits::*;
 use quota::{
     AuditEvent, AuditFilter, AuditRecord, Batch, Call, CallerId, Change, Command, MemberChange,

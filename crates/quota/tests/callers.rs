@@ -1,11 +1,8 @@
 //! Random calls by random callers.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
-
-mod common;
 
 use std::collections::BTreeMap;
 
-use common::*;
+use crate::common::*;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use quota::{
@@ -49,7 +46,7 @@ fn change() -> impl Strategy<Value = Change> {
     let set_access =
         (select(&NAMES[..]), select(roles), region()).prop_map(|(name, role, region)| {
             let region = region.filter(|_| role != Role::Admin);
-            common::set_access(name, role, &[], region.as_slice())
+            crate::common::set_access(name, role, &[], region.as_slice())
         });
     let set_mode = region().prop_map(|region| Change::SetMode {
         pool: "ent".into(),
@@ -200,7 +197,12 @@ fn check_audit(before: &State, state: &State, caller: &str, command: &Command) {
     };
     let mut copy = State::restore(&state.snapshot()).unwrap();
     let id = format!("undo {}", configure.request_id);
-    run(&mut copy, state.now_ms(), common::configure(&id, undo)).unwrap();
+    run(
+        &mut copy,
+        state.now_ms(),
+        crate::common::configure(&id, undo),
+    )
+    .unwrap();
     assert_eq!(settings(before), settings(&copy));
 }
 

@@ -1,9 +1,6 @@
 //! Bytes from a disk or a network can be damaged. Reading them returns a value or an error, and never panics.
-#![allow(clippy::unwrap_used, clippy::expect_used, missing_docs)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use proptest::prelude::*;
 use quota::limits::*;
 use quota::{

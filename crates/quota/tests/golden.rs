@@ -4,21 +4,16 @@
 //! `NAME-snapshot.txt` is the state after it, and `NAME-tail.txt` is a log that goes on from there. These files never change,
 //! because every later version has to read the same bytes. For a new format, add stories: `UPDATE_GOLDEN=1` writes the files that
 //! are missing.
-#![allow(clippy::unwrap_used, clippy::expect_used, missing_docs)]
 
-#[path = "golden/access.rs"]
 mod access;
-mod common;
-#[path = "golden/queues.rs"]
 mod queues;
-#[path = "golden/versions.rs"]
 mod versions;
 
 use std::collections::HashSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use common::*;
+use crate::common::*;
 use quota::{Batch, Call, CallerId, Change, Command, LeaseId, Rules, SetPool, State};
 
 /// Id of the nth lease in each story.

@@ -1,9 +1,6 @@
 //! Nothing overflows with the largest numbers allowed.
-#![allow(clippy::unwrap_used, clippy::expect_used, missing_docs)]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use quota::limits::*;
 use quota::{Batch, Bucket, PortalAnswers, RegionRequest, State, TokenClaim, share};
 

@@ -41,16 +41,13 @@
 //!
 //! Each command can have `by=NAME`, the caller's name. Without it, the cluster itself gives the command.
 //! `[from=ADDRESS] [time=N] [comment=...]` is its origin, for the audit trail.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
-
-mod common;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use common::audit;
-use common::story::{self, Line};
+use crate::common::audit;
+use crate::common::story::{self, Line};
 use quota::{
     Batch, Call, CallerId, Change, Command, Configure, LeaseId, Origin, Outcome, RemoveHolder,
     Renew, Reply, Return, SetPool, SetRegion, State, Take,
@@ -286,7 +283,7 @@ fn change(mut line: Line<'_>, under: Vec<Line<'_>>) -> Change {
         "pool" => Change::SetPool(SetPool {
             name: line.word().into(),
             capacity: line.number("capacity"),
-            ttl_ms: line.maybe("ttl").or(Some(common::SHORT_TTL_MS)),
+            ttl_ms: line.maybe("ttl").or(Some(crate::common::SHORT_TTL_MS)),
             drift_ppm: line.maybe("drift"),
         }),
         "region" => Change::SetRegion(SetRegion {

@@ -1,12 +1,9 @@
 //! No two front-ends ever use the same token. They claim tokens from each other at random, while answers are lost and
 //! front-ends die or are cut off.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
-
-mod common;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::*;
+use crate::common::*;
 use proptest::prelude::*;
 use quota::limits::{CLAIM_REMEMBER_S, MAX_CLAIMS};
 use quota::{ClaimState, Command, LeaseId, PortalAnswers, QueueGrant, Reply, State, TokenClaim};

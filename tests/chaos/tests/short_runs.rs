@@ -129,7 +129,7 @@ fn preau() -> std::path::PathBuf {
     // Tests of a program need it. Built for them, and with the whole workspace, it is the one that `cargo test --workspace`
     // has already built.
     build.args(["test", "--quiet", "--workspace", "--no-run"]);
-    build.args(["--test", "usage"]);
+    build.args(["--test", "commands"]);
     build.args((!cfg!(debug_assertions)).then_some("--release"));
     // Cargo sets these for the test's own package. Passed on, they would make it rebuild others.
     for (name, _) in std::env::vars_os() {

@@ -5,8 +5,8 @@ use jiff::ToSpan;
 use jiff::civil::{Date, Weekday, date};
 use jiff::tz::TimeZone;
 
+use super::plan;
 use crate::common::{Ran, preau_with};
-use crate::plan;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus/holidays");
 

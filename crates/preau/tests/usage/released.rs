@@ -1,14 +1,14 @@
 //! Fails if a released command, flag, variable, setting, JSON field or metric has disappeared.
 //!
 //! `released.txt` lists them. At a release, add that build's own:
-//! `RECORD_RELEASE=1 cargo test --workspace --test usage released`.
+//! `RECORD_RELEASE=1 cargo test --workspace --test commands released`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::commands;
+use super::commands;
 use crate::common::cluster::{Cluster, Node, eventually};
 use crate::common::web::{Browser, free_address, portal};
 use crate::common::{Process, command, preau, preau_with};

@@ -3,9 +3,9 @@
 use proptest::prelude::*;
 use quota::{Batch, LeasePhase, State};
 
+use super::model::*;
+use super::reference::*;
 use crate::common::{cases, renew};
-use crate::model::*;
-use crate::reference::*;
 
 proptest! {
     #![proptest_config(cases(400))]

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use quota::{RegionRequest, share};
 
+use super::reference::*;
 use crate::common::cases;
-use crate::reference::*;
 
 fn asked(scale: u64) -> impl Strategy<Value = (u64, Vec<Asked>)> {
     let region = (

@@ -8,8 +8,8 @@ use quota::{
 
 use crate::common::*;
 
-const ROUEN: LeaseId = crate::nth_lease(1);
-const CAEN: LeaseId = crate::nth_lease(2);
+const ROUEN: LeaseId = super::nth_lease(1);
+const CAEN: LeaseId = super::nth_lease(2);
 /// The hash of a pass's code.
 const EXAM: u64 = 0x0123_4567_89ab_cdef;
 

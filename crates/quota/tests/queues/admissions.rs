@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use quota::limits::STALE_MS;
 use quota::{Forecast, Mode, QueueGrant};
 
+use super::events::*;
+use super::front_ends::*;
 use crate::common::is_open;
-use crate::events::*;
-use crate::front_ends::*;
 
 impl FrontEnds {
     /// Checks that a slot is left for each earlier user of the region who was not admitted.

@@ -7,9 +7,9 @@ use quota::{
     PortalSettings, QueueGrant, Reply, State,
 };
 
-use crate::admissions::{admit, check_oldest};
+use super::admissions::{admit, check_oldest};
+use super::events::*;
 use crate::common::*;
-use crate::events::*;
 use quota::limits::MAX_SLOTS;
 
 /// One front-end.

@@ -3,9 +3,9 @@
 use proptest::prelude::*;
 use quota::{Batch, Forecast, Mode, State};
 
+use super::events::*;
+use super::front_ends::*;
 use crate::common::cases;
-use crate::events::*;
-use crate::front_ends::*;
 
 proptest! {
     #![proptest_config(cases(400))]

@@ -1,8 +1,8 @@
 //! Front-ends that restart, return their leases or are removed, and the holder without a queue.
 
+use super::events::REGIONS;
+use super::front_ends::*;
 use crate::common::{give_back, granted, remove_holder, renew, take};
-use crate::events::REGIONS;
-use crate::front_ends::*;
 
 impl FrontEnds {
     pub fn renew_without_queue(&mut self, kept_percent: u64, wanted: u64) {

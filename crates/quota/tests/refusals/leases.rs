@@ -3,8 +3,8 @@
 use quota::limits::*;
 use quota::{Batch, Command, LeaseId, Take};
 
+use super::fixture::*;
 use crate::common::*;
-use crate::fixture::*;
 
 fn ent() -> Take {
     Take {

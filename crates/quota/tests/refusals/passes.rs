@@ -3,8 +3,8 @@
 use quota::limits::*;
 use quota::{Change, Command, Pass};
 
+use super::fixture::*;
 use crate::common::*;
-use crate::fixture::*;
 
 fn pass(nth: u64) -> Pass {
     Pass {

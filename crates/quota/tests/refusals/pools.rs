@@ -3,8 +3,8 @@
 use quota::limits::*;
 use quota::{Change, Command, Configure, RemoveHolder, SetPool, SetRegion, State};
 
+use super::fixture::*;
 use crate::common::*;
-use crate::fixture::*;
 
 #[test]
 fn remove_holder_with_invalid_fields() {

@@ -6,8 +6,8 @@ use quota::{
     TokenClaim,
 };
 
+use super::fixture::*;
 use crate::common::*;
-use crate::fixture::*;
 
 fn report(lease: LeaseId, kept: u64) -> Report {
     Report {

@@ -6,8 +6,8 @@ use quota::{
     Rules, RunCalendarEntry, SessionRules, When,
 };
 
+use super::fixture::*;
 use crate::common::*;
-use crate::fixture::*;
 
 fn rules(change: impl FnOnce(&mut Rules)) -> Command {
     let mut rules = Rules::default();

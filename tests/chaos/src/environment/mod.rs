@@ -50,7 +50,7 @@ fn network(seed: u64, sandbox: &Sandbox) -> Result<Network, String> {
         .or_else(|why| {
             eprintln!("NO NETWORK PER NODE: {why}");
             // Below the kernel's range for outgoing connections, which could otherwise take a node's port.
-            let first_port = 10_000 + u16::try_from(sandbox.pid * 61 % 20_000).unwrap_or(0);
+            let first_port = 30_000 + u16::try_from(sandbox.pid * 61 % 2_000).unwrap_or(0);
             Network::on_loopback(seed, first_port)
         })?;
     eprintln!("network: {}", network.description());

@@ -1,13 +1,9 @@
 //! `preau plan`.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
-#[path = "../common/mod.rs"]
-mod common;
 mod demands;
 mod school_year;
 
-use common::{Ran, preau, preau_with};
+use crate::common::{Ran, preau, preau_with};
 use jiff::{SignedDuration, Timestamp};
 
 const BUDGET: &str = r#"

@@ -1,18 +1,9 @@
 //! The command line itself: help, completion, exit codes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "tests"
-)]
-
-#[path = "../common/mod.rs"]
-mod common;
 mod input;
 mod released;
 
-use common::{command, preau, preau_with};
+use crate::common::{command, preau, preau_with};
 
 /// Returns every command as its words, such as `["pool", "set"]`.
 fn commands() -> Vec<Vec<String>> {
@@ -100,7 +91,7 @@ fn wrong_flags_are_usage_errors() {
 }
 
 /// Checks a gate's configuration: a valid file with some lines added.
-fn check_gate(added: &str) -> common::Ran {
+fn check_gate(added: &str) -> crate::common::Ran {
     let file = format!("pool = \"ent\"\nregion = \"normandie\"\n{added}\n");
     let nodes = if added.contains("nodes =") {
         ""

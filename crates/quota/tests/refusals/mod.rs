@@ -1,8 +1,4 @@
 //! Every refusal: its words, and that the command has changed nothing.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod access;
 mod fixture;

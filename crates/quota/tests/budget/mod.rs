@@ -1,8 +1,4 @@
 //! Pools, regions and leases without queues: random commands, and how regions share.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs)]
-
-#[path = "../common/mod.rs"]
-mod common;
 
 mod backup;
 mod calendar;

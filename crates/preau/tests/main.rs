@@ -1,0 +1,23 @@
+//! Tests of the commands, which run the `preau` binary.
+//!
+//! They are one program, because each program compiles and links `common` again.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests"
+)]
+
+mod bench;
+mod budget;
+mod common;
+mod config;
+mod console;
+mod doctor;
+mod migrate;
+mod nodes;
+mod plan;
+mod replay;
+mod usage;
+mod waiting;

@@ -1,0 +1,22 @@
+//! Tests of the rules through their public interface.
+//!
+//! They are one program, because each program compiles and links `common` again.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests"
+)]
+
+mod audit;
+mod budget;
+mod callers;
+mod common;
+mod decoding;
+mod golden;
+mod largest_numbers;
+mod queues;
+mod refusals;
+mod scenarios;
+mod token_claims;
