@@ -43,7 +43,7 @@ Figures as JSON and a page with plots go to --out. Run nothing else on the machi
 any other load distorts the figures.
 
 Examples:
-  cargo build --profile dist -p preau -p bench
+  cargo build --profile dist -p preau -p bench --features redis
   target/dist/preau-bench compare-etcd
   target/dist/preau-bench compare-redis --runs 5 --seconds 10
   target/dist/preau-bench grant-latency --data /var/tmp

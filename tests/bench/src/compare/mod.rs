@@ -14,7 +14,7 @@ use crate::machine::busy_percent;
 use crate::report::{Goal, Report};
 use crate::targets::etcd::{self, Etcd};
 use crate::targets::nodes::{FLAGS, Nodes};
-use crate::targets::redis::{self, Fsync, Redis};
+use crate::targets::redis::{self, Fsync};
 use crate::targets::version;
 
 /// How long clients take leases before a measurement starts.
@@ -179,7 +179,16 @@ impl Run<'_> {
         }
     }
 
+    #[cfg(not(feature = "redis"))]
+    async fn on_redis(&mut self, _: Fsync) -> Result<(), Failure> {
+        let hint = "Build it with: cargo build --profile dist -p preau -p bench --features redis";
+        Err(Failure::usage("this preau-bench has no client for Redis").hint(hint))
+    }
+
+    #[cfg(feature = "redis")]
     async fn on_redis(&mut self, sync: Fsync) -> Result<(), Failure> {
+        use crate::targets::redis_server::Redis;
+
         let dir = self.environment.dir()?;
         let Redis {
             mut processes,

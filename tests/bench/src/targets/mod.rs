@@ -6,6 +6,8 @@ pub mod cluster;
 pub mod etcd;
 pub mod nodes;
 pub mod redis;
+#[cfg(feature = "redis")]
+pub mod redis_server;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
