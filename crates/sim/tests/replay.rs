@@ -1,7 +1,9 @@
 //! Replays small mornings and checks their figures.
 #![allow(clippy::unwrap_used)]
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use sim::{Fault, Morning, PolicyKind, Results, Scenario};
 
@@ -260,13 +262,18 @@ fn scale_out_of_range_or_without_users_left_is_refused() {
     );
 }
 
+/// Runs the real rules on a small morning. That takes seconds, so tests share the results.
+fn replay_once(name: &str) -> Results {
+    static RUNS: Mutex<BTreeMap<String, Arc<OnceLock<Results>>>> = Mutex::new(BTreeMap::new());
+    let run = Arc::clone(RUNS.lock().unwrap().entry(name.into()).or_default());
+    run.get_or_init(|| replay(&morning(name, 0.002, 1), PolicyKind::Preau))
+        .clone()
+}
+
 /// Runs the real rules and the ideal queue on a morning that is small enough for a debug build.
 fn replay_with_ideal(name: &str) -> (Results, Results) {
-    let morning = morning(name, 0.002, 1);
-    let (real, ideal) = (
-        replay(&morning, PolicyKind::Preau),
-        replay(&morning, PolicyKind::Ideal),
-    );
+    let real = replay_once(name);
+    let ideal = replay(&morning(name, 0.002, 1), PolicyKind::Ideal);
     assert_eq!(real.max_over_budget, 0, "{name}: {real:?}");
     (real, ideal)
 }
@@ -297,7 +304,7 @@ fn preau_comes_close_to_the_ideal_queue() {
 #[test]
 fn users_wait_about_as_long_as_they_are_told() {
     for name in ["2021-04-06.toml", "front-end-killed.toml", "waves.toml"] {
-        let run = replay(&morning(name, 0.002, 1), PolicyKind::Preau);
+        let run = replay_once(name);
         let told = run.estimates.unwrap();
         // With so few users, chance decides more than in a real morning.
         assert!(told.error_percent <= 20.0, "{name}: {told:?}");

@@ -224,8 +224,9 @@ fn page_never_promises_to_keep_a_place_longer_than_the_gate_does() {
         [30, 120, 600, 3_600].map(|poll_timeout_s| kept_for(&page(poll_timeout_s), 3)),
         ["10 seconds", "one minute", "5 minutes", "30 minutes"]
     );
+    let mut page = page(30);
     for poll_timeout_s in 30..=3_600 {
-        let page = page(poll_timeout_s);
+        page.poll_timeout_s = poll_timeout_s;
         let max_pause_s = max_pause_s(poll_timeout_s);
         let kept = kept_for(&page, 2);
         assert_eq!(
