@@ -6,6 +6,7 @@ use std::process::Command;
 use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::process::Signal;
 
+use crate::connected_portal::is_installed;
 use crate::harness::{eventually, preau};
 use crate::site::{POOL, Site, run};
 use crate::user::User;
@@ -50,6 +51,9 @@ async fn nodes_and_gates_go_on_while_their_logs_reader_hangs_or_is_gone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sighup_ends_no_process_and_a_renewed_certificate_is_served() {
+    if !is_installed(&["curl"]) {
+        return;
+    }
     let mut site = Site::with_defaults(1, "", "").await;
     let dir = site.cluster.file("https").display().to_string();
     let renew = || {
