@@ -1,7 +1,7 @@
 """Prints the names of the tests that `cargo test` leaves out because they are long.
 
-Usage: long_tests.py computing|isolated|cluster|waiting. The first kind can run at any priority.
-The second shares no port or file with the third, and runs beside it. The last is the rest.
+Usage: long_tests.py computing|isolated|cluster|waiting|busy. Tests of the first kind can run at any
+priority. `cluster` and `waiting` leave most of the processor idle. `busy` is the rest.
 
 They carry `#[ignore = "long: …"]`. Tests that are ignored for another reason are not listed: some are processes that
 other tests start, and some need a special build or a quarter of an hour.
@@ -17,12 +17,16 @@ KINDS = {
     "computing": ["crates/sim", "tests/model", "tests/simulation"],
     "isolated": ["tests/chaos", "crates/preau/tests/book"],
     "cluster": ["tests/cluster"],
+    "waiting": [
+        f"tests/gate/{name}.rs"
+        for name in "accidents crashes cut_off room several_gates slow_portal upgrade".split()
+    ],
 }
 
 
 def kind(file):
     has = (name for name, dirs in KINDS.items() if any(file.is_relative_to(ROOT / d) for d in dirs))
-    return next(has, "waiting")
+    return next(has, "busy")
 
 
 def main():

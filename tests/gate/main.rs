@@ -1,7 +1,7 @@
 //! Tests of the whole waiting room: nodes, gates and real proxies run as processes, before a portal in the test's
 //! process.
 //!
-//! Each test needs about two cores. The lock in `harness::Cluster` makes them run one after the other.
+//! A test can need both cores of a small machine. The lock in `harness::Cluster` makes them run one after the other.
 
 #![allow(
     clippy::unwrap_used,
