@@ -1,4 +1,4 @@
-//! What a request says besides the keeper's wishes.
+//! The front-end's knowledge, which each request carries.
 
 use quota::GateReport;
 

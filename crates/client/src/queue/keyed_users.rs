@@ -1,4 +1,4 @@
-//! Users whom a portal names by a key, and who need keep no token.
+//! Keyed users: the portal names each by a key, so they need no token.
 //!
 //! The id of such a user begins with a hash of the key. Whatever moves a place or a seat to another
 //! gate moves its id, so that gate finds the user by the key too.

@@ -1,4 +1,4 @@
-//! Answers users whom a portal names by a key.
+//! Answers a portal's calls about its keyed users.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Questions about users whom a portal names by a key, whichever gate has them.
+//! Finds a portal's keyed user at any gate of the region.
 
 use std::borrow::Cow;
 
