@@ -1,4 +1,7 @@
 //! Reads TOML files. Each error names the line, the field, the value given and what was expected.
+//!
+//! serde's errors would not do, even with `serde_path_to_error`. They call a region by its position
+//! and a range by its type, and serde has no place for notes on how a value was read.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
