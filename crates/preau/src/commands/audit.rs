@@ -1,5 +1,7 @@
 //! `preau audit`: who changed what, when and why.
 
+use std::io::{IsTerminal as _, stdout};
+
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_time};
@@ -120,9 +122,13 @@ impl Trail {
     }
 }
 
-/// A whole calendar would make every line of the table as long. The JSON has all of it.
+/// A whole calendar would make every line on a terminal as long. Files and pipes get all of it.
 fn shortened(what: &str) -> String {
-    match what.char_indices().nth(300) {
+    match what
+        .char_indices()
+        .nth(300)
+        .filter(|_| stdout().is_terminal())
+    {
         Some((end, _)) => format!("{}…", &what[..end]),
         None => what.to_owned(),
     }
