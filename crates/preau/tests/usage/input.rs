@@ -93,6 +93,20 @@ fn other_forms_of_a_budget_change_nothing() {
 }
 
 #[test]
+fn audit_prints_a_long_change_whole_into_a_pipe() {
+    let cluster = Cluster::of(1);
+    let classes: String = (0..12).map(|n| format!(" --class class-{n}")).collect();
+    for line in [
+        "pool set ent --capacity 9",
+        &format!("pool set ent{classes}"),
+    ] {
+        cluster.run(&words(line)).ok();
+    }
+    let audit = cluster.run(&["audit"]).ok();
+    assert!(audit.contains("class-11"), "{audit}");
+}
+
+#[test]
 fn commands_find_names_in_any_spelling() {
     let cluster = Cluster::of(1);
     let run = |line| cluster.run(&words(line));
@@ -102,6 +116,7 @@ fn commands_find_names_in_any_spelling() {
     cluster.run_with(&["apply", "-f", "-"], BUDGET).ok();
     for line in [
         "pool set ENT --capacity 2,000",
+        "pool set ent --class Eleves,weight=2",
         "region set Ent La_Reunion --nominal 1'500",
         "pool capacity ENT 1,800 --region LA-RÉUNION",
         "pool pause ENT --region la-reunion --class Eleves --reason x",

@@ -147,7 +147,13 @@ impl Rules {
             )));
         }
         if !self.classes.is_empty() {
-            rules.classes.clone_from(&self.classes);
+            let known = std::mem::replace(&mut rules.classes, self.classes.clone());
+            let known = known.iter().map(|class| class.name.as_str());
+            // Stored names may differ only by case, so the flags may have both.
+            let unnamed = known.filter(|name| self.classes.iter().all(|it| it.name != *name));
+            for class in &mut rules.classes {
+                input::name::respell(&mut class.name, unnamed.clone());
+            }
         }
         rules.priority_after_s = self.priority_after_s.or(rules.priority_after_s);
         match self.reclaim {
