@@ -1,7 +1,7 @@
 //! The event of an audit record, in words and as values.
 
 use admin::output::calendar::{action_text, local_time, when_text};
-use admin::output::pools::mode_name;
+use admin::output::modes::mode_name;
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;

@@ -8,7 +8,6 @@ use node::calendar::{DEFAULT_ZONE, zone};
 use quota::limits::{MAX_CALENDAR, MAX_REASON_BYTES, MAX_SLOTS};
 
 use super::dates::Limits;
-use super::pool::Pool;
 use super::region::{Region, ZONE_EXPECTED, zone_name};
 use super::school::Schools;
 use super::time_zones;
@@ -30,12 +29,13 @@ enum LocalTime {
 /// Takes the calendar of a pool. An entry `for_each_region` becomes one entry for each.
 pub(super) fn take(
     table: &mut TomlTable<'_>,
-    pool: &Pool,
+    regions: &[Region],
+    rules: &v1::Rules,
     schools: &Schools,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
     let mut entries: Vec<v1::CalendarEntry> = Vec::new();
     for mut table in table.tables("calendar", MAX_CALENDAR)? {
-        for entry in take_entry(&mut table, pool, schools)? {
+        for entry in take_entry(&mut table, regions, rules, schools)? {
             if entries.iter().any(|known| known.name == entry.name) {
                 return Err(table.duplicate(&entry.name, "entry of a calendar"));
             }
@@ -78,7 +78,8 @@ fn is_never_opened(close: &v1::CalendarEntry, all: &[v1::CalendarEntry]) -> bool
 
 fn take_entry(
     table: &mut TomlTable<'_>,
-    Pool { regions, rules, .. }: &Pool,
+    regions: &[Region],
+    rules: &v1::Rules,
     schools: &Schools,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
     let name = table.required_name()?;
@@ -131,7 +132,7 @@ fn take_entry(
                     minute: *minute,
                     zone: zone.clone(),
                 };
-                let within = region.map_or(&regions[..], std::slice::from_ref);
+                let within = region.map_or(regions, std::slice::from_ref);
                 let names: Vec<&str> = within.iter().map(|it| it.name.as_str()).collect();
                 match &limits {
                     None => When::Weekly(weekly),

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use admin::output::modes::{mode_of, place_text};
-use admin::output::pools::mode_name;
+use admin::output::modes::{mode_name, mode_of, place_text};
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use api::v1::change::Change;

@@ -66,7 +66,7 @@ impl Pool {
             .collect();
         let schools = Schools::read(table, folder, &school, &by_name)?;
         pool.regions = regions.into_iter().map(|(region, _)| region).collect();
-        pool.calendar = calendar::take(table, &pool, &schools)?;
+        pool.calendar = calendar::take(table, &pool.regions, &pool.rules, &schools)?;
         pool.check_capacity(table)?;
         Ok(pool)
     }

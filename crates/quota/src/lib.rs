@@ -75,11 +75,11 @@ pub use messages::audit::{AuditEvent, AuditRecord, Setting};
 pub use messages::batch::{Batch, EncodeError};
 pub use messages::call::{Call, Origin};
 pub use messages::command::{
-    Command, MemberChange, RecordMembers, RemoveHolder, Renew, Restore, Return, RunCalendarEntry,
-    Take,
+    Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewGate, Restore, Return,
+    RunCalendarEntry, Take,
 };
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
-pub use messages::gate::{Directory, GateReport, ListedGate, RenewGate};
+pub use messages::gate::{Directory, GateReport, ListedGate};
 pub use messages::queue_report::{
     Bucket, ClassCount, KEPT_BY_CLAIMER, PassCount, PortalAnswers, QueueReport, TokenClaim, issuer,
 };

@@ -62,3 +62,14 @@ pub fn place_text(pool: &str, region: &str, class: &str) -> String {
         region => format!("{class}region {region:?} of pool {pool:?}"),
     }
 }
+
+/// Returns the name of a mode.
+pub fn mode_name(mode: v1::Mode) -> &'static str {
+    match mode {
+        v1::Mode::Open | v1::Mode::Unspecified => "open",
+        v1::Mode::Paused => "paused",
+        v1::Mode::Draining => "draining",
+        v1::Mode::Frozen => "frozen",
+        v1::Mode::Closed => "closed",
+    }
+}

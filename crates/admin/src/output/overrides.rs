@@ -4,8 +4,8 @@ use api::v1;
 use api::v1::change::Change;
 use serde::Serialize;
 
+use super::modes::mode_name;
 use super::numbers::thousands;
-use super::pools::mode_name;
 use super::table::table;
 use super::time::zoned_text;
 

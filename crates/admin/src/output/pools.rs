@@ -5,6 +5,7 @@ use quota::limits::DEFAULT_SLOW_MS;
 use serde::{Serialize, Serializer};
 
 use super::calendar::{action_text, local_time, when_text};
+use super::modes::mode_name;
 use super::overrides::Override;
 use crate::class_options::OPTIONS;
 use crate::days::day_text;
@@ -230,17 +231,6 @@ impl From<v1::ClassMode> for ClassMode {
             class: own.class,
             reason: own.reason,
         }
-    }
-}
-
-/// Returns the name of a mode.
-pub fn mode_name(mode: v1::Mode) -> &'static str {
-    match mode {
-        v1::Mode::Open | v1::Mode::Unspecified => "open",
-        v1::Mode::Paused => "paused",
-        v1::Mode::Draining => "draining",
-        v1::Mode::Frozen => "frozen",
-        v1::Mode::Closed => "closed",
     }
 }
 

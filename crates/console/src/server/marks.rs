@@ -1,6 +1,6 @@
 //! Events of the last hours that the page marks on its lines: what operators and calendars changed, and new leaders.
 
-use admin::output::pools::mode_name;
+use admin::output::modes::mode_name;
 use api::v1;
 use api::v1::audit_record::Event;
 use api::v1::change::Change;

@@ -3,21 +3,8 @@
 //! Such a holder reports no arrival seconds. Its demand counts as having arrived with the request
 //! that first named it, and is left out of the sharing until all earlier users are in.
 
-use serde::{Deserialize, Serialize};
-
-use crate::budget::region::Region;
+use crate::budget::region::{Region, Turn};
 use crate::index::LeaseIndex;
-
-/// The place of a lease's new demand in the region's queue.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Turn {
-    /// Second in which the holder asked for `slots`.
-    pub since_s: u32,
-    /// Slots up to which the lease grows in this turn. More needs the next one.
-    pub slots: u64,
-    /// Slots that the holder wants beyond those that count as wanted now.
-    pub deferred: u64,
-}
 
 impl Region {
     /// Returns the part of `wanted` whose turn has come. No turn takes longer than `longest_s`, so

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use crate::admission::claims::Claims;
 use crate::admission::portal_health::{PortalHealth, RegionLoad};
 use crate::admission::queue::RegionQueue;
-use crate::admission::turns::Turn;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::mode::Modes;
 use crate::budget::reserves::Reserves;
@@ -52,6 +52,17 @@ pub(crate) struct Region {
     pub claims: Claims,
     /// Leases with a queue, by their fingerprint as [issuers](crate::issuer) of tokens.
     pub issuers: BTreeSet<(u32, LeaseIndex)>,
+}
+
+/// The place of a lease's new demand in the region's queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Turn {
+    /// Second in which the holder asked for `slots`.
+    pub since_s: u32,
+    /// Slots up to which the lease grows in this turn. More needs the next one.
+    pub slots: u64,
+    /// Slots that the holder wants beyond those that count as wanted now.
+    pub deferred: u64,
 }
 
 impl Region {

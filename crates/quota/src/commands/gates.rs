@@ -8,7 +8,7 @@ use crate::index::LeaseIndex;
 use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_GATES;
 use crate::messages::check;
-use crate::messages::gate::RenewGate;
+use crate::messages::command::RenewGate;
 use crate::messages::queue_report::issuer;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::Outcome;

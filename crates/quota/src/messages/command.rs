@@ -7,7 +7,7 @@ use crate::codec;
 use crate::index::LeaseId;
 use crate::limits::MAX_NODE_ADDRESS_BYTES;
 use crate::messages::check;
-use crate::messages::gate::RenewGate;
+use crate::messages::gate::GateReport;
 use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Configure;
@@ -80,6 +80,15 @@ pub struct Renew {
     pub wanted: u64,
     /// The front-end's queue, if it has one. Once a lease has reported a queue, each renewal has to.
     pub queue: Option<QueueReport>,
+}
+
+/// Renews the lease of a gate: a front-end with a queue whose seats other gates honour.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RenewGate {
+    /// The renewal, with a queue. Its slots include those of the inherited leases.
+    pub renew: Renew,
+    /// The gate's own part.
+    pub gate: GateReport,
 }
 
 /// Returns a lease with all of its slots.

@@ -5,17 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::index::LeaseId;
 use crate::limits::{MAX_GATES, MAX_NODE_ADDRESS_BYTES};
 use crate::messages::check;
-use crate::messages::command::Renew;
 use crate::messages::refusal::Refusal;
-
-/// Renews the lease of a gate: a front-end with a queue whose seats other gates honour.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RenewGate {
-    /// The renewal, with a queue. Its slots include those of the inherited leases.
-    pub renew: Renew,
-    /// The gate's own part.
-    pub gate: GateReport,
-}
 
 /// A gate's addition to a renewal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::admission::turns::Turn;
 use crate::budget::overrides::{Key, Override};
+use crate::budget::region::Turn;
 use crate::codec::DecodeError;
 use crate::commands::configure::draft::drafted;
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
