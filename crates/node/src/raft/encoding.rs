@@ -174,6 +174,19 @@ pub(crate) fn snapshot_meta_from_proto(meta: v1::SnapshotMeta) -> Result<Snapsho
     })
 }
 
+/// Returns a request's commit index, unless a later leader than its sender has committed it.
+///
+/// A replication stream of openraft 0.10.0-alpha.37 checks that its term still lasts, and only then
+/// reads the commit index. If its thread stalls in between, the node may lead again in a later
+/// term. A follower that is still in the old term would then apply entries that were replaced.
+///
+/// Both ends check, because either may run a release without this guard. It can go once all
+/// releases that may be peers use openraft 0.10.2 or later.
+fn valid_commit(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
+    let sender = request.vote.leader_id;
+    request.leader_commit.filter(|id| id.leader_id <= sender)
+}
+
 pub(crate) fn append_request_to_proto(
     request: AppendEntriesRequest<TypeConfig>,
 ) -> v1::AppendRequest {
@@ -181,7 +194,7 @@ pub(crate) fn append_request_to_proto(
         ballot: Some(vote_to_proto(&request.vote)),
         previous: request.prev_log_id.as_ref().map(log_id_to_proto),
         entries: request.entries.iter().map(entry_to_proto).collect(),
-        committed: request.leader_commit.as_ref().map(log_id_to_proto),
+        committed: valid_commit(&request).as_ref().map(log_id_to_proto),
     }
 }
 
@@ -190,12 +203,13 @@ pub(crate) fn append_request_from_proto(
     request: v1::AppendRequest,
 ) -> Result<AppendEntriesRequest<TypeConfig>, Malformed> {
     let entries = request.entries.into_iter().map(entry_from_proto);
-    let request = AppendEntriesRequest::<TypeConfig> {
+    let mut request = AppendEntriesRequest::<TypeConfig> {
         vote: vote_from_proto(request.ballot)?,
         prev_log_id: request.previous.map(log_id_from_proto),
         entries: entries.collect::<Result<_, _>>()?,
         leader_commit: request.committed.map(log_id_from_proto),
     };
+    request.leader_commit = valid_commit(&request);
     let mut before = request.prev_log_id.map(|id| id.index);
     for entry in &request.entries {
         let expected = before.map_or(Some(0), |before| before.checked_add(1));
