@@ -7,7 +7,7 @@ use api::v1;
 use api::v1::peer_service_server::{PeerService, PeerServiceServer};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use quota::State;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use tokio::time::timeout;
@@ -27,12 +27,10 @@ use crate::raft::encoding::{
 use crate::raft::rollback::Rollbacks;
 use crate::raft::status::{StopReason, wait_until};
 use crate::raft::storage::{Raft, Snapshot, SnapshotData};
-use crate::raft::types::{Disk, Vote};
+use crate::raft::types::{Disk, LogId, Vote};
 
 /// How long this node may take to finish its appends before it installs a snapshot.
 const FINISHED_WITHIN: Duration = Duration::from_secs(5);
-/// How long openraft may take to report that the last entry is written. See [`PeerCalls::finish_appends`].
-const WRITTEN_WITHIN: Duration = Duration::from_millis(500);
 
 /// The service that other nodes call. Cheap to clone.
 #[derive(Clone)]
@@ -170,36 +168,50 @@ impl PeerCalls {
         Status::failed_precondition(message)
     }
 
-    /// Waits until openraft has written and applied all entries that it was given. The caller holds `appending` alone.
+    /// Waits until openraft has synced and applied all entries that it was given, before a snapshot
+    /// up to `last`. The caller holds `appending` alone.
     ///
-    /// openraft drops the log below a snapshot as soon as it accepts the snapshot, but installs it only after the work
-    /// queued before. If that work includes applying an entry, the entry is gone and openraft panics (openraft issue
-    /// 2116). Therefore no such work may be left.
-    async fn finish_appends(&self) -> Result<(), Status> {
-        let last = self
-            .raft
-            .with_raft_state(|state| state.log_ids.last().copied())
-            .await
-            .map_err(stopped)?;
-        // openraft reports progress only for entries written since it started. If there are none, this wait times out;
-        // a write that is under way has almost certainly finished by then.
-        let mut log = self.raft.watch_log_progress();
-        let written = log.wait_until(|at| at.as_ref().and_then(|at| at.last_log_id) >= last);
-        let _ = timeout(WRITTEN_WITHIN, written).await;
-        let applied = wait_until(&self.raft, |m| m.last_applied == m.local_committed);
-        match timeout(FINISHED_WITHIN, applied).await {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(Status::unavailable("raft has stopped")),
-            Err(_) => Err(still_appending()),
+    /// This guards against three bugs of openraft 0.10.0-alpha.37, and can go with 0.10.2:
+    ///
+    /// - It skips a snapshot of entries that it knows to be committed, and acknowledges it at once.
+    ///   Those entries may not be synced yet, but the leader counts them as stored.
+    /// - It drops the log below a snapshot as soon as it accepts the snapshot. If it has yet to
+    ///   apply one of those entries, it panics (openraft issue 2116).
+    /// - If a snapshot ends inside the log from the same leader, it loses track of the later
+    ///   entries. It applies them only after the next append, and a debug build panics.
+    async fn finish_appends(&self, vote: Vote, last: Option<LogId>) -> Result<(), Status> {
+        // This version answers a heartbeat once all earlier writes are synced. A snapshot has only
+        // committed entries: knowing that, openraft skips one that ends inside the log.
+        let heartbeat = AppendEntriesRequest {
+            vote,
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit: last,
+        };
+        // If openraft refuses the vote, it refuses the snapshot too, and that answer tells why.
+        self.raft.append_entries(heartbeat).await.map_err(stopped)?;
+        match wait_until(&self.raft, |m| m.last_applied == m.local_committed).await {
+            true => Ok(()),
+            false => Err(Status::unavailable("raft has stopped")),
         }
     }
 
-    async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
-        let upto = snapshot.meta.last_log_id.map(|id| id.index);
+    /// Installs a leader's snapshot, and returns this node's vote.
+    pub async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
+        let last = snapshot.meta.last_log_id;
+        // A deposed leader may read its snapshot late. openraft panics on such a snapshot, and
+        // `finish_appends` would commit entries of the old term.
+        if last.is_some_and(|last| last.leader_id > vote.leader_id) {
+            return Err(Status::failed_precondition(
+                "the snapshot has entries of a later leader than its sender",
+            ));
+        }
         let alone = timeout(FINISHED_WITHIN, self.appending.write()).await;
         let alone = alone.map_err(|_| still_appending())?;
-        self.finish_appends().await?;
-        let accepted = wait_until(&self.raft, |m| m.last_log_index >= upto);
+        let finished = timeout(FINISHED_WITHIN, self.finish_appends(vote, last)).await;
+        finished.map_err(|_| still_appending())??;
+        // The log's length wouldn't tell: an earlier leader's entries may reach past the snapshot.
+        let accepted = wait_until(&self.raft, |m| m.local_committed >= last);
         let install = self.raft.install_full_snapshot(vote, snapshot);
         tokio::pin!(install);
         let response = tokio::select! {
