@@ -1,6 +1,7 @@
 //! Clusters of real replicas in one process, with gRPC on loopback and real directories.
 
 mod failures;
+mod guards;
 mod membership;
 mod replication;
 
