@@ -18,6 +18,12 @@ pub(crate) fn size(value: &impl Serialize) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).expect("plain types, counted")
 }
 
+/// Tells a retry from another request with the same id. Snapshots keep it, so it must always be
+/// that of format 1.
+pub(crate) fn checksum(request: &impl Serialize) -> u32 {
+    crc32c::crc32c(&append(Vec::new(), request))
+}
+
 /// Why bytes can't be read as a batch or snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {

@@ -24,6 +24,9 @@
 //! batches have the same state, to the byte, and give the same answers. Therefore a [`Batch`] keeps its meaning in each later
 //! release, and a new rule applies only from a new [version](State::version) on.
 //!
+//! Those types are exhaustive, so they can't grow. [`LogEntry`], [`Proposal`], [`Operation`] and
+//! [`Edit`] extend them with the same bytes, and nodes use these: see [`State::apply_entry`].
+//!
 //! `mutation::on(…)` marks deliberate bugs for the tests. Normal builds leave them out.
 //!
 //! # Where to look
@@ -47,9 +50,8 @@
 //! - *Who may do what?* `commands/permissions.rs` has the rules.
 //! - *Who has changed what?* [`State::audit`] tells. `messages/audit.rs` lists what is recorded, and `state/audit.rs`
 //!   keeps the records.
-//! - *How do I add an option to a priority class?* Add a field to [`Class`], check it in `Rules::check` beside it,
-//!   and use it in `admission/priority.rs`. The crate `api` converts it from and to the protocol, and `preau` reads
-//!   it from files. `docs/src/explanation/code.md` lists every place.
+//! - *How do I add a command or a setting?* See "How to add something" in
+//!   `docs/src/explanation/code.md`.
 
 mod admission;
 mod budget;
@@ -72,14 +74,15 @@ pub use commands::recover::LOST_CLUSTER;
 pub use forecast::{Forecast, Outlook};
 pub use index::{CallerId, LeaseId};
 pub use messages::audit::{AuditEvent, AuditRecord, Setting};
-pub use messages::batch::{Batch, EncodeError};
-pub use messages::call::{Call, Origin};
+pub use messages::batch::{Batch, EncodeError, LogEntry};
+pub use messages::call::{Call, Origin, Proposal};
 pub use messages::command::{
     Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewGate, Restore, Return,
     RunCalendarEntry, Take,
 };
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
 pub use messages::gate::{Directory, GateReport, ListedGate};
+pub use messages::operation::Operation;
 pub use messages::queue_report::{
     Bucket, ClassCount, KEPT_BY_CLAIMER, PassCount, PortalAnswers, QueueReport, TokenClaim, issuer,
 };
@@ -93,6 +96,7 @@ pub use messages::settings::access::{AccessEntry, Role};
 pub use messages::settings::calendar::{Action, CalendarEntry, When};
 pub use messages::settings::change::{Change, Configure, SetPool, SetRegion, Term};
 pub use messages::settings::dates::{Dates, Day};
+pub use messages::settings::edit::{Edit, EditBudget};
 pub use messages::settings::option::RegionOption;
 pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;

@@ -6,6 +6,7 @@
 //! are missing.
 
 mod access;
+mod gates;
 mod queues;
 mod versions;
 
@@ -14,7 +15,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use crate::common::*;
-use quota::{Batch, Call, CallerId, Change, Command, LeaseId, Rules, SetPool, State};
+use quota::{Batch, Call, CallerId, Change, Command, LeaseId, LogEntry, Rules, SetPool, State};
 
 /// Id of the nth lease in each story.
 const fn nth_lease(nth: u64) -> LeaseId {
@@ -195,13 +196,29 @@ fn written(batches: Vec<Batch>, state: &mut State) -> String {
     text
 }
 
+/// Returns the bytes of each batch in a golden log.
+fn encoded(text: &str) -> impl Iterator<Item = Vec<u8>> {
+    let parts = text.split_terminator("----\n");
+    parts.map(|part| bytes(part.split_once("\n\n").unwrap().0))
+}
+
 /// Applies a golden log, and returns the text that it should have.
 fn replayed(text: &str, state: &mut State) -> String {
-    let batches = text.split_terminator("----\n").map(|part| {
-        let (hex, _) = part.split_once("\n\n").unwrap();
-        Batch::decode(&bytes(hex)).unwrap()
-    });
+    let batches = encoded(text).map(|bytes| Batch::decode(&bytes).unwrap());
     written(batches.collect(), state)
+}
+
+/// Checks that a golden log has the same bytes and effects as the entries that nodes use.
+fn check_entries(text: &str) {
+    let (mut of_batches, mut of_entries) = (State::default(), State::default());
+    for bytes in encoded(text) {
+        let batch = Batch::decode(&bytes).unwrap();
+        let entry = LogEntry::decode(&bytes).unwrap();
+        assert_eq!(entry.encode().unwrap(), bytes);
+        assert_eq!(of_entries.apply_entry(&entry), of_batches.apply(&batch));
+        assert_eq!(of_entries.snapshot(), of_batches.snapshot());
+        assert_eq!(entry, batch.into());
+    }
 }
 
 /// Checks the log of `story`, the snapshot after it, and that `tail` has the same
@@ -220,6 +237,7 @@ fn check_golden(name: &str, story: Vec<Batch>, tail: Vec<Batch>) {
     assert_eq!(replayed(&after, &mut restored), after);
     assert_eq!(replayed(&after, &mut state), after);
     assert_eq!(state.snapshot(), restored.snapshot());
+    check_entries(&(log + &after));
 }
 
 #[test]
@@ -243,18 +261,23 @@ fn log_and_snapshot_of_version_2_keep_their_meaning() {
 }
 
 #[test]
+fn log_and_snapshot_of_gates_and_overrides_keep_their_meaning() {
+    check_golden("gates", gates::story(), gates::tail());
+}
+
+#[test]
 fn golden_logs_have_every_command_and_change() {
     let stories = [story(), queues::story(), access::story()];
-    let later = [versions::story(), versions::tail()];
+    let later = [versions::story(), versions::tail(), gates::story()];
     let batches = stories.into_iter().chain(later).flatten();
     let calls = batches.flat_map(|batch| batch.calls);
     let commands: Vec<Command> = calls.map(|call| call.command).collect();
     let kinds: HashSet<_> = commands.iter().map(std::mem::discriminant).collect();
-    assert_eq!(kinds.len(), 11);
+    assert_eq!(kinds.len(), 13);
     let changes = commands.iter().filter_map(|command| match command {
         Command::Configure(configure) => Some(&configure.changes),
         _ => None,
     });
     let kinds = changes.flatten().map(std::mem::discriminant);
-    assert_eq!(kinds.collect::<HashSet<_>>().len(), 17);
+    assert_eq!(kinds.collect::<HashSet<_>>().len(), 18);
 }

@@ -112,7 +112,7 @@ impl Run {
         let outcomes = self.state.apply(&batch);
         if let Some(restored) = &mut self.restored {
             assert_eq!(
-                restored.apply(&batch),
+                restored.apply_entry(&quota::LogEntry::decode(&bytes).expect("so can an entry")),
                 outcomes,
                 "the restored copy answers differently"
             );

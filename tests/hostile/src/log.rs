@@ -14,6 +14,8 @@ pub fn records(data: &[u8]) {
         }
         Err(why) => said(&why),
     }
+    let entry = quota::LogEntry::decode(data);
+    assert_eq!(entry, Batch::decode(data).map(Into::into));
     match Batch::decode(data) {
         Ok(batch) => apply(&batch),
         Err(why) => said(&why.to_string()),

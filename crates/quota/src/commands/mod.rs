@@ -18,10 +18,12 @@ mod run_calendar;
 mod take;
 mod version;
 
+use crate::codec::checksum;
 use crate::index::CallerId;
-use crate::messages::batch::Batch;
-use crate::messages::call::Call;
+use crate::messages::batch::{Batch, LogEntry};
+use crate::messages::call::{Call, Origin, Proposal};
 use crate::messages::command::Command;
+use crate::messages::operation::Operation;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Configured, Outcome, Reply};
 use crate::messages::time::ClusterTime;
@@ -33,9 +35,22 @@ impl State {
     /// Applies a batch: advances cluster time, then carries out each command in order. Returns an outcome for each
     /// command. A command that is refused changes nothing.
     pub fn apply(&mut self, batch: &Batch) -> Vec<Outcome> {
-        self.advance(ClusterTime(batch.time_ms));
-        let calls = batch.calls.iter();
-        let outcomes = calls.map(|call| self.call(call)).collect();
+        self.apply_all(batch.time_ms, &batch.calls, Self::call)
+    }
+
+    /// Like [`State::apply`], for a log entry with operations.
+    pub fn apply_entry(&mut self, entry: &LogEntry) -> Vec<Outcome> {
+        self.apply_all(entry.time_ms, &entry.proposals, Self::carry_out)
+    }
+
+    fn apply_all<T>(
+        &mut self,
+        time_ms: u64,
+        requests: &[T],
+        apply: impl Fn(&mut Self, &T) -> Outcome,
+    ) -> Vec<Outcome> {
+        self.advance(ClusterTime(time_ms));
+        let outcomes = requests.iter().map(|it| apply(self, it)).collect();
         self.rebalance_pools();
         // At the end of time a report is stale at once.
         self.mark_stale_queues();
@@ -45,14 +60,14 @@ impl State {
     fn call(&mut self, call: &Call) -> Outcome {
         self.allows(call.by, &call.command)?;
         self.knows(&call.command)?;
-        if let Some(origin) = &call.origin {
-            origin.check()?;
-        }
-        let author = Author {
-            by: call.by,
-            origin: call.origin.as_deref(),
-        };
-        self.run(author, &call.command)
+        self.run(author(call.by, call.origin.as_deref())?, &call.command)
+    }
+
+    fn carry_out(&mut self, proposal: &Proposal) -> Outcome {
+        let (by, operation) = (proposal.by, &proposal.operation);
+        self.allows_operation(by, operation)?;
+        self.knows_operation(operation)?;
+        self.run_operation(author(by, proposal.origin.as_deref())?, operation)
     }
 
     /// Returns the reply to a command that has no result but the budget's revision.
@@ -63,6 +78,13 @@ impl State {
         })
     }
 
+    fn run_operation(&mut self, author: Author<'_>, operation: &Operation) -> Outcome {
+        match operation {
+            Operation::Command(command) => self.run(author, command),
+            Operation::EditBudget(edit) => self.edit_budget(author, edit, checksum(operation)),
+        }
+    }
+
     fn run(&mut self, author: Author<'_>, command: &Command) -> Outcome {
         match command {
             Command::Take(take) => self.take(author.by, take, EarlierRuns::MayGoOn),
@@ -70,13 +92,15 @@ impl State {
             Command::Renew(renew) => self.renew(renew),
             Command::RenewGate(renew) => self.renew_gate(renew),
             Command::Return(give) => self.return_lease(give),
-            Command::RemoveHolder(remove) => self.remove_holder(author, remove, command.checksum()),
-            Command::Configure(configure) => self.configure(author, configure, command.checksum()),
+            Command::RemoveHolder(remove) => self.remove_holder(author, remove, checksum(command)),
+            Command::Configure(configure) => {
+                self.edit_budget(author, &configure.clone().into(), checksum(command))
+            }
             Command::RunCalendarEntry(run) => self.run_calendar_entry(author, run),
             Command::RecordMembers(members) => {
-                self.record_members(author, members, command.checksum())
+                self.record_members(author, members, checksum(command))
             }
-            Command::Restore(restore) => self.restore_part(author, restore, command.checksum()),
+            Command::Restore(restore) => self.restore_part(author, restore, checksum(command)),
             Command::RecoverPools => Ok(self.recover_all_pools(author)),
             Command::RaiseVersion(version) => self.raise_version(*version),
             Command::RewindCalendars { now_s } => Ok(self.rewind_calendars(author, *now_s)),
@@ -99,16 +123,33 @@ impl Command {
             Self::RemoveHolder(_)
             | Self::Configure(_)
             | Self::RunCalendarEntry(_)
-            | Self::RecordMembers(_) => {
-                let author = Author {
-                    by: CallerId::CLUSTER,
-                    origin: None,
-                };
-                match State::default().run(author, self) {
-                    Err(refusal @ Refusal::Invalid { .. }) => Err(refusal),
-                    _ => Ok(()),
-                }
-            }
+            | Self::RecordMembers(_) => dry_run(|state, author| state.run(author, self)),
         }
+    }
+}
+
+impl Operation {
+    /// Like [`Command::check`].
+    ///
+    /// # Errors
+    /// If a field has a value that is refused whatever the budget is.
+    pub fn check(&self) -> Result<(), Refusal> {
+        match self {
+            Self::Command(command) => command.check(),
+            Self::EditBudget(_) => dry_run(|state, author| state.run_operation(author, self)),
+        }
+    }
+}
+
+fn author(by: CallerId, origin: Option<&Origin>) -> Result<Author<'_>, Refusal> {
+    origin.map_or(Ok(()), Origin::check)?;
+    Ok(Author { by, origin })
+}
+
+/// Runs a request on an empty state, and returns only a refusal of its fields.
+fn dry_run(run: impl FnOnce(&mut State, Author<'_>) -> Outcome) -> Result<(), Refusal> {
+    match run(&mut State::default(), author(CallerId::CLUSTER, None)?) {
+        Err(refusal @ Refusal::Invalid { .. }) => Err(refusal),
+        _ => Ok(()),
     }
 }

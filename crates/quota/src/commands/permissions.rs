@@ -6,7 +6,7 @@
 //! | `Renew`, `RenewGate` | the owner of the lease, if it is still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
-//! | `Configure` | an operator who may make each of its changes, see `State::allows_change` |
+//! | `Configure`, `EditBudget` | an operator who may make each change, see `allows_change` |
 //! | `RunCalendarEntry` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
@@ -18,10 +18,12 @@ use std::fmt;
 use crate::index::{CallerId, LeaseId};
 use crate::leases::lease::{Lease, Phase};
 use crate::messages::command::{Command, RemoveHolder, Renew, Return, Take};
+use crate::messages::operation::Operation;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, Role};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
+use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::state::State;
 
 /// Who may do something.
@@ -81,11 +83,7 @@ impl State {
                     Who::Operator { pool, region }.check(caller, ACTION)
                 })
             }
-            Command::Configure(configure) => {
-                Who::AnyOperator.check(caller, "change the budget")?;
-                let mut changes = configure.changes.iter();
-                changes.try_for_each(|change| self.allows_change(caller, change))
-            }
+            Command::Configure(configure) => self.allows_edits(caller, &configure.clone().into()),
             Command::RunCalendarEntry(_) => Who::Cluster.check(caller, "run calendar entries"),
             Command::RecordMembers(_) => Who::Admin.check(caller, "change the cluster's members"),
             Command::Restore(_) => Who::Admin.check(caller, "restore a backup"),
@@ -93,6 +91,26 @@ impl State {
             Command::RaiseVersion(_) => Who::Cluster.check(caller, "raise the cluster version"),
             Command::RewindCalendars { .. } => Who::Cluster.check(caller, "rewind calendars"),
         }
+    }
+
+    /// Like [`State::allows`], for an operation.
+    ///
+    /// # Errors
+    /// If the caller may not give the operation.
+    pub fn allows_operation(&self, by: CallerId, operation: &Operation) -> Result<(), Refusal> {
+        let caller = || self.access.get(by).ok_or(Refusal::NoAccess);
+        match operation {
+            Operation::Command(command) => self.allows(by, command),
+            _ if by == CallerId::CLUSTER => Ok(()),
+            Operation::EditBudget(edit) => self.allows_edits(caller()?, edit),
+        }
+    }
+
+    fn allows_edits(&self, caller: &AccessEntry, edit: &EditBudget) -> Result<(), Refusal> {
+        Who::AnyOperator.check(caller, "change the budget")?;
+        edit.changes.iter().try_for_each(|edit| match edit {
+            Edit::Change(change) => self.allows_change(caller, change),
+        })
     }
 
     fn allows_renewal(

@@ -3,6 +3,7 @@
 use crate::budget::pool::Pool;
 use crate::messages::check::{self, invalid};
 use crate::messages::command::Command;
+use crate::messages::operation::Operation;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::Outcome;
 use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION, Version};
@@ -30,6 +31,17 @@ impl State {
         match command {
             Command::RaiseVersion(_) => Ok(()),
             _ => self.require_version(command.version()),
+        }
+    }
+
+    /// Like [`State::knows`], for an operation.
+    ///
+    /// # Errors
+    /// If the operation needs a higher version.
+    pub fn knows_operation(&self, operation: &Operation) -> Result<(), Refusal> {
+        match operation {
+            Operation::Command(command) => self.knows(command),
+            _ => self.require_version(operation.version()),
         }
     }
 

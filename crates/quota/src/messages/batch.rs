@@ -1,11 +1,12 @@
 //! Batches of commands, and their encoding for the log.
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::codec::DecodeError;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMANDS};
-use crate::messages::call::Call;
+use crate::messages::call::{Call, Proposal};
 use crate::messages::command::Command;
 use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION};
 
@@ -20,6 +21,16 @@ pub struct Batch {
     pub time_ms: u64,
     /// At most [`MAX_COMMANDS`].
     pub calls: Vec<Call>,
+}
+
+/// Like a [`Batch`], with [`Operation`](crate::Operation)s. Both have the same bytes in the log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LogEntry {
+    /// Cluster time in milliseconds. If it is before the current time, the current time counts.
+    pub time_ms: u64,
+    /// At most [`MAX_COMMANDS`].
+    pub proposals: Vec<Proposal>,
 }
 
 /// Why a batch is too large for the log.
@@ -48,28 +59,12 @@ impl Batch {
         }
     }
 
-    fn format(&self) -> u8 {
-        let versions = self.calls.iter().map(|call| call.command.version());
-        versions.max().unwrap_or(FIRST_VERSION)
-    }
-
     /// Returns the bytes for the log. They have no checksum, because the log adds one to each record.
     ///
     /// # Errors
     /// If the batch is too large.
     pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
-        let given = self.calls.len();
-        if given > MAX_COMMANDS {
-            return Err(EncodeError::Commands { given });
-        }
-        // A renewal takes 11 to 22 bytes.
-        let mut bytes = Vec::with_capacity(16 + 20 * given);
-        bytes.push(self.format());
-        let bytes = codec::append(bytes, self);
-        match bytes.len() {
-            given if given > MAX_BATCH_BYTES => Err(EncodeError::Bytes { given }),
-            _ => Ok(bytes),
-        }
+        encode(self)
     }
 
     /// Reads what [`Batch::encode`] wrote.
@@ -77,36 +72,106 @@ impl Batch {
     /// # Errors
     /// If the bytes are damaged, too many, or of a newer format.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        const WHAT: &str = "batch";
-        let damaged = |why: String| DecodeError::Damaged { what: WHAT, why };
-        if bytes.len() > MAX_BATCH_BYTES {
-            let given = bytes.len();
-            return Err(damaged(EncodeError::Bytes { given }.to_string()));
-        }
-        match bytes.split_first() {
-            None => Err(damaged("it is empty".into())),
-            Some((&format @ FIRST_VERSION..=NEWEST_VERSION, rest)) => {
-                let (batch, left) =
-                    postcard::take_from_bytes::<Self>(rest).map_err(|e| damaged(e.to_string()))?;
-                if !left.is_empty() {
-                    return Err(damaged(format!("{} bytes follow its end", left.len())));
-                }
-                if batch.format() != format {
-                    return Err(damaged(format!("its commands aren't of format {format}")));
-                }
-                match batch.calls.len() {
-                    given if given > MAX_COMMANDS => {
-                        Err(damaged(EncodeError::Commands { given }.to_string()))
-                    }
-                    _ => Ok(batch),
-                }
+        decode(bytes)
+    }
+}
+
+impl LogEntry {
+    /// Makes an entry.
+    pub fn new(time_ms: u64, proposals: Vec<Proposal>) -> Self {
+        Self { time_ms, proposals }
+    }
+
+    /// Returns the bytes for the log.
+    ///
+    /// # Errors
+    /// If the entry is too large.
+    pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
+        encode(self)
+    }
+
+    /// Reads what [`LogEntry::encode`] or [`Batch::encode`] wrote.
+    ///
+    /// # Errors
+    /// If the bytes are damaged, too many, or of a newer format.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        decode(bytes)
+    }
+}
+
+impl From<Batch> for LogEntry {
+    fn from(batch: Batch) -> Self {
+        let proposals = batch.calls.into_iter().map(Proposal::from);
+        Self::new(batch.time_ms, proposals.collect())
+    }
+}
+
+/// The content of a log entry.
+trait Logged: Serialize + DeserializeOwned {
+    /// Returns the version that each of its requests needs.
+    fn versions(&self) -> impl ExactSizeIterator<Item = u8>;
+
+    fn format(&self) -> u8 {
+        self.versions().max().unwrap_or(FIRST_VERSION)
+    }
+}
+
+impl Logged for Batch {
+    fn versions(&self) -> impl ExactSizeIterator<Item = u8> {
+        self.calls.iter().map(|call| call.command.version())
+    }
+}
+
+impl Logged for LogEntry {
+    fn versions(&self) -> impl ExactSizeIterator<Item = u8> {
+        self.proposals.iter().map(|it| it.operation.version())
+    }
+}
+
+fn encode(batch: &impl Logged) -> Result<Vec<u8>, EncodeError> {
+    let given = batch.versions().len();
+    if given > MAX_COMMANDS {
+        return Err(EncodeError::Commands { given });
+    }
+    // A renewal takes 11 to 22 bytes.
+    let mut bytes = Vec::with_capacity(16 + 20 * given);
+    bytes.push(batch.format());
+    let bytes = codec::append(bytes, batch);
+    match bytes.len() {
+        given if given > MAX_BATCH_BYTES => Err(EncodeError::Bytes { given }),
+        _ => Ok(bytes),
+    }
+}
+
+fn decode<T: Logged>(bytes: &[u8]) -> Result<T, DecodeError> {
+    const WHAT: &str = "batch";
+    let damaged = |why: String| DecodeError::Damaged { what: WHAT, why };
+    if bytes.len() > MAX_BATCH_BYTES {
+        let given = bytes.len();
+        return Err(damaged(EncodeError::Bytes { given }.to_string()));
+    }
+    match bytes.split_first() {
+        None => Err(damaged("it is empty".into())),
+        Some((&format @ FIRST_VERSION..=NEWEST_VERSION, rest)) => {
+            let (batch, left) =
+                postcard::take_from_bytes::<T>(rest).map_err(|e| damaged(e.to_string()))?;
+            if !left.is_empty() {
+                return Err(damaged(format!("{} bytes follow its end", left.len())));
             }
-            Some((0, _)) => Err(damaged("its format is 0".into())),
-            Some((&found, _)) => Err(DecodeError::Newer {
-                what: WHAT,
-                found,
-                newest: NEWEST_VERSION,
-            }),
+            if batch.format() != format {
+                return Err(damaged(format!("its commands aren't of format {format}")));
+            }
+            let given = batch.versions().len();
+            if given > MAX_COMMANDS {
+                return Err(damaged(EncodeError::Commands { given }.to_string()));
+            }
+            Ok(batch)
         }
+        Some((0, _)) => Err(damaged("its format is 0".into())),
+        Some((&found, _)) => Err(DecodeError::Newer {
+            what: WHAT,
+            found,
+            newest: NEWEST_VERSION,
+        }),
     }
 }

@@ -1,6 +1,7 @@
 //! Calls: commands, and who gave them.
 
 use std::fmt;
+use std::marker::PhantomData;
 
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -10,6 +11,7 @@ use crate::index::CallerId;
 use crate::limits::{MAX_ADDRESS_BYTES, MAX_COMMENT_BYTES};
 use crate::messages::check;
 use crate::messages::command::Command;
+use crate::messages::operation::Operation;
 use crate::messages::refusal::Refusal;
 
 /// A command, and who gave it.
@@ -21,6 +23,18 @@ pub struct Call {
     pub origin: Option<Box<Origin>>,
     /// The command.
     pub command: Command,
+}
+
+/// An operation, and who gave it. It has the same bytes in the log as a [`Call`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Proposal {
+    /// The caller.
+    pub by: CallerId,
+    /// The origin of an operator's request. Front-ends give none.
+    pub origin: Option<Box<Origin>>,
+    /// The operation.
+    pub operation: Operation,
 }
 
 /// Where, when and why an operator gave a command, for the audit trail.
@@ -46,6 +60,19 @@ impl From<Command> for Call {
     }
 }
 
+impl From<Call> for Proposal {
+    fn from(call: Call) -> Self {
+        Self::new(call.by, call.origin, call.command.into())
+    }
+}
+
+impl<T: Into<Operation>> From<T> for Proposal {
+    /// Makes a proposal by the cluster itself.
+    fn from(operation: T) -> Self {
+        Self::new(CallerId::CLUSTER, None, operation.into())
+    }
+}
+
 impl Origin {
     /// Refuses invalid values.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
@@ -62,44 +89,86 @@ impl Call {
     }
 }
 
-// Most entries of the log are renewals of 10 to 20 bytes, so each byte counts. The caller's number and a bit that says
-// whether an origin follows share one variable-length integer: one byte for the first 63 names, and two for 8,191.
+impl Proposal {
+    /// Makes a proposal by a caller.
+    pub fn new(by: CallerId, origin: Option<Box<Origin>>, operation: Operation) -> Self {
+        Self {
+            by,
+            origin,
+            operation,
+        }
+    }
+
+    /// Like [`Call::encoded_len`].
+    pub fn encoded_len(&self) -> usize {
+        codec::size(self)
+    }
+}
+
 impl Serialize for Call {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let by = u64::from(self.by.0) << 1;
-        match &self.origin {
-            None => (by, &self.command).serialize(serializer),
-            Some(origin) => (by | 1, origin, &self.command).serialize(serializer),
-        }
+        write(serializer, self.by, self.origin.as_deref(), &self.command)
+    }
+}
+
+impl Serialize for Proposal {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        write(serializer, self.by, self.origin.as_deref(), &self.operation)
     }
 }
 
 impl<'de> Deserialize<'de> for Call {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_tuple(3, CallVisitor)
+        let (by, origin, command) = deserializer.deserialize_tuple(3, CallVisitor(PhantomData))?;
+        Ok(Self {
+            by,
+            origin,
+            command,
+        })
     }
 }
 
-struct CallVisitor;
+impl<'de> Deserialize<'de> for Proposal {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (by, origin, operation) =
+            deserializer.deserialize_tuple(3, CallVisitor(PhantomData))?;
+        Ok(Self::new(by, origin, operation))
+    }
+}
 
-impl<'de> Visitor<'de> for CallVisitor {
-    type Value = Call;
+// Most entries of the log are renewals of 10 to 20 bytes, so each byte counts. The caller's number
+// and a bit that says whether an origin follows share one variable-length integer: one byte for the
+// first 63 names, and two for 8,191.
+fn write<S: Serializer>(
+    serializer: S,
+    by: CallerId,
+    origin: Option<&Origin>,
+    request: &impl Serialize,
+) -> Result<S::Ok, S::Error> {
+    let by = u64::from(by.0) << 1;
+    match origin {
+        None => (by, request).serialize(serializer),
+        Some(origin) => (by | 1, origin, request).serialize(serializer),
+    }
+}
+
+struct CallVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for CallVisitor<T> {
+    type Value = (CallerId, Option<Box<Origin>>, T);
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a call")
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Call, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Self::Value, A::Error> {
         let by: u64 = next(&mut parts)?;
         let origin = match by & 1 {
             0 => None,
             _ => Some(next(&mut parts)?),
         };
-        Ok(Call {
-            by: CallerId(u32::try_from(by >> 1).map_err(A::Error::custom)?),
-            origin,
-            command: next(&mut parts)?,
-        })
+        let by = CallerId(u32::try_from(by >> 1).map_err(A::Error::custom)?);
+        Ok((by, origin, next(&mut parts)?))
     }
 }
 

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use crate::codec;
 use crate::index::LeaseId;
 use crate::limits::MAX_NODE_ADDRESS_BYTES;
 use crate::messages::check;
@@ -12,8 +11,8 @@ use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::Configure;
 
-/// One request. The encoding uses the positions of commands and of their fields. A new one goes to
-/// the end, and needs a new [version](Command::version).
+/// One request. The encoding uses the positions of commands and of their fields. A new kind of
+/// request is an [`Operation`](crate::Operation).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     /// Take a lease.
@@ -181,13 +180,6 @@ pub enum MemberChange {
         /// The leader.
         node_id: u64,
     },
-}
-
-impl Command {
-    /// Tells a retry from another request with the same id. Snapshots keep it, so it must always be that of format 1.
-    pub(crate) fn checksum(&self) -> u32 {
-        crc32c::crc32c(&codec::append(Vec::new(), self))
-    }
 }
 
 impl Renew {

@@ -10,8 +10,10 @@
 //! | | calendar entries with dates; overrides |
 
 use crate::messages::command::Command;
-use crate::messages::settings::calendar::When;
+use crate::messages::operation::Operation;
+use crate::messages::settings::calendar::{CalendarEntry, When};
 use crate::messages::settings::change::Change;
+use crate::messages::settings::edit::Edit;
 
 /// Version of a new state.
 pub const FIRST_VERSION: u8 = 1;
@@ -36,19 +38,36 @@ impl Command {
             Self::RaiseVersion(version) => *version.max(&2),
             Self::RewindCalendars { .. } | Self::RenewGate(_) | Self::TakeOver(_) => 2,
             Self::Configure(configure) => {
-                let options = configure.changes.iter().filter_map(|change| match change {
-                    Change::SetOption { option, .. } => Some(option.version()),
-                    Change::SetTerm { .. } => Some(2),
-                    Change::SetCalendar { entries, .. } => {
-                        let mut times = entries.iter().map(|entry| &entry.when);
-                        times
-                            .any(|when| matches!(when, When::Dated { .. }))
-                            .then_some(2)
-                    }
-                    _ => None,
-                });
-                options.max().unwrap_or(FIRST_VERSION)
+                let versions = configure.changes.iter().map(Change::version);
+                versions.max().unwrap_or(FIRST_VERSION)
             }
+            _ => FIRST_VERSION,
+        }
+    }
+}
+
+impl Operation {
+    /// Like [`Command::version`].
+    pub fn version(&self) -> u8 {
+        match self {
+            Self::Command(command) => command.version(),
+            Self::EditBudget(edit) => {
+                let versions = edit.changes.iter().map(|edit| match edit {
+                    Edit::Change(change) => change.version(),
+                });
+                versions.max().unwrap_or(FIRST_VERSION)
+            }
+        }
+    }
+}
+
+impl Change {
+    fn version(&self) -> u8 {
+        let is_dated = |entry: &CalendarEntry| matches!(entry.when, When::Dated { .. });
+        match self {
+            Self::SetOption { option, .. } => option.version(),
+            Self::SetTerm { .. } => 2,
+            Self::SetCalendar { entries, .. } if entries.iter().any(is_dated) => 2,
             _ => FIRST_VERSION,
         }
     }

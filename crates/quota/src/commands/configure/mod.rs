@@ -18,24 +18,24 @@ use crate::limits::{MAX_CHANGES, MAX_POOLS, MAX_REGIONS_PER_POOL};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Configured, Outcome, OverCapacity, Reply};
-use crate::messages::settings::change::Configure;
+use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
 use crate::state::audit::Author;
 
 impl State {
     /// Makes all changes, or none.
-    pub(crate) fn configure(
+    pub(crate) fn edit_budget(
         &mut self,
         author: Author<'_>,
-        configure: &Configure,
+        edit: &EditBudget,
         checksum: u32,
     ) -> Outcome {
-        let Configure {
+        let EditBudget {
             request_id,
             expected_revision,
             changes,
-        } = configure;
+        } = edit;
         if let Some(reply) = self.requests.answered(request_id, checksum)? {
             return Ok(reply);
         }
@@ -52,7 +52,7 @@ impl State {
 
         let mut draft = Draft::default();
         let mut events = Vec::new();
-        for (i, change) in changes.iter().enumerate() {
+        for (i, Edit::Change(change)) in changes.iter().enumerate() {
             change.check(|path| format!("changes[{i}].{path}"))?;
             events.extend(draft.make(self, change)?);
         }

@@ -25,8 +25,8 @@ pub struct Configure {
     pub changes: Vec<Change>,
 }
 
-/// One change of a [`Configure`]. The encoding uses the positions of changes and of their fields. A new one needs a new
-/// [format](crate::Batch).
+/// One change of a [`Configure`]. The encoding uses the positions of changes and of their fields. A
+/// new kind of change is an [`Edit`](crate::Edit).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {

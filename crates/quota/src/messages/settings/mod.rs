@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod calendar;
 pub(crate) mod change;
 pub(crate) mod dates;
+pub(crate) mod edit;
 pub(crate) mod option;
 pub(crate) mod pass;
 pub(crate) mod portal;

@@ -1,0 +1,70 @@
+//! Edits of the budget: the released changes, and those that later releases add.
+
+use serde::de::VariantAccess;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::messages::extended::{self, Extended, Variant};
+use crate::messages::settings::change::{Change, Configure};
+
+/// Like [`Configure`], with [`Edit`]s. Both have the same bytes in the log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EditBudget {
+    /// Identifies the request, so that a retry has no second effect.
+    pub request_id: String,
+    /// Refuse the request unless the budget has this revision.
+    pub expected_revision: Option<u64>,
+    /// At most [`MAX_CHANGES`](crate::limits::MAX_CHANGES).
+    pub changes: Vec<Edit>,
+}
+
+/// One change of an [`EditBudget`]. New kinds go here, because [`Change`] is exhaustive.
+///
+/// In the log, the tags below 18 are those of [`Change`]. Its serde form is for the log only.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Edit {
+    /// A change of release 0.2.0.
+    Change(Change),
+}
+
+impl EditBudget {
+    /// Makes a request that expects no revision.
+    pub fn new(request_id: String, changes: Vec<Edit>) -> Self {
+        Self {
+            request_id,
+            expected_revision: None,
+            changes,
+        }
+    }
+}
+
+impl From<Configure> for EditBudget {
+    fn from(configure: Configure) -> Self {
+        Self {
+            request_id: configure.request_id,
+            expected_revision: configure.expected_revision,
+            changes: configure.changes.into_iter().map(Edit::Change).collect(),
+        }
+    }
+}
+
+impl Serialize for Edit {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Change(change) => change.serialize(serializer),
+        }
+    }
+}
+
+impl Extended for Edit {
+    fn read<'de, A: VariantAccess<'de>>(variant: Variant<A>) -> Result<Self, A::Error> {
+        variant.released().map(Self::Change)
+    }
+}
+
+impl<'de> Deserialize<'de> for Edit {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        extended::deserialize(deserializer)
+    }
+}
