@@ -3,6 +3,11 @@
 use std::path::PathBuf;
 
 use prost::Message as _;
+use prost_build::{Config, Service, ServiceGenerator};
+use tonic_prost_build::FileDescriptorSet;
+
+/// The messages and enums that were released as exhaustive Rust types.
+const EXHAUSTIVE: &str = include_str!("exhaustive.txt");
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("../../proto");
@@ -15,9 +20,42 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile(&files, [&root])?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
     std::fs::write(out.join("preau.v1.bin"), descriptors.encode_to_vec())?;
-    tonic_prost_build::configure()
-        .bytes(".")
-        .codec_path("crate::codec::Proto")
-        .compile_fds(descriptors)?;
+    let mut config = Config::new();
+    config.bytes(["."]).service_generator(Box::new(Services));
+    for name in new_types(&descriptors) {
+        // The path also covers the type's oneofs and nested types.
+        config.type_attribute(format!(".preau.v1.{name}"), "#[non_exhaustive]");
+    }
+    config.compile_fds(descriptors)?;
     Ok(())
+}
+
+/// Returns the messages and enums that may gain fields and variants.
+fn new_types(descriptors: &FileDescriptorSet) -> impl Iterator<Item = &str> {
+    let names = descriptors.file.iter().flat_map(|file| {
+        let messages = file.message_type.iter().map(|it| it.name());
+        messages.chain(file.enum_type.iter().map(|it| it.name()))
+    });
+    let lines = || EXHAUSTIVE.lines().filter(|line| !line.starts_with('#'));
+    names.filter(move |name| {
+        !lines()
+            .flat_map(str::split_whitespace)
+            .any(|it| it == *name)
+    })
+}
+
+/// Gives each method of a server a default, so that a new call breaks no implementation.
+struct Services;
+
+impl ServiceGenerator for Services {
+    fn generate(&mut self, service: Service, code: &mut String) {
+        // With stubs, tonic would remove the released type `PeerService::AppendStream`. New calls
+        // between nodes therefore go into `GossipService`.
+        let has_stubs = service.name != "PeerService";
+        tonic_prost_build::configure()
+            .codec_path("crate::codec::Proto")
+            .generate_default_stubs(has_stubs)
+            .service_generator()
+            .generate(service, code);
+    }
 }

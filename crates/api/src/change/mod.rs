@@ -4,7 +4,8 @@
 mod tests;
 
 use quota::{
-    AccessEntry, Change, Configure, OverrideView, Refusal, Role, SetPool, SetRegion, Term,
+    AccessEntry, Change, Configure, Edit, EditBudget, OverrideView, Refusal, Role, SetPool,
+    SetRegion, Term,
 };
 
 use crate::calendar::entry;
@@ -30,10 +31,60 @@ impl TryFrom<v1::ConfigureRequest> for Configure {
     }
 }
 
+impl TryFrom<v1::EditBudgetRequest> for EditBudget {
+    type Error = Refusal;
+
+    /// # Errors
+    /// If an edit is empty, unknown or has an invalid field.
+    fn try_from(request: v1::EditBudgetRequest) -> Result<Self, Refusal> {
+        let edits = request.changes.into_iter().enumerate();
+        let edits = edits.map(|(i, message)| edit(&format!("changes[{i}]"), message));
+        let mut all = Self::new(request.request_id, edits.collect::<Result<_, _>>()?);
+        all.expected_revision = Some(request.expected_revision).filter(|&revision| revision != 0);
+        Ok(all)
+    }
+}
+
+impl From<v1::ConfigureRequest> for v1::EditBudgetRequest {
+    fn from(request: v1::ConfigureRequest) -> Self {
+        let edits = request.changes.into_iter().map(v1::edit::Edit::Change);
+        Self {
+            changes: edits.map(v1::Edit::from).collect(),
+            expected_revision: request.expected_revision,
+            request_id: request.request_id,
+        }
+    }
+}
+
+impl From<v1::ConfigureResponse> for v1::EditBudgetResponse {
+    fn from(configured: v1::ConfigureResponse) -> Self {
+        Self {
+            configured: Some(configured),
+        }
+    }
+}
+
+impl From<v1::edit::Edit> for v1::Edit {
+    fn from(edit: v1::edit::Edit) -> Self {
+        Self { edit: Some(edit) }
+    }
+}
+
 impl From<v1::change::Change> for v1::Change {
     fn from(change: v1::change::Change) -> Self {
         Self {
             change: Some(change),
+        }
+    }
+}
+
+/// Converts an edit. `field` is its path for error messages.
+fn edit(field: &str, edit: v1::Edit) -> Result<Edit, Refusal> {
+    match edit.edit {
+        Some(v1::edit::Edit::Change(released)) => change(field, released).map(Edit::Change),
+        None => {
+            let expected = "an edit that this node knows; for a newer kind, upgrade all nodes";
+            Err(invalid(&format!("{field}.edit"), "nothing", expected))
         }
     }
 }

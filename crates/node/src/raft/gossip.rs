@@ -228,6 +228,7 @@ impl Gossip {
 }
 
 #[tonic::async_trait]
+#[warn(clippy::missing_trait_methods)]
 impl GossipService for Gossip {
     async fn exchange(
         &self,

@@ -8,7 +8,7 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use prometheus_client::metrics::histogram::Histogram;
 use quota::limits::{MAX_COMMANDS, MAX_COMMANDS_BYTES};
-use quota::{Batch, Call, Outcome, Refusal, State};
+use quota::{LogEntry, Outcome, Proposal, Refusal, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
@@ -38,7 +38,7 @@ type Answer = oneshot::Sender<Result<Outcome, RequestError>>;
 
 /// A command in the queue.
 struct Queued {
-    call: Call,
+    call: Proposal,
     /// Size in an entry, at most [`MAX_COMMANDS_BYTES`].
     bytes: usize,
     answer: Answer,
@@ -91,7 +91,7 @@ impl Proposer {
     ///
     /// # Errors
     /// If the call was not proposed, or its outcome is unknown.
-    pub async fn propose(&self, call: Call) -> Result<Outcome, RequestError> {
+    pub async fn propose(&self, call: Proposal) -> Result<Outcome, RequestError> {
         let bytes = call.encoded_len();
         if bytes > MAX_COMMANDS_BYTES {
             return Ok(Err(Refusal::TooMany {
@@ -181,7 +181,7 @@ impl Grouping {
             if bytes + next.bytes > MAX_COMMANDS_BYTES {
                 let calls = std::mem::take(&mut calls);
                 let answers = std::mem::take(&mut answers);
-                let batch = Batch { time_ms, calls };
+                let batch = LogEntry::new(time_ms, calls);
                 self.send(leader, &batch, answers, Arc::clone(&permit))
                     .await;
                 bytes = 0;
@@ -191,7 +191,7 @@ impl Grouping {
             answers.push(next.answer);
         }
         if !calls.is_empty() {
-            let batch = Batch { time_ms, calls };
+            let batch = LogEntry::new(time_ms, calls);
             self.send(leader, &batch, answers, permit).await;
         }
     }
@@ -211,7 +211,7 @@ impl Grouping {
         };
         let due = |state: &State| state.next_event_ms(time_ms).is_some();
         if self.applied.read(due) {
-            let batch = Batch::new(time_ms, Vec::new());
+            let batch = LogEntry::new(time_ms, Vec::new());
             self.send(leader, &batch, Vec::new(), Arc::new(permit))
                 .await;
         }
@@ -248,7 +248,7 @@ impl Grouping {
     async fn send(
         &self,
         leader: LeaderId,
-        batch: &Batch,
+        batch: &LogEntry,
         answers: Vec<Answer>,
         permit: Arc<OwnedSemaphorePermit>,
     ) {

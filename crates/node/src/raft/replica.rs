@@ -8,7 +8,7 @@ use api::connect::Connector;
 use api::v1::peer_service_server::PeerServiceServer;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{Instant as _, RaftState, SnapshotPolicy, StepDownPolicy};
-use quota::{Call, Outcome, State};
+use quota::{Outcome, Proposal, State};
 use store::{OpenError, Options, Store};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -210,7 +210,7 @@ impl Replica {
     ///
     /// # Errors
     /// If the call was not proposed, or its outcome is unknown.
-    pub async fn propose(&self, call: impl Into<Call>) -> Result<Outcome, RequestError> {
+    pub async fn propose(&self, call: impl Into<Proposal>) -> Result<Outcome, RequestError> {
         self.inner.proposer.propose(call.into()).await
     }
 

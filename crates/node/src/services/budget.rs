@@ -3,12 +3,13 @@
 use api::v1::budget_service_client::BudgetServiceClient as Client;
 use api::v1::budget_service_server::BudgetService;
 use api::{status, v1};
-use quota::{Change, Command, Configure, Refusal, When};
+use quota::{Change, Command, Edit, EditBudget, Refusal, When};
 use tonic::{Request, Response, Status};
 
 use super::context::{ANSWER_BYTES, Context};
 use super::history::list_history;
 use super::lists::{list_access, list_audit, list_leases, list_pools};
+use crate::access::Caller;
 use crate::calendar;
 
 /// The service.
@@ -20,22 +21,22 @@ impl BudgetService for Budget {
         &self,
         request: Request<v1::ConfigureRequest>,
     ) -> Result<Response<v1::ConfigureResponse>, Status> {
-        self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let configure = Configure::try_from(message)
-                        .and_then(|configure| check_zones(&configure).map(|()| configure))
-                        .map_err(|refusal| status::refused(&refusal))?;
-                    api::configured(
-                        context
-                            .propose(&caller, Command::Configure(configure))
-                            .await?,
-                    )
-                },
-                |channel, request| async { Client::new(channel).configure(request).await },
-            )
-            .await
+        let here = |context, caller, message: v1::ConfigureRequest| {
+            edit_budget(context, caller, message.into())
+        };
+        let there = |channel, request| async { Client::new(channel).configure(request).await };
+        self.0.at_leader(request, here, there).await
+    }
+
+    async fn edit_budget(
+        &self,
+        request: Request<v1::EditBudgetRequest>,
+    ) -> Result<Response<v1::EditBudgetResponse>, Status> {
+        let here = |context, caller, message| async {
+            edit_budget(context, caller, message).await.map(Into::into)
+        };
+        let there = |channel, request| async { Client::new(channel).edit_budget(request).await };
+        self.0.at_leader(request, here, there).await
     }
 
     async fn list_pools(
@@ -185,8 +186,19 @@ impl BudgetService for Budget {
     }
 }
 
+async fn edit_budget(
+    context: Context,
+    caller: Caller,
+    message: v1::EditBudgetRequest,
+) -> Result<v1::ConfigureResponse, Status> {
+    let edit = EditBudget::try_from(message)
+        .and_then(|edit| check_zones(&edit).map(|()| edit))
+        .map_err(|refusal| status::refused(&refusal))?;
+    api::configured(context.propose(&caller, edit).await?)
+}
+
 /// Checks the names of time zones. The state machine can't: it has no list of them.
-fn check_zones(configure: &Configure) -> Result<(), Refusal> {
+fn check_zones(edit: &EditBudget) -> Result<(), Refusal> {
     let check = |field: String, zone: &str| match calendar::zone(zone) {
         Some(_) => Ok(()),
         None => {
@@ -194,12 +206,12 @@ fn check_zones(configure: &Configure) -> Result<(), Refusal> {
             Err(status::invalid(&field, format!("{zone:?}"), expected))
         }
     };
-    for (i, change) in configure.changes.iter().enumerate() {
+    for (i, change) in edit.changes.iter().enumerate() {
         match change {
-            Change::SetZone { zone, .. } if !zone.is_empty() => {
+            Edit::Change(Change::SetZone { zone, .. }) if !zone.is_empty() => {
                 check(format!("changes[{i}].set_zone.zone"), zone)?;
             }
-            Change::SetCalendar { entries, .. } => {
+            Edit::Change(Change::SetCalendar { entries, .. }) => {
                 for (n, entry) in entries.iter().enumerate() {
                     if let Some(zone) = entry.when.zone() {
                         let when = match entry.when {

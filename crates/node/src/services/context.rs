@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::connect::{Connection, Connector};
 use api::status::{self, Reason};
 use api::v1;
-use quota::{Change, Command, Mode, NEWEST_VERSION, Refusal, Reply, State};
+use quota::{Change, Command, Edit, Mode, NEWEST_VERSION, Operation, Refusal, Reply, State};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -131,16 +131,21 @@ impl Context {
     }
 
     /// Checks a command of a caller, proposes it, and returns the reply.
-    pub async fn propose(&self, caller: &Caller, command: Command) -> Result<Reply, Status> {
-        command
+    pub async fn propose(
+        &self,
+        caller: &Caller,
+        operation: impl Into<Operation>,
+    ) -> Result<Reply, Status> {
+        let operation = operation.into();
+        operation
             .check()
             .map_err(|refusal| status::refused(&refusal))?;
-        let call = self.authorize(caller, command).await?;
+        let call = self.authorize(caller, operation).await?;
         if !matches!(
-            call.command,
-            Command::Take(_) | Command::Renew(_) | Command::Return(_)
+            call.operation,
+            Operation::Command(Command::Take(_) | Command::Renew(_) | Command::Return(_))
         ) {
-            Box::pin(self.check_version(&call.command)).await?;
+            Box::pin(self.check_version(&call.operation)).await?;
         }
         match self.replica.propose(call).await {
             Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
@@ -150,25 +155,27 @@ impl Context {
 
     /// Refuses a command that some member could not read. A new cluster may be about to raise its
     /// version. A backup may need that too, and only then is a pause an override.
-    async fn check_version(&self, command: &Command) -> Result<(), Status> {
-        let is_pause = |it: &Change| {
+    async fn check_version(&self, operation: &Operation) -> Result<(), Status> {
+        let is_pause = |it: &Edit| {
             matches!(
                 it,
-                Change::SetMode {
+                Edit::Change(Change::SetMode {
                     mode: Mode::Paused,
                     ..
-                }
+                })
             )
         };
-        let needed = match command {
-            Command::Restore(restore) if restore.is_last => NEWEST_VERSION,
-            Command::Configure(it) if it.changes.iter().any(is_pause) => NEWEST_VERSION,
-            command => command.version(),
+        let needed = match operation {
+            Operation::Command(Command::Restore(restore)) if restore.is_last => NEWEST_VERSION,
+            Operation::EditBudget(it) if it.changes.iter().any(is_pause) => NEWEST_VERSION,
+            operation => operation.version(),
         };
         if self.replica.with_state(State::version) < needed {
             self.gossip.exchange_with_all().await;
         }
-        let known = self.replica.with_state(|state| state.knows(command));
+        let known = self
+            .replica
+            .with_state(|state| state.knows_operation(operation));
         known.map_err(|refusal| status::refused(&refusal))
     }
 

@@ -1,5 +1,8 @@
 //! The gRPC services for front-ends and operators. The leader carries out each call; other nodes forward it.
 
+// The generated traits have default stubs, so a forgotten call would compile.
+#![warn(clippy::missing_trait_methods)]
+
 mod budget;
 mod call_counts;
 mod cluster;

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use api::connect::{CLUSTER_NAME, cluster_name};
 use api::status::{self, Reason};
 use quota::{
-    AccessEntry, Call, CallerId, Change, Command, Configure, MemberChange, Origin, RecordMembers,
-    Refusal, Role, State,
+    AccessEntry, CallerId, Change, Command, Configure, MemberChange, Operation, Origin, Proposal,
+    RecordMembers, Refusal, Role, State,
 };
 use tonic::{Request, Status};
 
@@ -112,7 +112,7 @@ impl Context {
             request_id: format!("members-{:016x}", u64::from_le_bytes(id)),
             change,
         });
-        let call = self.authorize(caller, command).await?;
+        let call = self.authorize(caller, command.into()).await?;
         Ok(async {
             let outcome = self.replica.propose(call).await?;
             Ok(outcome.map(drop)?)
@@ -154,44 +154,44 @@ impl Context {
     pub(super) async fn authorize(
         &self,
         caller: &Caller,
-        command: Command,
-    ) -> Result<Call, Status> {
+        operation: Operation,
+    ) -> Result<Proposal, Status> {
         if caller.name.is_none() {
-            return Ok(self.call(caller, CallerId::CLUSTER, command));
+            return Ok(self.call(caller, CallerId::CLUSTER, operation));
         }
-        let mut allowed = self.allows(caller, &command);
+        let mut allowed = self.allows(caller, &operation);
         if !matches!(allowed, Ok(Some(_))) && !self.replica.is_up_to_date() {
             // A new leader may not have applied the caller's role yet.
             self.barrier().await?;
-            allowed = self.allows(caller, &command);
+            allowed = self.allows(caller, &operation);
         }
         if let Ok(None) = allowed {
             self.add_first_admin(caller).await?;
-            allowed = self.allows(caller, &command);
+            allowed = self.allows(caller, &operation);
         }
         match allowed.and_then(|by| by.ok_or(Refusal::NoAccess)) {
-            Ok(by) => Ok(self.call(caller, by, command)),
+            Ok(by) => Ok(self.call(caller, by, operation)),
             Err(refusal) => Err(self.refused(caller, &refusal)),
         }
     }
 
     /// Returns the caller's number if the caller may give a command, and `None` for the first admin, who has none yet.
-    fn allows(&self, caller: &Caller, command: &Command) -> Result<Option<CallerId>, Refusal> {
+    fn allows(&self, caller: &Caller, operation: &Operation) -> Result<Option<CallerId>, Refusal> {
         self.replica
             .with_state(|state| match self.permissions.standing(state, caller)? {
                 Standing::Anyone => Ok(Some(CallerId::CLUSTER)),
                 Standing::FirstAdmin => Ok(None),
-                Standing::Listed(by, _) => state.allows(by, command).map(|()| Some(by)),
+                Standing::Listed(by, _) => state.allows_operation(by, operation).map(|()| Some(by)),
             })
     }
 
-    fn call(&self, caller: &Caller, by: CallerId, command: Command) -> Call {
+    fn call(&self, caller: &Caller, by: CallerId, operation: Operation) -> Proposal {
         let is_operators = matches!(
-            command,
-            Command::Configure(_)
-                | Command::RemoveHolder(_)
-                | Command::RecordMembers(_)
-                | Command::Restore(_)
+            operation,
+            Operation::EditBudget(_)
+                | Operation::Command(
+                    Command::RemoveHolder(_) | Command::RecordMembers(_) | Command::Restore(_)
+                )
         );
         let origin = is_operators.then(|| {
             let address = caller.address.map(|address| address.to_string());
@@ -201,11 +201,7 @@ impl Context {
                 comment: caller.comment.clone().unwrap_or_default(),
             })
         });
-        Call {
-            by,
-            origin,
-            command,
-        }
+        Proposal::new(by, origin, operation)
     }
 
     /// Puts the first admin into the empty access list.
@@ -223,7 +219,7 @@ impl Context {
                 regions: Vec::new(),
             })],
         });
-        let call = self.call(caller, CallerId::CLUSTER, command);
+        let call = self.call(caller, CallerId::CLUSTER, command.into());
         match self.replica.propose(call).await {
             Ok(outcome) => outcome
                 .map(drop)

@@ -97,6 +97,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
     let remove = v1::RemoveHolderRequest { holder: "gone".into(), request_id: "r".into(), ..Default::default() };
+    let edit = |id, change| v1::EditBudgetRequest::from(configure(id, change));
     let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
@@ -113,6 +114,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Budget.configure(configure("own", pause("normandie"))), "BudgetService/Configure", "---xxx-"),
         row!(Budget.configure(configure("other", pause("bretagne"))), "BudgetService/Configure", "----xx-"),
         row!(Budget.configure(configure("grant", grant("new", v1::Role::Viewer, &[]))), "BudgetService/Configure", "-----x-"),
+        row!(Budget.edit_budget(edit("own-edit", pause("normandie"))), "BudgetService/EditBudget", "---xxx-"),
+        row!(Budget.edit_budget(edit("other-edit", pause("bretagne"))), "BudgetService/EditBudget", "----xx-"),
         row!(Budget.list_pools(v1::ListPoolsRequest::default()), "BudgetService/ListPools", "-xxxxx-"),
         row!(Budget.list_history(v1::ListHistoryRequest::default()), "BudgetService/ListHistory", "-xxxxx-"),
         row!(Budget.list_leases(v1::ListLeasesRequest::default()), "BudgetService/ListLeases", "-xxxxx-"),

@@ -313,3 +313,33 @@ async fn the_status_has_every_member_and_index() {
     );
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn edit_budget_shares_its_retries_with_configure_and_refuses_an_unknown_edit() {
+    let cluster = Cluster::start(3).await;
+    cluster.make_pool().await;
+    let mut budget = cluster.budget(cluster.follower().await);
+    let (pool, capacity) = ("ent".into(), 5_000);
+    let configure = v1::ConfigureRequest {
+        changes: vec![v1::change::Change::SetCapacity(v1::SetCapacity { pool, capacity }).into()],
+        expected_revision: 0,
+        request_id: "larger".into(),
+    };
+    let mut edit = v1::EditBudgetRequest::from(configure.clone());
+    let edited = budget.edit_budget(edit.clone()).await.expect("edited");
+    let retried = budget.configure(configure).await.expect("a retry");
+    assert_eq!(edited.into_inner().configured, Some(retried.into_inner()));
+    let (pools, _) = cluster.budget_now(cluster.leader().await).await;
+    let pool = pools.pools[0].status.as_ref().expect("a pool");
+    assert_eq!(pool.capacity, capacity);
+
+    edit.request_id = "stale".into();
+    edit.expected_revision = pools.revision + 1;
+    let stale = budget.edit_budget(edit.clone()).await.expect_err("stale");
+    assert_eq!(reason(&stale), "REVISION_MISMATCH");
+    // A node reads the kinds of a newer release as empty.
+    edit.changes.push(v1::Edit::default());
+    let unknown = budget.edit_budget(edit).await.expect_err("unknown");
+    assert!(unknown.message().contains("changes[1].edit"), "{unknown}");
+    cluster.shutdown().await;
+}

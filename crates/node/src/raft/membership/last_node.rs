@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftStateMachine as _};
 use openraft::{BasicNode, EntryPayload};
-use quota::{Batch, Command, State};
+use quota::{Command, LogEntry, State};
 use store::{OpenError, Options, Storage as _, Store};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -120,7 +120,7 @@ async fn run(store: &Store, me: u64, lost: &BTreeSet<u64>) -> Result<Continued, 
     store
         .replace_cluster_id(&successor)
         .map_err(io::Error::from)?;
-    let recover = Batch::new(unix_time_ms(), [Command::RecoverPools]).encode();
+    let recover = LogEntry::new(unix_time_ms(), vec![Command::RecoverPools.into()]).encode();
     let recover = EncodedBatch(recover.map_err(io::Error::other)?.into());
     let alone = Membership::new(
         vec![BTreeSet::from([me])],
@@ -177,7 +177,7 @@ impl Found {
             match entry.payload {
                 EntryPayload::Membership(newer) => members = newer,
                 EntryPayload::Normal(EncodedBatch(bytes)) => {
-                    let batch = Batch::decode(&bytes).map_err(io::Error::other)?;
+                    let batch = LogEntry::decode(&bytes).map_err(io::Error::other)?;
                     last_time_ms = batch.time_ms.max(last_time_ms);
                 }
                 EntryPayload::Blank => {}

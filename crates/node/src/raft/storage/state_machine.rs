@@ -12,7 +12,7 @@ use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use prometheus_client::metrics::histogram::Histogram;
 use prost::Message as _;
-use quota::{AuditRecord, Batch, Outcome, State};
+use quota::{AuditRecord, LogEntry, Outcome, State};
 use store::SnapshotWriter;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -106,11 +106,11 @@ impl AppliedState {
     }
 
     /// Applies the batch of a log entry. Logs what it adds to the audit trail.
-    fn apply(&self, log_id: LogId, batch: &Batch) -> Vec<Outcome> {
+    fn apply(&self, log_id: LogId, batch: &LogEntry) -> Vec<Outcome> {
         let began = Instant::now();
         let mut state = write(&self.shared.state);
         let (known, from_ms) = (state.last_audit_number(), state.now_ms());
-        let outcomes = state.apply(batch);
+        let outcomes = state.apply_entry(batch);
         let to_ms = state.now_ms();
         // Most batches have renewals alone, which add nothing.
         let has_records = state.last_audit_number() != known;
@@ -213,7 +213,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(EncodedBatch(bytes)) => {
-                    let batch = Batch::decode(&bytes).map_err(|error| {
+                    let batch = LogEntry::decode(&bytes).map_err(|error| {
                         damaged(format!("can't apply log entry {}: {error}", entry.log_id))
                     })?;
                     // openraft would go on without its worker, and this node would keep leading.
