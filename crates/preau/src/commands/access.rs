@@ -57,7 +57,7 @@ struct Grant {
     /// Give the role in this region only. Repeat for each.
     #[arg(long = "region", value_name = "REGION")]
     regions: Vec<String>,
-    /// Accept a pool or region that does not exist yet.
+    /// Don't warn about a pool or region that does not exist yet.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -124,7 +124,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let names = cluster.names(false).await?;
-    let pools = args.existing("pool", &args.pools, &names.pools())?;
+    let pools = args.spelled("pool", &args.pools, &names.pools());
     let regions = match pools.as_slice() {
         [] => names.regions(""),
         pools => pools.iter().flat_map(|pool| names.regions(pool)).collect(),
@@ -132,7 +132,7 @@ async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
     let entry = AccessEntry {
         name: name::of_caller(&args.name),
         role: parse_role(&args.role).unwrap_or_default().into(),
-        regions: args.existing("region", &args.regions, &regions)?,
+        regions: args.spelled("region", &args.regions, &regions),
         pools,
     };
     let done = format!("{:?} has the role {}", entry.name, role_name(entry.role()));
@@ -163,27 +163,19 @@ async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {
 }
 
 impl Grant {
-    /// Returns the cluster's names for pools or regions. Refuses an unknown one, unless the cluster
-    /// has none yet: roles may come before the budget.
-    fn existing(
-        &self,
-        what: &str,
-        given: &[String],
-        known: &[&str],
-    ) -> Result<Vec<String>, Failure> {
-        let one = |given: &String| match name::find(given, known.iter().copied()) {
-            Some(meant) => Ok(meant.to_owned()),
-            None if self.force || known.is_empty() => {
-                note(&format!("the cluster has no {what} {given:?} so far"));
-                Ok(given.clone())
-            }
-            None => {
+    /// Returns the cluster's names for pools or regions. An unknown one only gets a warning,
+    /// because a script may create it on its next line.
+    fn spelled(&self, what: &str, given: &[String], known: &[&str]) -> Vec<String> {
+        let one = |given: &String| {
+            let meant = name::find(given, known.iter().copied());
+            if meant.is_none() && !self.force {
                 let near = name::suggestion(given, known.iter().copied());
-                let why = format!("--{what}: {given:?} given, expected a {what} that exists{near}");
-                Err(Failure::usage(why).hint(&format!(
-                    "`preau {what} list` names them. For one that you create later, pass --force."
-                )))
+                note(&format!(
+                    "warning: the cluster has no {what} {given:?} so far{near} (the role applies \
+                     once it exists; --force silences this)"
+                ));
             }
+            meant.unwrap_or(given).to_owned()
         };
         given.iter().map(one).collect()
     }

@@ -150,9 +150,22 @@ fn commands_find_names_in_any_spelling() {
     assert!(!run("access list").ok().contains("jean"));
 
     let near = "did you mean \"la-réunion\"?";
-    let error = run("access grant marie operator --region reunion").failed(2);
-    assert!(error.contains(near), "{error}");
-    run("access grant marie operator --region reunion --force").ok();
+    let warned = run("access grant marie operator --region reunion");
+    assert!(warned.code == 0 && warned.err.contains(near), "{warned:?}");
+    assert!(run("access list").ok().contains(" reunion"));
+    let forced = run("access grant marie operator --region reunion --force");
+    assert!(
+        forced.code == 0 && !forced.err.contains("reunion"),
+        "{forced:?}"
+    );
+    // A script grants the role, and creates the pool on its next line.
+    let early = run("access grant marie operator --pool cned --region corse");
+    let warnings = ["no pool \"cned\"", "no region \"corse\""];
+    assert!(
+        warnings.iter().all(|it| early.err.contains(it)),
+        "{early:?}"
+    );
+    early.ok();
     let shown = run("region show ent la-reunoin");
     assert!(shown.code == 1 && shown.err.contains(near), "{shown:?}");
 
@@ -205,7 +218,7 @@ fn oversized_input_gets_a_short_refusal_under_a_memory_cap() {
     ] {
         let mut capped = Command::new("/bin/sh");
         capped.args(["-c", "ulimit -v 1500000; exec \"$@\"", "sh"]);
-        capped.arg(env!("CARGO_BIN_EXE_preau")).args(words(line));
+        capped.arg(command().get_program()).args(words(line));
         // Each thread of the runtime takes address space.
         capped.env_clear().env("TOKIO_WORKER_THREADS", "1");
         let error = Ran::from(capped.current_dir(&dir).output().unwrap()).failed(2);
