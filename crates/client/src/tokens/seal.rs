@@ -116,6 +116,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn request_and_reply_of_release_0_2_0_open() {
+        const REQUEST: &str =
+            "AUdF-LMQPkkguk3mB0ZryX8VflX2kT8hQxRcZT_kVUuKiSiegRMx6HxP5qxrUFKOImHVhRh-djlPCA";
+        const REPLY: &str = "IyCvecgUFGG7o-qY97QiQP5tof4y9F887PKLSoUZqV9q";
+        let keys = Keys::parse("1 = AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=").unwrap();
+        let [request, reply] = [REQUEST, REPLY].map(|it| URL_SAFE_NO_PAD.decode(it).unwrap());
+        let opened = Scope::new("ent", "normandie").open(&keys, 7, &request);
+        let (text, key) = opened.unwrap();
+        assert_eq!(text, br#""AwaitsSeats""#);
+        assert_eq!(key.open(&reply).unwrap(), br#""Yes""#);
+    }
+
+    #[test]
     fn link_opens_only_in_its_region_and_is_no_request() {
         let (keys, scope) = (Keys::random().unwrap(), Scope::new("ent", "normandie"));
         let link = scope.seal_link(&keys, b"a user").unwrap();

@@ -14,6 +14,9 @@ use crate::request::identity::Person;
 use crate::request::{PortalRequest, User};
 
 /// A message to another gate, as JSON. A gate refuses a kind that it doesn't know.
+///
+/// Gates of two releases meet, so every name within is fixed: `golden/` has samples. A new field
+/// needs a default.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Message<'a> {
     /// Asks for the changes of the gate's seats.

@@ -6,6 +6,8 @@
 
 mod address;
 mod batches;
+#[cfg(test)]
+mod golden;
 mod keyed_users;
 mod messages;
 mod pulls;
