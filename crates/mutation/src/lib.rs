@@ -3,8 +3,9 @@
 //! Product code asks `mutation::on("skip-dedup")` where it could go wrong. In a normal build the answer is a constant
 //! `false`, and the compiler removes the bug. A build with `PREAU_MUTATIONS=1` contains all bugs, and the environment
 //! variable `PREAU_MUTATION` activates some of them by name, with commas between the names.
-//! `preau-sim mutations` runs the simulation with each bug in turn, and fails if one stays
-//! undetected. Bugs that only another test can find name that test.
+//!
+//! `tests/simulation/src/planted/table.rs` names the seed or test that finds each bug, and a test
+//! there fails if a bug has none. That table is apart so that a new seed recompiles no product code.
 
 /// A deliberate bug.
 #[derive(Debug, Clone, Copy)]
@@ -13,7 +14,7 @@ pub struct Bug {
     pub name: &'static str,
     /// The damage that it does.
     pub effect: &'static str,
-    /// The test that fails with this bug, if the simulation can't find it.
+    /// Always `None`. The simulation's table names the tests.
     pub other_test: Option<&'static str>,
 }
 
@@ -118,49 +119,35 @@ pub const ALL: &[Bug] = &[
         "reset-place",
         "users whose class changes lose their place by time of arrival",
     ),
-    Bug {
-        name: "closed-class-waits",
-        effect: "users of a class that is closed take slots from others",
-        // The simulation doesn't measure idle slots.
-        other_test: Some("cargo test -p quota --test rules no_slot_is_idle"),
-    },
-    Bug {
-        name: "ignore-revocation",
-        effect: "an open connection outlives the revocation of its certificate",
-        // The simulated network has no certificates.
-        other_test: Some("cargo test -p node --test nodes certificate_is_revoked"),
-    },
-    Bug {
-        name: "use-given-back",
-        effect: "a front-end that is cut off uses slots that it has given back",
-        other_test: Some("cargo test -p client --lib given_back"),
-    },
-    gate_bug(
+    bug(
+        "closed-class-waits",
+        "users of a class that is closed take slots from others",
+    ),
+    bug(
+        "ignore-revocation",
+        "an open connection outlives the revocation of its certificate",
+    ),
+    bug(
+        "use-given-back",
+        "a front-end that is cut off uses slots that it has given back",
+    ),
+    bug(
         "free-unacknowledged",
         "a gate reuses the slot of a seat that another gate still honours",
     ),
-    gate_bug(
+    bug(
         "copy-outlives-lease",
         "a gate honours another gate's seats after that gate's lease has expired",
     ),
-    gate_bug(
+    bug(
         "return-shared",
         "a gate's slots are free at its return, while other gates honour its seats",
     ),
-    gate_bug(
+    bug(
         "inherit-unchecked",
         "an heir reuses slots before the other gates have dropped the old seats",
     ),
 ];
-
-/// A bug that needs several gates, which the simulation's front-ends are not.
-const fn gate_bug(name: &'static str, effect: &'static str) -> Bug {
-    Bug {
-        name,
-        effect,
-        other_test: Some("cargo test -p client --lib happens_to_gates"),
-    }
-}
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {
     Bug {

@@ -23,5 +23,5 @@ mod wall_clock;
 pub use config::{Config, ConfigError, DEFAULT_PEER_NAME, Limits, NewCluster, RaftConfig, Tls};
 pub use metrics::descriptions as metric_descriptions;
 pub use node::{Machine, Node, StartError, check};
-pub use raft::{Applied, Continued, LastNodeError, continue_alone};
+pub use raft::{Applied, Continued, LastNodeError, Stored, continue_alone};
 pub use tls::TlsError;

@@ -25,7 +25,7 @@ use crate::history::{self, History};
 use crate::leadership::record_leadership;
 use crate::metrics::Monitored;
 use crate::raft::{
-    Applied, Disk, Gossip, Replica, ReplicaError, Role, refuse_diverged, watch_progress,
+    Applied, Disk, Gossip, Replica, ReplicaError, Role, Stored, refuse_diverged, watch_progress,
 };
 use crate::server;
 use crate::services::Context;
@@ -250,6 +250,12 @@ impl Node {
     /// Returns how far this node has applied the log, and the state that resulted.
     pub fn applied(&self) -> Applied {
         self.context.replica.applied()
+    }
+
+    /// Returns what the members have acknowledged as durable, as far as this node knows. A member
+    /// may appear twice.
+    pub fn stored(&self) -> Vec<Stored> {
+        self.context.replica.stored()
     }
 
     /// Returns whether this node believes that it leads, and its term.

@@ -37,6 +37,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Record, Use, Waits};
+use crate::judged::{Judged, Subject};
 use crate::touch::{TOUCH_NS, answers, times_in_touch};
 use crate::verdict::{Rule, Violation, violation};
 
@@ -55,16 +56,16 @@ const DRIFT: u64 = 50;
 
 /// Checks the order of admission. `slack_ns` is how long a user must have waited before another may not pass
 /// them.
-pub fn check(history: &[Record], slack_ns: u64) -> Vec<Violation> {
-    let queues = check_queues(history, slack_ns).into_iter();
-    queues.filter_map(|queue| queue.violation).collect()
-}
-
-/// Counts the admissions that could have broken the order, and kept it: more users of the class
-/// had waited for the whole slack than older tickets can explain.
-pub fn admitted_in_order(history: &[Record], slack_ns: u64) -> u64 {
-    let queues = check_queues(history, slack_ns).into_iter();
-    queues.map(|queue| queue.admitted).sum()
+///
+/// An admission counts as judged if it could have broken the order, and kept it: more users of the
+/// class had waited for the whole slack than older tickets can explain.
+pub fn check(history: &[Record], slack_ns: u64, judged: &mut Judged) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for queue in check_queues(history, slack_ns) {
+        judged.add(Subject::Admissions, queue.admitted);
+        found.extend(queue.violation);
+    }
+    found
 }
 
 /// The result for one queue, up to its first violation.

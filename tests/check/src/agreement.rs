@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 
 use crate::history::{Applied, Record};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// Checks agreement.
-pub fn check(history: &[Record]) -> Vec<Violation> {
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut entries: BTreeMap<u64, &Applied> = BTreeMap::new();
     for record in history {
@@ -18,6 +19,7 @@ pub fn check(history: &[Record]) -> Vec<Violation> {
             continue;
         };
         let first = *entries.entry(applied.index).or_insert(applied);
+        judged.add(Subject::States, first.node != applied.node);
         if (first.term, first.hash) != (applied.term, applied.hash) {
             let what = format!(
                 "at entry {} node {} has term {} and state {:016x}, but node {} has term {} and state \

@@ -13,17 +13,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Answer, Call, Change, Operation, Record, Use};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// How long after its expiry a lease may still be renewed.
 const LATE_NS: u64 = 30_000_000_000;
 
 /// Checks the budget and returns the first violation of each pool.
-pub fn check(history: &[Record]) -> Vec<Violation> {
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
     let mut uses: BTreeMap<&str, Vec<&Use>> = BTreeMap::new();
     for record in history {
         if let Record::Use(using) = record {
             uses.entry(&using.pool).or_default().push(using);
+            judged.add(Subject::Uses, using.slots > 0);
         }
     }
     let pools = uses.into_iter();

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, HashMap};
 
 use crate::history::{Answer, Call, Listed, Operation, Record};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// Checks durability.
-pub fn check(history: &[Record]) -> Vec<Violation> {
-    let mut found = disks(history);
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
+    let mut found = disks(history, judged);
     found.extend(entries(history));
     let operations: Vec<&Operation> = history
         .iter()
@@ -17,16 +18,16 @@ pub fn check(history: &[Record]) -> Vec<Violation> {
             _ => None,
         })
         .collect();
-    found.extend(revisions(&operations));
-    found.extend(leases(&operations));
+    found.extend(revisions(&operations, judged));
+    found.extend(leases(&operations, judged));
     found
 }
 
 /// Checks that each node finds on its disk what it held before it stopped.
 ///
-/// A node's last entry never goes back in the order of term and index: only a later leader removes entries,
-/// and that leader adds its own.
-fn disks(history: &[Record]) -> Vec<Violation> {
+/// No leader removes a committed entry. A node's last entry therefore never falls below one that it
+/// has stored, in the order of term and index.
+fn disks(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
     let mut in_time: Vec<&Record> = history.iter().collect();
     in_time.sort_by_key(|record| match record {
         Record::Stored(stored) => stored.at_ns,
@@ -44,11 +45,20 @@ fn disks(history: &[Record]) -> Vec<Violation> {
             }
             Record::Started(started) => {
                 let ((term, index), vote) = held.get(&started.node).copied().unwrap_or_default();
-                if (started.term, started.index) < (term, index) || started.vote < vote {
+                judged.add(Subject::StoredEntries, index > 0);
+                if (started.term, started.index) < (term, index) {
                     let what = format!(
-                        "node {} held entry {index} of term {term} and a vote of term {vote}, but \
-                         restarted with entry {} of term {} and a vote of term {}",
-                        started.node, started.index, started.term, started.vote
+                        "node {} held entry {index} of term {term}, but restarted with entry {} of \
+                         term {}",
+                        started.node, started.index, started.term
+                    );
+                    found.push(violation(Rule::Durable, started.at_ns, what));
+                }
+                judged.add(Subject::StoredVotes, vote > 0);
+                if started.vote < vote {
+                    let what = format!(
+                        "node {} voted in term {vote}, but restarted with a vote of term {}",
+                        started.node, started.vote
                     );
                     found.push(violation(Rule::Durable, started.at_ns, what));
                 }
@@ -85,7 +95,7 @@ fn entries(history: &[Record]) -> Option<Violation> {
 }
 
 /// Checks that every later read shows at least the revision that was answered.
-fn revisions(operations: &[&Operation]) -> Vec<Violation> {
+fn revisions(operations: &[&Operation], judged: &mut Judged) -> Vec<Violation> {
     let mut answered: Vec<(u64, u64)> = operations
         .iter()
         .filter_map(|operation| match operation.answer {
@@ -106,6 +116,7 @@ fn revisions(operations: &[&Operation]) -> Vec<Violation> {
                 (Call::Budget { stale: false }, Answer::Budget { revision, .. }) => {
                     let before = answered.partition_point(|(at, _)| *at < operation.invoke_ns);
                     let known = before.checked_sub(1).map_or(0, |last| answered[last].1);
+                    judged.add(Subject::Revisions, known > 0);
                     (*revision < known).then(|| {
                         let what = format!(
                             "a read shows revision {revision} after revision {known} was answered"
@@ -119,7 +130,7 @@ fn revisions(operations: &[&Operation]) -> Vec<Violation> {
 }
 
 /// Checks that every read shows a granted lease until it expires, unless a request may have ended it.
-fn leases(operations: &[&Operation]) -> Vec<Violation> {
+fn leases(operations: &[&Operation], judged: &mut Judged) -> Vec<Violation> {
     // The lease time counts from the first attempt.
     let mut sent: HashMap<&Call, u64> = HashMap::new();
     for operation in operations {
@@ -172,6 +183,7 @@ fn leases(operations: &[&Operation]) -> Vec<Violation> {
             let Some(seq) = trace.seq_at(operation) else {
                 continue;
             };
+            judged.add(Subject::Grants, true);
             let kept = shown.get(&lease).is_some_and(|shown| shown.seq >= seq);
             if !kept {
                 let what = format!(

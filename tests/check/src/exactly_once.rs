@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::history::{Answer, Call, Granted, Operation, Record};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// Checks that retries have one effect.
-pub fn check(history: &[Record]) -> Vec<Violation> {
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
     let operations = || {
         history.iter().filter_map(|record| match record {
             Record::Operation(operation) => Some(operation),
@@ -16,6 +17,8 @@ pub fn check(history: &[Record]) -> Vec<Violation> {
     let mut answers = Answers::default();
     operations().for_each(|operation| answers.check_owner(operation));
     operations().for_each(|operation| answers.check_repeats(operation));
+    judged.add(Subject::HolderRetries, answers.holder_retries);
+    judged.add(Subject::AdminRetries, answers.admin_retries);
     answers.found
 }
 
@@ -35,6 +38,8 @@ struct Answers<'a> {
     numbered: BTreeMap<(&'a str, &'a str, u64, u64), RepeatedAnswer>,
     admin: BTreeMap<&'a str, &'a Answer>,
     revisions: BTreeMap<u64, &'a str>,
+    holder_retries: u64,
+    admin_retries: u64,
 }
 
 impl<'a> Answers<'a> {
@@ -82,6 +87,7 @@ impl<'a> Answers<'a> {
                 Call::Configure { request_id, .. } | Call::RemoveHolder { request_id, .. },
                 answer @ (Answer::Configured { .. } | Answer::HolderRemoved { .. }),
             ) => {
+                self.admin_retries += u64::from(self.admin.contains_key(request_id.as_str()));
                 let before = *self.admin.entry(request_id).or_insert(answer);
                 if before != answer {
                     let what = format!(
@@ -109,6 +115,7 @@ impl<'a> Answers<'a> {
         };
         let key = (pool, holder, epoch, seq);
         let before = self.numbered.get(&key);
+        self.holder_retries += u64::from(before.is_some());
         if let Some(before) = before.filter(|before| **before != answer) {
             let what = format!(
                 "request {seq} of {holder:?}, epoch {epoch}, got two answers, \

@@ -363,7 +363,7 @@ pub struct Stored {
     pub at_ns: u64,
     /// The node.
     pub node: u64,
-    /// The last entry's index.
+    /// The last entry's index. The entry must be committed: a later leader may remove any other.
     pub index: u64,
     /// The last entry's term.
     pub term: u64,

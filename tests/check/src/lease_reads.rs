@@ -8,10 +8,11 @@
 use std::collections::{BTreeMap, HashMap};
 
 use crate::history::{Answer, Call, Listed, Operation, Record};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// Checks all reads of leases that aren't marked as stale.
-pub fn check(history: &[Record]) -> Vec<Violation> {
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
     let operations: Vec<&Operation> = history
         .iter()
         .filter_map(|record| match record {
@@ -25,6 +26,7 @@ pub fn check(history: &[Record]) -> Vec<Violation> {
             .iter()
             .filter_map(|operation| match (&operation.call, &operation.answer) {
                 (Call::Leases { pool, stale: false }, Answer::Leases(listed)) => {
+                    judged.add(Subject::LeaseReads, listed.len() > 1);
                     instant(operation, pool, listed, &traces)
                 }
                 _ => None,

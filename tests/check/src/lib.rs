@@ -7,6 +7,7 @@ mod budget_model;
 pub mod durability;
 pub mod exactly_once;
 pub mod history;
+mod judged;
 mod lease_model;
 pub mod lease_reads;
 pub mod linearizability;
@@ -15,6 +16,7 @@ pub mod progress;
 mod touch;
 mod verdict;
 
+pub use judged::{Judged, Subject};
 pub use verdict::{Rule, Violation};
 
 use history::Record;
@@ -59,13 +61,21 @@ impl Limits {
 
 /// Checks a history against all rules. Returns no violations if the history is right.
 pub fn judge(history: &[Record], limits: &Limits) -> Vec<Violation> {
-    let mut found = budget::check(history);
-    found.extend(exactly_once::check(history));
-    found.extend(agreement::check(history));
-    found.extend(durability::check(history));
-    found.extend(admission_order::check(history, limits.order_slack_ns));
-    found.extend(progress::check(history, limits.recover_ns, limits.drain_ns));
-    found.extend(lease_reads::check(history));
-    found.extend(linearizability::check(history, limits.max_steps));
-    found
+    judge_and_count(history, limits).0
+}
+
+/// Like [`judge`], and also returns how much each checker had to compare.
+pub fn judge_and_count(history: &[Record], limits: &Limits) -> (Vec<Violation>, Judged) {
+    let mut judged = Judged::default();
+    let found = [
+        budget::check(history, &mut judged),
+        exactly_once::check(history, &mut judged),
+        agreement::check(history, &mut judged),
+        durability::check(history, &mut judged),
+        admission_order::check(history, limits.order_slack_ns, &mut judged),
+        progress::check(history, limits.recover_ns, limits.drain_ns, &mut judged),
+        lease_reads::check(history, &mut judged),
+        linearizability::check(history, limits.max_steps, &mut judged),
+    ];
+    (found.concat(), judged)
 }

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use crate::budget_model::BudgetModel;
 use crate::history::{Answer, Call, Operation, Record};
+use crate::judged::{Judged, Subject};
 use crate::lease_model::{HolderRequest, LeaseModel, Step};
 use crate::order_search::{self, SearchResult, Timed};
 use crate::verdict::{Rule, Violation, violation};
@@ -34,7 +35,7 @@ const SHORTEST_LEASE_NS: u64 = 800_000_000;
 const MOST_TOGETHER: (usize, usize) = (4, 1_000);
 
 /// Checks linearizability. Each search may take at most `max_steps` steps.
-pub fn check(history: &[Record], max_steps: u64) -> Vec<Violation> {
+pub fn check(history: &[Record], max_steps: u64, judged: &mut Judged) -> Vec<Violation> {
     let index = Index::of(history);
     let mut found = Vec::new();
     for (&pool, operations) in &index.pools {
@@ -46,6 +47,7 @@ pub fn check(history: &[Record], max_steps: u64) -> Vec<Violation> {
         }
         let mut wrong = false;
         for (holder, operations) in of_holder {
+            judged.add(Subject::HolderOrders, true);
             let before = found.len();
             found.extend(index.search(pool, Some(holder), &operations, max_steps));
             wrong |= found.len() > before;
@@ -54,10 +56,12 @@ pub fn check(history: &[Record], max_steps: u64) -> Vec<Violation> {
         let (holders, requests) = MOST_TOGETHER;
         let few = index.holders[pool].len() <= holders && operations.len() <= requests;
         if !wrong && few && !index.incomplete.contains(pool) {
+            judged.add(Subject::PoolOrders, !index.holders[pool].is_empty());
             found.extend(index.search(pool, None, operations, max_steps));
         }
     }
     let timed: Vec<Timed<&Operation>> = index.admin.iter().map(|o| index.timed(o)).collect();
+    judged.add(Subject::BudgetOrders, timed.len() > 1);
     let model = BudgetModel {
         retried: &index.retried,
     };

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::history::{Answer, Call, Record};
+use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 
 /// The time from the end of all faults to the first successful request that was sent after it.
@@ -55,21 +56,29 @@ pub fn recoveries(history: &[Record]) -> Vec<Recovery> {
 
 /// Checks that a request succeeds within `recover_ns` of each healing, unless the next fault comes sooner.
 /// Also checks that all slots are free `drain_ns` after the last holder has stopped.
-pub fn check(history: &[Record], recover_ns: u64, drain_ns: u64) -> Vec<Violation> {
+pub fn check(
+    history: &[Record],
+    recover_ns: u64,
+    drain_ns: u64,
+    judged: &mut Judged,
+) -> Vec<Violation> {
     let late = recoveries(history).into_iter().filter_map(|recovery| {
         let due_ns = recovery.healed_ns.saturating_add(recover_ns);
         let served = recovery.served_ns.is_some_and(|at| at <= due_ns);
+        judged.add(Subject::Recoveries, recovery.until_ns > due_ns);
         (!served && recovery.until_ns > due_ns).then(|| {
             let seconds = recover_ns as f64 / 1e9;
             let what = format!("no request succeeded for {seconds} s after the last fault ended");
             violation(Rule::Progress, due_ns, what)
         })
     });
-    late.chain(drained(history, drain_ns)).collect()
+    let mut found: Vec<Violation> = late.collect();
+    found.extend(drained(history, drain_ns, judged));
+    found
 }
 
 /// Checks that no pool has slots in leases once all holders have stopped and all leases had time to expire.
-fn drained(history: &[Record], drain_ns: u64) -> Vec<Violation> {
+fn drained(history: &[Record], drain_ns: u64, judged: &mut Judged) -> Vec<Violation> {
     let last = history.iter().filter_map(|record| match record {
         Record::Drained(moment) => Some(moment.at_ns),
         _ => None,
@@ -91,7 +100,7 @@ fn drained(history: &[Record], drain_ns: u64) -> Vec<Violation> {
             (Call::Inspect { pool, stale: false }, Answer::Inspected { held, leases, .. })
                 if operation.invoke_ns >= due_ns =>
             {
-                seen.insert(pool.as_str());
+                judged.add(Subject::DrainedPools, seen.insert(pool.as_str()));
                 if *held > 0 || *leases > 0 {
                     let what = format!(
                         "pool {pool:?} still has {held} slots in {leases} leases after all \

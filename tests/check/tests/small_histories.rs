@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
 
 use check::history::*;
-use check::{Limits, Rule, judge};
+use check::{Limits, Rule, Subject, judge, judge_and_count};
 
 const S: u64 = 1_000_000_000;
 
@@ -162,6 +162,15 @@ fn nodes_have_the_same_state_at_the_same_entry() {
 }
 
 #[test]
+fn an_empty_history_counts_nothing_as_judged() {
+    let (found, judged) = judge_and_count(&[run()], &Limits::default());
+    assert_eq!(found, []);
+    for &subject in Subject::ALL {
+        assert_eq!(judged.of(subject), 0, "{subject:?}");
+    }
+}
+
+#[test]
 fn nodes_keep_entries_that_they_confirmed_or_applied() {
     let stored = |index, term, vote| {
         Record::Stored(Stored {
@@ -184,6 +193,15 @@ fn nodes_keep_entries_that_they_confirmed_or_applied() {
     assert_eq!(broken([stored(9, 3, 3), started(9, 3, 3)]), []);
     assert_eq!(broken([stored(9, 3, 3), started(8, 3, 3)]), [Rule::Durable]);
     assert_eq!(broken([stored(9, 3, 4), started(9, 3, 3)]), [Rule::Durable]);
+    // Either kind of record alone leaves the checker nothing to compare.
+    let compared = |history: &[Record]| {
+        let (_, judged) = judge_and_count(history, &Limits::default());
+        [Subject::StoredEntries, Subject::StoredVotes].map(|subject| judged.of(subject))
+    };
+    assert_eq!(compared(&[stored(9, 3, 3), started(9, 3, 3)]), [1, 1]);
+    assert_eq!(compared(&[stored(9, 0, 0), started(9, 0, 0)]), [1, 0]);
+    assert_eq!(compared(&[stored(9, 3, 3)]), [0, 0]);
+    assert_eq!(compared(&[started(9, 3, 3)]), [0, 0]);
     // A later leader removed entries before the node stopped.
     assert_eq!(
         broken([stored(9, 3, 3), stored(6, 4, 4), started(6, 4, 4)]),

@@ -11,7 +11,7 @@ const MOST_STEPS: u64 = 100_000;
 
 /// The rules that a history breaks.
 fn broken(records: &[Record]) -> Vec<Rule> {
-    let found = linearizability::check(records, MOST_STEPS);
+    let found = linearizability::check(records, MOST_STEPS, &mut check::Judged::default());
     found.into_iter().map(|violation| violation.rule).collect()
 }
 

@@ -6,7 +6,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use api::v1;
 use bytes::Bytes;
+use check::history::{Record, Started};
 use store::{Bounds, Done, Failure, OnFailure, Purge, Snapshots, Storage};
 
 use crate::system_calls;
@@ -191,12 +193,42 @@ impl Disk {
         inner.closed = true;
     }
 
-    /// Opens the disk for a new process.
+    /// Opens the disk for a new process, and records what the process finds on it.
     pub fn open(&self) -> Arc<dyn Storage> {
         let mut inner = lock(&self.0.inner);
         inner.closed = false;
         inner.seen = inner.safe.clone();
+        let started = self.started(&inner.safe);
+        self.0.trace.record(Record::Started(started));
         Arc::new(self.clone())
+    }
+
+    /// Reads the last entry and the vote without the node's help, which may fail to start.
+    fn started(&self, content: &Content) -> Started {
+        let entry = self.decode::<v1::Entry>(content.log.values().next_back());
+        let purged = self.decode(content.purged.as_ref().map(|purge| &purge.note));
+        let snapshot = self.0.snapshots.latest().map(|file| file.meta);
+        let snapshot = self.decode::<v1::SnapshotMeta>(snapshot.as_ref());
+        let ids = [entry.id, Some(purged), snapshot.last]
+            .into_iter()
+            .flatten();
+        let (term, index) = ids.map(|id| (id.term, id.index)).max().unwrap_or_default();
+        Started {
+            at_ns: system_calls::now_ns(),
+            node: self.0.node_id,
+            index,
+            term,
+            vote: self.decode::<v1::Ballot>(content.vote.as_ref()).term,
+        }
+    }
+
+    /// Decodes a record. A missing one gives the default, whose numbers are 0.
+    fn decode<M: prost::Message + Default>(&self, record: Option<&Bytes>) -> M {
+        M::decode(record.cloned().unwrap_or_default()).unwrap_or_else(|error| {
+            let what = format!("node {} stored a bad record: {error}", self.0.node_id);
+            self.0.trace.failed(what);
+            M::default()
+        })
     }
 
     fn queue(&self, job: Job, done: Option<Done>) {

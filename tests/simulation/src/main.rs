@@ -8,13 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use check::history::{Record, Writer};
-use check::{Limits, admission_order, judge};
+use check::{Limits, Subject, judge_and_count};
 use clap::{Parser, Subcommand};
 
 /// Real seconds that one simulated instant may take. This is thousands of times longer than usual.
 const STUCK_SECONDS: u32 = 60;
-/// Name of the count of admissions that the order checker has judged.
-const JUDGED: &str = "users admitted in order while others waited";
 /// A batch fails if its runs judge fewer admissions on average. The checker would pass it blindly.
 const JUDGED_PER_SEED: u64 = 100;
 
@@ -40,7 +38,8 @@ struct Args {
     /// Continue after a seed that fails.
     #[arg(long)]
     keep_going: bool,
-    /// Fail if the order checker judges fewer admissions for each seed, on average.
+    /// Fail if the order checker judges fewer admissions for each seed, on average. Unless N is 0,
+    /// also fail if any checker has nothing to judge.
     #[arg(long, value_name = "N", default_value_t = JUDGED_PER_SEED)]
     min_judged: u64,
     #[command(subcommand)]
@@ -132,11 +131,12 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
     }
     println!("count {} simulated seconds", outcome.seconds);
     let limits = Limits::of(&outcome.history);
-    let admitted = admission_order::admitted_in_order(&outcome.history, limits.order_slack_ns);
-    println!("count {admitted} {JUDGED}");
+    let (violations, judged) = judge_and_count(&outcome.history, &limits);
+    for &subject in Subject::ALL {
+        println!("count {} {}", judged.of(subject), subject.text());
+    }
     let mut found = outcome.found;
-    let judged = judge(&outcome.history, &limits);
-    found.extend(judged.iter().map(ToString::to_string));
+    found.extend(violations.iter().map(ToString::to_string));
     for found in &found {
         println!("found {found}");
     }
@@ -255,13 +255,12 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         println!("{count:>12}  {what}");
     }
     let Some(first) = failed.iter().min() else {
-        let judged = counts.get(JUDGED).copied().unwrap_or(0);
-        let needed = ran.saturating_mul(args.min_judged);
-        if judged < needed {
-            println!("too few admissions were judged: {judged}, expected at least {needed}");
-            return ExitCode::FAILURE;
-        }
-        return ExitCode::SUCCESS;
+        let gaps = judged_too_little(&counts, ran.saturating_mul(args.min_judged));
+        gaps.iter().for_each(|gap| println!("{gap}"));
+        return match gaps.is_empty() {
+            true => ExitCode::SUCCESS,
+            false => ExitCode::FAILURE,
+        };
     };
     if !args.keep_going {
         println!("running seed {first} again with --verbose:");
@@ -274,6 +273,22 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         }
     }
     ExitCode::FAILURE
+}
+
+/// Describes each checker that had too little input to fail. A batch that needs no admissions is
+/// too small to need anything else.
+fn judged_too_little(counts: &BTreeMap<String, u64>, admissions: u64) -> Vec<String> {
+    let gap = |&subject: &Subject| {
+        let judged = counts.get(subject.text()).copied().unwrap_or(0);
+        match subject {
+            Subject::Admissions => (judged < admissions).then(|| {
+                format!("too few admissions were judged: {judged}, expected at least {admissions}")
+            }),
+            _ => (judged == 0 && admissions > 0)
+                .then(|| format!("a checker had nothing to judge: no {}", subject.text())),
+        }
+    };
+    Subject::ALL.iter().filter_map(gap).collect()
 }
 
 /// Runs seeds with each planted bug until one of them fails.
@@ -329,5 +344,23 @@ fn mutations(only: Option<&str>, most: u64) -> ExitCode {
     match missed == 0 && caught > 0 {
         true => ExitCode::SUCCESS,
         false => ExitCode::FAILURE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_fails_if_any_checker_had_nothing_to_judge() {
+        let all = Subject::ALL.iter().map(|it| (it.text().to_owned(), 1));
+        let all: BTreeMap<String, u64> = all.collect();
+        assert!(judged_too_little(&all, 1).is_empty());
+        for subject in Subject::ALL {
+            let mut counts = all.clone();
+            counts.insert(subject.text().into(), 0);
+            assert_eq!(judged_too_little(&counts, 1).len(), 1, "{subject:?}");
+            assert!(judged_too_little(&counts, 0).is_empty(), "{subject:?}");
+        }
     }
 }

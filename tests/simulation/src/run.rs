@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use check::history::{
-    Answer, Applied, Call, FORMAT, Leads, Listed, Moment, Operation, Record, Run,
+    Answer, Applied, Call, FORMAT, Leads, Listed, Moment, Operation, Record, Run, Stored,
 };
 use client::keys::Keys;
 use node::{Config, Machine, Node};
@@ -81,6 +81,8 @@ pub struct Member {
     node: Arc<Mutex<Option<Node>>>,
     ended: Arc<Mutex<Option<String>>>,
     seen: (u64, u64),
+    /// What the history already has of this node's reports, by member and whether it has entries.
+    stored: BTreeMap<(u64, bool), node::Stored>,
     led: u64,
 }
 
@@ -222,6 +224,7 @@ impl World {
                 node: Arc::default(),
                 ended: Arc::default(),
                 seen: (0, 0),
+                stored: BTreeMap::new(),
                 led: 0,
             })
         });
@@ -320,9 +323,11 @@ impl World {
         }
     }
 
-    /// Records new leaders. If `states` is set, also records what each node has applied.
+    /// Records new leaders and acknowledgements. If `states` is set, also records what each node
+    /// has applied.
     fn observe(&mut self, now_ns: u64, states: bool) {
         for member in &mut self.members {
+            member.record_stored(&self.trace);
             let node = lock(&member.node);
             let Some(node) = node.as_ref() else {
                 continue;
@@ -529,13 +534,29 @@ impl Member {
         lock(&self.node).as_ref().map(Node::leads)
     }
 
+    /// Records the votes and acknowledgements that this node has learnt of since the last call.
+    fn record_stored(&mut self, trace: &Trace) {
+        let all = lock(&self.node).as_ref().map(Node::stored);
+        for stored in all.unwrap_or_default() {
+            let key = (stored.node_id, stored.index > 0);
+            if self.stored.insert(key, stored) != Some(stored) {
+                trace.record(Record::Stored(Stored {
+                    at_ns: system_calls::now_ns(),
+                    node: stored.node_id,
+                    index: stored.index,
+                    term: stored.term,
+                    vote: stored.vote_term,
+                }));
+            }
+        }
+    }
+
     /// Crashes the node after `steps` more steps of its tasks.
     pub fn end(&mut self, net: &Net, trace: &Trace, steps: u32, silent: bool) {
-        let node = lock(&self.node).take();
         trace.note(&[self.id, u64::from(steps)]);
         self.machine.kill(steps);
-        drop(node);
-        // These steps may have just started the node.
+        // A crash is most likely to lose what was acknowledged last.
+        self.record_stored(trace);
         drop(lock(&self.node).take());
         *lock(&self.ended) = None;
         self.disk.crash();

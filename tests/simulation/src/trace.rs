@@ -72,7 +72,7 @@ impl Trace {
         let text = format!("{record:?}");
         let hash = hash(text.as_bytes());
         inner.mix(hash);
-        if inner.verbose && !matches!(record, Record::Applied(_)) {
+        if inner.verbose && !matches!(record, Record::Applied(_) | Record::Stored(_)) {
             eprintln!("{:>10.3} {text}", system_calls::now_ns() as f64 / 1e9);
         }
         inner.history.push(record);

@@ -19,6 +19,7 @@ mod replica;
 mod rollback;
 mod status;
 mod storage;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -36,3 +37,4 @@ pub(crate) use watchdog::watch_progress;
 
 pub use membership::{Continued, LastNodeError, continue_alone};
 pub use replica::{Applied, ReplicaError};
+pub use stored::Stored;
