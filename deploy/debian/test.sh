@@ -60,8 +60,8 @@ install_package() {
 
 step "a clean Debian"
 if ! mmdebstrap --quiet --variant=minbase --include=systemd-sysv,dbus bookworm "$machine"; then
-    echo "SKIPPED: can't make a clean Debian here" >&2
-    exit 0
+    echo "can't make a clean Debian here: this test needs root and mmdebstrap" >&2
+    exit 1
 fi
 systemd-nspawn --quiet --directory="$machine" --boot --private-network --register=no --keep-unit \
     </dev/null >"$work/console" 2>&1 &
@@ -73,8 +73,8 @@ for _ in {1..300}; do
     sleep 0.1
 done
 if [ "$(on_machine systemctl is-system-running)" != running ]; then
-    echo "SKIPPED: Debian doesn't boot in a container here" >&2
-    exit 0
+    echo "Debian doesn't boot in a container here: $(tail "$work/console")" >&2
+    exit 1
 fi
 
 step "install: nothing starts"

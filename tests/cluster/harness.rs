@@ -24,7 +24,7 @@ use tokio::sync::{Mutex, MutexGuard};
 const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Lets only one cluster run at a time.
+/// Lets only one cluster run at a time. Under nextest, the groups in `.config/nextest.toml` do.
 static ONE_CLUSTER: Mutex<()> = Mutex::const_new(());
 
 /// All nodes, with their data in one temporary directory. Dropping the cluster kills them.
@@ -49,12 +49,12 @@ struct Node {
 impl Cluster {
     /// Starts three nodes with these flags, makes them one cluster and waits for a leader.
     pub async fn start(flags: &[&str]) -> Self {
-        Self::start_with(Path::new(PREAU), flags, false).await
+        Self::start_with(&program(), flags, false).await
     }
 
     /// Like [`Cluster::start`], with TLS. The tests call as its first admin.
     pub async fn start_secure(flags: &[&str]) -> Self {
-        Self::start_with(Path::new(PREAU), flags, true).await
+        Self::start_with(&program(), flags, true).await
     }
 
     /// Like [`Cluster::start`], with nodes that run another `preau` binary.
@@ -540,12 +540,14 @@ fn run_preau(args: &[&str]) {
     assert!(ran.status.success(), "{args:?}: {}", said(&ran));
 }
 
-/// The `preau` binary of this build.
-const PREAU: &str = env!("CARGO_BIN_EXE_preau");
+/// The `preau` binary under test.
+fn program() -> PathBuf {
+    needs::program(env!("CARGO_BIN_EXE_preau"))
+}
 
 /// The `preau` binary, without the `PREAU_*` variables of this environment.
 pub fn preau() -> Command {
-    without_settings(Command::new(PREAU))
+    without_settings(Command::new(program()))
 }
 
 /// Removes the `PREAU_*` variables of this environment.

@@ -11,7 +11,7 @@ fn program() -> Option<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let root = root.canonicalize().unwrap();
     if !root.join(".git").exists() {
-        println!("SKIPPED: this source tree is no git repository");
+        needs::skip("this source tree is no git repository");
         return None;
     }
     let readme = std::fs::read_to_string(root.join("crates/client/README.md")).unwrap();

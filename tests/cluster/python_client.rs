@@ -13,41 +13,11 @@ const PACKAGES: &[&str] = &[
     "grpcio-reflection==1.85.1",
 ];
 
-/// Creates a virtual environment with the packages, once per target directory, and returns its Python.
-fn install_python() -> Result<PathBuf, String> {
-    let venv = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-venv");
-    let python = venv.join("bin/python");
-    let done = venv.join("packages");
-    let wanted = PACKAGES.join("\n");
-    if std::fs::read_to_string(&done).is_ok_and(|packages| packages == wanted) {
-        return Ok(python);
-    }
-    let run = |command: &mut Command| match command.output() {
-        Ok(ran) if ran.status.success() => Ok(()),
-        Ok(ran) => Err(format!("{command:?}: {}", said(&ran))),
-        Err(error) => Err(format!("{command:?}: {error}")),
-    };
-    run(Command::new("python3")
-        .args(["-m", "venv", "--clear"])
-        .arg(&venv))?;
-    run(Command::new(&python)
-        .args(["-m", "pip", "install", "--disable-pip-version-check"])
-        .args(["--quiet", "--only-binary", ":all:"])
-        .args(PACKAGES))?;
-    std::fs::write(done, wanted).map_err(|error| error.to_string())?;
-    Ok(python)
-}
-
-/// Returns a Python with gRPC. If pip can't install gRPC, says so and returns `None`, or fails in CI.
+/// Returns a Python with gRPC, or skips the test if pip can't install it.
 pub async fn python() -> Option<PathBuf> {
-    match tokio::task::spawn_blocking(install_python).await.unwrap() {
-        Ok(python) => Some(python),
-        Err(why) => {
-            assert!(std::env::var_os("CI").is_none(), "{why}");
-            eprintln!("SKIPPED: can't install grpcio for Python: {why}");
-            None
-        }
-    }
+    let venv = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-venv");
+    let venv = tokio::task::spawn_blocking(move || needs::python(&venv, &PACKAGES));
+    Some(needs::or_skip(venv.await.unwrap())?.join("bin/python"))
 }
 
 #[tokio::test(flavor = "multi_thread")]

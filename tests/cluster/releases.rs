@@ -6,14 +6,27 @@ use std::process::{Command, Output, Stdio};
 
 use crate::harness::said;
 
-/// The releases that this version works with, by their commits: a clone may lack the tags.
-pub const RELEASES: [&str; 2] = [
+/// The releases that this version works with, oldest first, by their commits: a clone may lack the
+/// tags. The scripts in `.ci` read this list.
+pub const RELEASES: [&str; 3] = [
     "319b85351e00364708853478100c5bb596fe52db",
     "e8aadfe4488082057ba57a16e7493250855a77ae",
+    "e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8",
 ];
 
+/// Builds the last release, which `.ci/run` upgrades from.
+pub fn last() -> Option<PathBuf> {
+    program(RELEASES[RELEASES.len() - 1])
+}
+
+/// Builds the releases before it. Tests with `older_releases` in their names run in `.ci/release`.
+pub fn older() -> impl Iterator<Item = PathBuf> {
+    let older = &RELEASES[..RELEASES.len() - 1];
+    older.iter().copied().filter_map(program)
+}
+
 /// Builds a release, unless it was built before. `None` if this source tree has no history.
-pub fn program(commit: &str) -> Option<PathBuf> {
+fn program(commit: &str) -> Option<PathBuf> {
     let (dir, _only_build) = build_dir();
     let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
     if program.exists() {
@@ -29,7 +42,7 @@ pub fn program(commit: &str) -> Option<PathBuf> {
         .arg(&archive)
         .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")));
     if !archived.status.success() {
-        println!("SKIPPED: {commit} can't be built: {}", said(&archived));
+        needs::skip(format!("this clone lacks {commit}: {}", said(&archived)));
         return None;
     }
     // The releases share their dependencies. With fresh file times, cargo builds the rest again.

@@ -19,13 +19,8 @@ const STATES: &[&str] = &["invited", "waiting", "seated", "lost", "over"];
 #[ignore = "long: a thousand requests from Schemathesis"]
 async fn api_answers_as_its_description_says() {
     let prepare = || python_environment("schemathesis-venv", PACKAGES);
-    let venv = match tokio::task::spawn_blocking(prepare).await.unwrap() {
-        Ok(venv) => venv,
-        Err(why) => {
-            assert!(std::env::var_os("CI").is_none(), "{why}");
-            eprintln!("SKIPPED: no Schemathesis: {why}");
-            return;
-        }
+    let Some(venv) = needs::or_skip(tokio::task::spawn_blocking(prepare).await.unwrap()) else {
+        return;
     };
     let site = Site::start(CAPACITY, 1).await;
     let api = format!("http://127.0.0.1:{}/preau", site.gate(0).port);

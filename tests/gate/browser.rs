@@ -55,13 +55,8 @@ async fn users_wait_enter_return_and_see_the_end_of_their_session() {
 #[ignore = "long: starts a CAS server and Chromium"]
 async fn teacher_who_logs_in_by_cas_while_waiting_goes_first_and_keeps_the_place() {
     let prepare = || python_environment("cas-venv", CAS_PACKAGES);
-    let python = match tokio::task::spawn_blocking(prepare).await.unwrap() {
-        Ok(python) => python,
-        Err(why) => {
-            assert!(std::env::var_os("CI").is_none(), "{why}");
-            eprintln!("SKIPPED: no CAS server: {why}");
-            return;
-        }
+    let Some(python) = needs::or_skip(tokio::task::spawn_blocking(prepare).await.unwrap()) else {
+        return;
     };
     let Some(scripts) = browser_scripts().await else {
         return;

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 
 use crate::browser::Server;
 use crate::harness::{Cluster, eventually};
@@ -34,11 +33,7 @@ pub fn is_installed(programs: &[&str]) -> bool {
     let is_missing = |name: &&&str| run(Command::new("which").arg(name)).is_err();
     let missing = Vec::from_iter(programs.iter().filter(is_missing));
     if !missing.is_empty() {
-        assert!(
-            std::env::var_os("CI").is_none(),
-            "not installed: {missing:?}"
-        );
-        eprintln!("SKIPPED: not installed: {missing:?}");
+        needs::skip(format!("not installed: {missing:?}"));
     }
     missing.is_empty()
 }
@@ -50,17 +45,15 @@ fn script(name: &str) -> PathBuf {
 
 /// Builds the connectors' packages and installs them, once. Returns the folder of the portals.
 pub async fn install() -> Option<PathBuf> {
-    static DONE: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let install = || {
+    // The packages may change between runs. nextest starts a process for each test of a run.
+    let this_run = std::env::var("NEXTEST_RUN_ID").unwrap_or(std::process::id().to_string());
+    let install = move || {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("connectors");
-        is_installed(&["mvn", "composer", "npm"]).then(|| {
-            let _ = std::fs::remove_dir_all(&dir);
-            run(Command::new(script("install.sh")).arg(&dir)).unwrap();
-            dir
-        })
+        let build = || run(Command::new(script("install.sh")).arg(&dir)).map(drop);
+        needs::install_once(&dir, &this_run, build).unwrap()
     };
-    let installed = tokio::task::spawn_blocking(move || DONE.get_or_init(install).clone());
-    installed.await.unwrap()
+    is_installed(&["mvn", "composer", "npm"]).then_some(())?;
+    Some(tokio::task::spawn_blocking(install).await.unwrap())
 }
 
 /// Starts a portal that calls all gates of a site, and waits until it answers.

@@ -43,5 +43,6 @@ mod site;
 mod slow_portal;
 mod transparency;
 mod upgrade;
+mod upgraded_gates;
 mod user;
 mod wiki;

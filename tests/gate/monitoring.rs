@@ -122,8 +122,7 @@ async fn lint(port: u16) {
 #[test]
 fn every_alert_fires_for_its_cause_and_only_then() {
     if let Err(why) = on_path("promtool") {
-        assert!(std::env::var_os("CI").is_none(), "{why}");
-        return eprintln!("SKIPPED: no test of alerts: {why}");
+        return needs::skip(why);
     }
     let dir = deploy().join("prometheus");
     let mut promtool = Command::new("promtool");
@@ -142,8 +141,7 @@ fn every_alert_fires_for_its_cause_and_only_then() {
 #[ignore = "long: runs Prometheus beside a crowd"]
 async fn prometheus_has_data_for_every_metric_alert_and_dashboard() {
     if let Err(why) = on_path("prometheus") {
-        assert!(std::env::var_os("CI").is_none(), "{why}");
-        return eprintln!("SKIPPED: no test with Prometheus: {why}");
+        return needs::skip(why);
     }
     let mut site = Site::start_secure(CAPACITY, 2).await;
     site.restart_with(1, |config| format!("observe = true\n{config}"))

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -62,13 +61,7 @@ impl Proxy {
 
     /// Returns the path of the program. Without it, the test is skipped, or fails if `CI` is set.
     pub async fn find_or_skip(self) -> Option<PathBuf> {
-        self.find()
-            .await
-            .inspect_err(|why| {
-                assert!(std::env::var_os("CI").is_none(), "{why}");
-                eprintln!("SKIPPED: no test of {self:?}: {why}");
-            })
-            .ok()
+        needs::or_skip(self.find().await)
     }
 
     /// Starts the proxy before a site, and waits until it answers.
@@ -250,26 +243,10 @@ pub fn on_path(name: &str) -> Result<PathBuf, String> {
 }
 
 fn venv() -> Result<PathBuf, String> {
-    static MADE: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    MADE.get_or_init(|| python_environment("proxies-venv", PACKAGES))
-        .clone()
+    python_environment("proxies-venv", PACKAGES)
 }
 
 /// Returns a Python environment with some packages. It is created once for each target directory.
 pub fn python_environment(name: &str, packages: &[&str]) -> Result<PathBuf, String> {
-    let venv = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let done = venv.join("packages");
-    let wanted = packages.join("\n");
-    if std::fs::read_to_string(&done).is_ok_and(|packages| packages == wanted) {
-        return Ok(venv);
-    }
-    run(Command::new("python3")
-        .args(["-m", "venv", "--clear"])
-        .arg(&venv))?;
-    run(Command::new(venv.join("bin/python"))
-        .args(["-m", "pip", "install", "--disable-pip-version-check"])
-        .args(["--quiet", "--only-binary", ":all:"])
-        .args(packages))?;
-    std::fs::write(done, wanted).map_err(|error| error.to_string())?;
-    Ok(venv)
+    needs::python(&Path::new(env!("CARGO_TARGET_TMPDIR")).join(name), packages)
 }

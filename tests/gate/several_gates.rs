@@ -1,6 +1,5 @@
 //! Any of three gates serves any user, whatever happens to the others.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use axum::http::Method;
@@ -12,10 +11,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::full::{Full, SETTINGS, SLOTS};
-use crate::harness::{Cluster, eventually, preau};
+use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
-use crate::releases::{self, RELEASES};
 use crate::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
 use crate::user::{APP, BROWSER, IMAGE, User};
 
@@ -327,34 +325,4 @@ async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once(
         full.site.wait_until_ready(nth).await;
     }
     full.check_unnoticed(3).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the releases"]
-async fn gates_of_the_last_release_are_upgraded_one_by_one() {
-    let Some(old) = releases::program(RELEASES[1]) else {
-        return;
-    };
-    let new = PathBuf::from(preau().get_program());
-    let mut full = Full::on(Cluster::start_program(&old).await).await;
-    for id in 1..=3 {
-        full.site.cluster.upgrade(id, &new, &[]).await;
-    }
-    // Until the last gate is upgraded, each user stays with their gate.
-    for nth in 0..3 {
-        full.site.stop_gate(nth).await;
-        full.site.spawn_gate(nth);
-        full.site.wait_until_ready(nth).await;
-        for user in &mut full.seated {
-            assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
-        }
-        for user in &full.waiting {
-            user.wait_for_state("waiting").await;
-        }
-    }
-    for nth in 0..3 {
-        full.wait_for_peers(nth, 2).await;
-    }
-    full.check_unnoticed(6).await;
-    full.check_all_slots_move().await;
 }

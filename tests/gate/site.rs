@@ -9,6 +9,8 @@ use crowd::{Crowd, Tally};
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 
+pub use needs::run;
+
 use crate::harness::{Cluster, eventually, free_port, preau, said, without_settings};
 use crate::portal::{Portal, UNGATED};
 use crate::user::User;
@@ -354,15 +356,4 @@ pub fn check(what: &str, site: &Site, tally: &Tally, capacity: usize, overtaking
         "only {concurrent} sessions at once: the crowd was too small for this test"
     );
     assert!(overtaken <= overtaking_s, "overtaken by {overtaken} s");
-}
-
-/// Runs a command, and returns its output or what went wrong.
-pub fn run(command: &mut Command) -> Result<String, String> {
-    match command.output() {
-        Ok(ran) if ran.status.success() => {
-            Ok(String::from_utf8_lossy(&ran.stdout).trim().to_owned())
-        }
-        Ok(ran) => Err(format!("{command:?}: {}", said(&ran))),
-        Err(error) => Err(format!("{command:?}: {error}")),
-    }
 }

@@ -7,7 +7,7 @@ use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
 use serde_json::Value;
 
 use crate::harness::{Cluster, eventually, preau};
-use crate::releases::{self, RELEASES};
+use crate::releases;
 use crate::site::{POOL, Site, run};
 use crate::user::{BROWSER, User};
 
@@ -15,14 +15,23 @@ const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\n
                      reason = 'Exam.'\n[[pool.class]]\nname = 'teachers'";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: builds the releases"]
-async fn all_that_a_release_has_stored_works_after_an_upgrade() {
-    for old in RELEASES.into_iter().filter_map(releases::program) {
-        upgrade(&old).await;
+#[ignore = "long: builds the release"]
+async fn all_that_the_last_release_has_stored_works_after_an_upgrade() {
+    if let Some(old) = releases::last() {
+        upgrade(&old, 2).await;
     }
 }
 
-async fn upgrade(old: &Path) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the releases"]
+async fn all_that_older_releases_have_stored_works_after_an_upgrade() {
+    for old in releases::older() {
+        upgrade(&old, 1).await;
+    }
+}
+
+/// `version` is the newest cluster version of the release.
+async fn upgrade(old: &Path, version: u8) {
     let new = PathBuf::from(preau().get_program());
     let cluster = Cluster::start_program(old).await;
     let mut site = Site::start_with(cluster, RULES, "", 1, 1).await;
@@ -65,11 +74,12 @@ async fn upgrade(old: &Path) {
 
     // One node holds the version back, so that the way back stays open.
     let cluster = &mut site.cluster;
-    cluster.upgrade(1, &new, &["--max-cluster-version=1"]).await;
+    let held = format!("--max-cluster-version={version}");
+    cluster.upgrade(1, &new, &[&held]).await;
     for (id, program) in [(2, &*new), (3, &new), (2, old), (2, &new)] {
         cluster.upgrade(id, program, &[]).await;
     }
-    wait_for_version(cluster, 1).await;
+    wait_for_version(cluster, version).await;
     cluster.upgrade(1, &new, &[]).await;
     wait_for_version(cluster, quota::NEWEST_VERSION).await;
     assert_eq!(stored(cluster), before);

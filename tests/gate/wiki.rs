@@ -97,11 +97,7 @@ async fn wiki_with_the_connector_needs_no_proxy_and_loses_no_work() {
 /// Returns the folder of the browser's scripts, or `None` without a browser or the wiki.
 async fn scripts_for_wiki() -> Option<PathBuf> {
     if !Path::new(DOKUWIKI).exists() {
-        assert!(
-            std::env::var_os("CI").is_none(),
-            "DokuWiki is not installed"
-        );
-        eprintln!("SKIPPED: DokuWiki is not installed");
+        needs::skip("DokuWiki is not installed");
         return None;
     }
     browser_scripts().await

@@ -25,7 +25,7 @@ fn cluster_keeps_its_guarantees_under_a_mix_of_faults() {
     let as_root = run(&preau, AS_ROOT, &["--minutes", "0.8"], dir.path());
     let (status, output) = match as_root {
         (Some(2), output) if output.contains("this run can't make") => {
-            println!("{output}");
+            needs::skip(&output);
             run(&preau, ANYWHERE, &["--minutes", "0.8"], dir.path())
         }
         done => done,
@@ -145,5 +145,5 @@ fn preau() -> std::path::PathBuf {
         }
     }
     assert!(build.status().unwrap().success());
-    Path::new(env!("CARGO_BIN_EXE_preau-chaos")).with_file_name("preau")
+    needs::program(Path::new(env!("CARGO_BIN_EXE_preau-chaos")).with_file_name("preau"))
 }

@@ -309,7 +309,8 @@ impl Machine {
         for part in ["etc", "lib", "home"] {
             std::fs::create_dir_all(dir.join(part)).unwrap();
         }
-        let binaries = Path::new(env!("CARGO_BIN_EXE_preau")).parent().unwrap();
+        let preau = needs::program(env!("CARGO_BIN_EXE_preau"));
+        let binaries = preau.parent().unwrap();
         let path = std::env::var("PATH").unwrap();
         let path = format!("{}/bin:{}:{path}", root.display(), binaries.display());
         let mut command = Command::new("unshare");

@@ -76,7 +76,7 @@ impl From<Output> for Ran {
 
 /// Returns the binary's command, without the `PREAU_` variables of the environment.
 pub fn command() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_preau"));
+    let mut command = Command::new(needs::program(env!("CARGO_BIN_EXE_preau")));
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("PREAU_") {
             command.env_remove(name);

@@ -26,7 +26,7 @@ impl Mount {
         if mounted.is_ok_and(|status| status.success()) {
             return Some(Self(dir));
         }
-        eprintln!("SKIPPED: this test needs permission to mount a file system");
+        needs::skip("this test needs permission to mount a file system");
         None
     }
 
@@ -64,7 +64,7 @@ impl<'a> Immutable<'a> {
         {
             return Some(immutable);
         }
-        eprintln!("SKIPPED: this test needs permission to make files immutable");
+        needs::skip("this test needs permission to make files immutable");
         None
     }
 }

@@ -15,7 +15,7 @@ pub fn is_available() -> bool {
         .status();
     let works = works.is_ok_and(|status| status.success());
     if !works {
-        eprintln!("SKIPPED: this test needs strace, and permission to trace a process");
+        needs::skip("this test needs strace, and permission to trace a process");
     }
     works
 }

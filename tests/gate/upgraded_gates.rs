@@ -1,0 +1,131 @@
+//! Three gates of a release are upgraded one by one, before a full portal.
+
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::full::{Full, SLOTS};
+use crate::harness::{Cluster, eventually, preau};
+use crate::portal::id;
+use crate::proxy_process::Proxy;
+use crate::releases;
+use crate::site::Site;
+use crate::user::{BROWSER, User};
+
+/// Users who must get in after each step, while gates of both releases work together.
+const ADMISSIONS: usize = 6;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the release"]
+async fn gates_of_the_last_release_are_upgraded_one_by_one_while_users_come_and_go() {
+    let (Some(old), Some(haproxy)) = (releases::last(), Proxy::Haproxy.find_or_skip().await) else {
+        return;
+    };
+    let mut full = Full::on(Cluster::start_program(&old).await).await;
+    let balancer = Proxy::Haproxy.start(&haproxy, &full.site).await;
+    full.ports = vec![balancer.port];
+    full.check_unnoticed(3).await;
+
+    let (admitted, is_done) = (Cell::new(0), Cell::new(false));
+    let operator = async {
+        upgrade_nodes(&mut full.site).await;
+        for nth in 0..3 {
+            upgrade_gate(&mut full.site, nth).await;
+            full.site.wait_until_met().await;
+            // The balancer has to notice that the gate is back.
+            sleep(Duration::from_secs(3)).await;
+            let wanted = admitted.get() + ADMISSIONS;
+            eventually("admissions", || async {
+                let short = wanted.saturating_sub(admitted.get());
+                (short == 0).then_some(()).ok_or(format!("{short} too few"))
+            })
+            .await;
+        }
+        is_done.set(true);
+    };
+    let users = async {
+        let (seated, waiting) = (&mut full.seated, &mut full.waiting);
+        // At the end the portal is full again, so no slot is stuck.
+        while !is_done.get() || seated.len() < SLOTS {
+            if !is_done.get() && seated.len() == SLOTS {
+                for mut user in seated.drain(..3) {
+                    user.leave().await;
+                }
+            }
+            admitted.set(admitted.get() + visit(seated, waiting, balancer.port).await);
+        }
+    };
+    let both = async { tokio::join!(operator, users) };
+    let ended = tokio::time::timeout(Duration::from_secs(300), both).await;
+    ended.expect("slots are stuck");
+
+    println!("{} users got in during the upgrade", admitted.get());
+    assert_eq!(full.site.portal.requests().max_concurrent(), SLOTS);
+    full.check_unnoticed(6).await;
+    full.check_all_slots_move().await;
+}
+
+/// Each seated user opens a page, and each waiting one polls. Returns how many have got in. As many
+/// newcomers join the queue.
+async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>, port: u16) -> usize {
+    for user in seated.iter_mut() {
+        let session = id(user.token.as_deref().unwrap());
+        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
+        assert_eq!(id(user.token.as_deref().unwrap()), session, "a new session");
+    }
+    let before = seated.len();
+    for mut user in std::mem::take(waiting) {
+        match user.state().await.as_str() {
+            "waiting" => waiting.push(user),
+            "seated" => seated.push(user),
+            state => panic!("a waiting user is {state}"),
+        }
+    }
+    assert!(seated.len() <= SLOTS, "{} users are in", seated.len());
+    while waiting.len() < SLOTS {
+        let mut newcomer = User::new(port);
+        newcomer.queue().await;
+        waiting.push(newcomer);
+    }
+    seated.len() - before
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the releases"]
+async fn gates_of_older_releases_are_upgraded_one_by_one() {
+    for old in releases::older() {
+        let mut full = Full::on(Cluster::start_program(&old).await).await;
+        upgrade_nodes(&mut full.site).await;
+        // Until the last gate of 0.1.0 is upgraded, each user stays with their gate.
+        for nth in 0..3 {
+            upgrade_gate(&mut full.site, nth).await;
+            for user in &mut full.seated {
+                assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
+            }
+            for user in &full.waiting {
+                user.wait_for_state("waiting").await;
+            }
+        }
+        for nth in 0..3 {
+            full.wait_for_peers(nth, 2).await;
+        }
+        full.check_unnoticed(6).await;
+        full.check_all_slots_move().await;
+    }
+}
+
+/// Gates that start afterwards run today's program too.
+async fn upgrade_nodes(site: &mut Site) {
+    let new = PathBuf::from(preau().get_program());
+    for id in 1..=3 {
+        site.cluster.upgrade(id, &new, &[]).await;
+    }
+}
+
+async fn upgrade_gate(site: &mut Site, nth: usize) {
+    site.stop_gate(nth).await;
+    site.spawn_gate(nth);
+    site.wait_until_ready(nth).await;
+}
