@@ -1,0 +1,101 @@
+# shellcheck shell=bash
+# The settings, programs and steps that `run` and `release` share.
+
+# The waiting room's proxies and browser; the wiki; the connectors' packages and servers; their
+# linters; stubs for Java and Go; a machine for the Debian package; faults of disks and networks.
+PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
+    dokuwiki php-cli
+    default-jdk-headless maven libmaven-{compiler,jar,resources}-plugin-java junit5 tomcat10
+    libgoogle-gson-java composer php-curl php-zip
+    checkstyle php-codesniffer shellcheck
+    protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}
+    lib{grpc,protobuf,netty,perfmark,guava,geronimo-annotation-1.3-spec}-java
+    mmdebstrap systemd-container
+    strace e2fsprogs iproute2)
+
+# With CI set, a test that lacks a program or a permission fails instead of skipping itself.
+export CI=true
+# Nothing is built twice here, so incremental builds would only cost time.
+export CARGO_INCREMENTAL=0 CARGO_TERM_COLOR=never
+
+tools=$(mktemp -d)
+PATH=$tools/bin:$PATH
+trap 'jobs -pr | xargs -I {} kill -- -{}; rm -rf "$tools"' EXIT
+
+# Runs a command, and notes its time for `summary`.
+step() {
+    local name=$1 began=$SECONDS
+    shift
+    echo "== $name"
+    "$@"
+    printf '%5d s  %s\n' $((SECONDS - began)) "$name" >>"$tools/times"
+}
+
+summary() {
+    echo "== passed in $SECONDS s; some steps overlap"
+    cat "$tools/times"
+}
+
+# Runs a command beside the steps that follow, until `await` prints its output.
+declare -A lanes
+start() {
+    set -m # so that a failure elsewhere ends the lane with its children
+    "${@:2}" </dev/null >"$tools/$1.log" 2>&1 &
+    set +m
+    lanes[$1]=$!
+}
+
+await() {
+    local code=0
+    wait "${lanes[$1]}" || code=$?
+    cat "$tools/$1.log"
+    return "$code"
+}
+
+# Gives the calling lane only the processor time that the tests of real processes leave.
+be_nice() {
+    renice -n 19 -p "$BASHPID" >/dev/null
+}
+
+# Installs what is missing, as root on Debian. Elsewhere, the tests name what they lack.
+prepare_machine() {
+    if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
+        git fetch --quiet --unshallow
+    fi
+    if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
+        command -v npm >/dev/null || PACKAGES+=(npm)
+        apt-get update -qq
+        # At this runlevel Debian's packages start no service.
+        RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive \
+            apt-get install -y -qq --no-install-recommends --no-upgrade "${PACKAGES[@]}"
+    fi
+    cargo nextest show-config version || install_tool cargo-nextest@0.9.143
+}
+
+# A tool runs for seconds: optimising it would take longer than it saves.
+install_tool() {
+    cargo install --quiet --locked --debug --root "$tools" --config profile.dev.debug=false \
+        --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' "$@"
+}
+
+# Runs the tests that nextest's flags choose. `.config/nextest.toml` has the groups.
+nextest() {
+    cargo nextest run --locked --workspace "$@"
+}
+
+# Builds outside the tests' directory start from its dependencies. Inside it, they would hold the
+# lock that the tests need, and replace their programs.
+copy_build_to() {
+    mkdir -p "$1"
+    cp -a target/debug "$1"
+}
+
+# Installs, upgrades and removes the Debian package of the program in a profile.
+package() {
+    cargo deb --package preau --profile "$1" --no-build --fast --output "$tools/preau.deb"
+    deploy/debian/test.sh "$tools/preau.deb"
+}
+
+install_cargo_deb() {
+    install_tool cargo-deb@3.8.0
+}
