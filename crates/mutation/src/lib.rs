@@ -5,7 +5,7 @@
 //! variable `PREAU_MUTATION` activates some of them by name, with commas between the names.
 //!
 //! `tests/simulation/src/planted/table.rs` names the seed or test that finds each bug, and a test
-//! there fails if a bug has none. That table is apart so that a new seed recompiles no product code.
+//! there fails if a bug has none. The table is apart so that a new seed recompiles no product code.
 
 /// A deliberate bug.
 #[derive(Debug, Clone, Copy)]

@@ -1,5 +1,7 @@
 //! `preau-sim`: runs seeds and shows the first one that fails.
 
+mod planted;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -10,9 +12,12 @@ use std::time::{Duration, Instant};
 use check::history::{Record, Writer};
 use check::{Limits, Subject, judge_and_count};
 use clap::{Parser, Subcommand};
+use simulation::system_calls;
 
 /// Real seconds that one simulated instant may take. This is thousands of times longer than usual.
 const STUCK_SECONDS: u32 = 60;
+/// Processor time that one simulated instant may take. It doesn't grow on a busy machine.
+const STUCK_PROCESSOR_TIME: Duration = Duration::from_secs(10);
 /// A batch fails if its runs judge fewer admissions on average. The checker would pass it blindly.
 const JUDGED_PER_SEED: u64 = 100;
 
@@ -48,21 +53,22 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum What {
-    /// Show which seed finds each planted bug. Needs a build with `PREAU_MUTATIONS=1`.
+    /// Check that a seed or a test finds each planted bug. Needs a build with `PREAU_MUTATIONS=1`,
+    /// and runs cargo in the current directory.
     Mutations {
-        /// Test only this bug.
-        #[arg(long)]
-        only: Option<String>,
+        /// Test only these bugs.
+        #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+        only: Vec<String>,
         /// Maximum number of seeds to try for each bug.
         #[arg(long, default_value_t = 40)]
-        most: u64,
+        most: usize,
     },
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
     if let Some(What::Mutations { only, most }) = &args.what {
-        return mutations(only.as_deref(), *most);
+        return planted::run(only, *most);
     }
     match (&args.seeds, args.seed) {
         (_, Some(seed)) => one(seed, args.verbose, args.history.as_deref()),
@@ -103,10 +109,10 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
         false => tempfile::TempDir::new(),
     };
     let ended = Arc::new(AtomicBool::new(false));
-    end_if_stuck(seed, Arc::clone(&ended));
     // Run in a new thread. Logging may already have drawn random numbers in this one, and must not change the
     // run.
     let run = |dir: tempfile::TempDir| {
+        end_if_stuck(seed, dir.path().into(), Arc::clone(&ended));
         let run = move || simulation::run::run(seed, dir.path(), verbose);
         let ran = std::thread::spawn(run).join();
         ran.unwrap_or_else(|_| Err(std::io::Error::other("the simulation itself panicked")))
@@ -149,22 +155,25 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
 
 /// Ends the process if simulated time stands still. Tasks that keep waking each other would run for ever, as
 /// on a real machine.
-fn end_if_stuck(seed: u64, ended: Arc<AtomicBool>) {
+fn end_if_stuck(seed: u64, dir: PathBuf, ended: Arc<AtomicBool>) {
     std::thread::spawn(move || {
-        let mut stood = (0, 0);
+        let (mut stood_at_ns, mut seconds, mut used_before) = (0, 0, Duration::ZERO);
         while !ended.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_secs(1));
-            let now_ns = simulation::system_calls::now_ns();
-            stood = match now_ns == stood.0 {
-                true => (now_ns, stood.1 + 1),
-                false => (now_ns, 0),
-            };
-            if stood.1 >= STUCK_SECONDS && !ended.load(Ordering::Relaxed) {
+            let (now_ns, used) = (system_calls::now_ns(), system_calls::processor_time());
+            seconds += 1;
+            if now_ns != stood_at_ns {
+                (stood_at_ns, seconds, used_before) = (now_ns, 0, used);
+            }
+            let is_stuck = seconds >= STUCK_SECONDS || used >= used_before + STUCK_PROCESSOR_TIME;
+            if is_stuck && !ended.load(Ordering::Relaxed) {
                 let at = Duration::from_nanos(now_ns).as_secs_f64();
                 println!(
                     "found Progress at {at:.6} s: simulated time stands still, \
                      tasks of seed {seed} keep waking each other"
                 );
+                // `exit` runs no destructors.
+                let _ = std::fs::remove_dir_all(&dir);
                 std::process::exit(1);
             }
         }
@@ -289,62 +298,6 @@ fn judged_too_little(counts: &BTreeMap<String, u64>, admissions: u64) -> Vec<Str
         }
     };
     Subject::ALL.iter().filter_map(gap).collect()
-}
-
-/// Runs seeds with each planted bug until one of them fails.
-fn mutations(only: Option<&str>, most: u64) -> ExitCode {
-    if !mutation::planted() {
-        eprintln!("this build has no planted bugs; build it with PREAU_MUTATIONS=1");
-        return ExitCode::from(2);
-    }
-    let Ok(me) = std::env::current_exe() else {
-        return ExitCode::from(2);
-    };
-    let chosen = mutation::ALL
-        .iter()
-        .filter(|bug| only.is_none_or(|only| only == bug.name));
-    let (mut caught, mut missed) = (0, 0);
-    for bug in chosen {
-        let name = bug.name;
-        if let Some(test) = bug.other_test {
-            println!("{name:<22} left to another test, which must fail:");
-            println!("  PREAU_MUTATIONS=1 PREAU_MUTATION={name} {test}");
-            continue;
-        }
-        let began = Instant::now();
-        let first = (0..most).find_map(|seed| {
-            let mut run = Command::new(&me);
-            let run = run.arg("--seed").arg(seed.to_string());
-            let ran = run.env("PREAU_MUTATION", name).output().ok()?;
-            let text = String::from_utf8_lossy(&ran.stdout).into_owned();
-            (!ran.status.success()).then_some((seed, text))
-        });
-        let seconds = began.elapsed().as_secs_f64();
-        match first {
-            Some((seed, text)) => {
-                caught += 1;
-                let found = text.lines().find_map(|line| line.strip_prefix("found "));
-                let found: String = found
-                    .unwrap_or("the process crashed")
-                    .chars()
-                    .take(120)
-                    .collect();
-                println!("{name:<22} seed {seed:>3} {seconds:>6.1} s  {found}");
-            }
-            None => {
-                missed += 1;
-                println!(
-                    "{name:<22} not found in {most} seeds, {seconds:.1} s: {}",
-                    bug.effect
-                );
-            }
-        }
-    }
-    println!("{caught} caught, {missed} missed");
-    match missed == 0 && caught > 0 {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
-    }
 }
 
 #[cfg(test)]

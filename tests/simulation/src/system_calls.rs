@@ -5,6 +5,7 @@
 #![allow(unsafe_code)]
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 /// Whether the simulation is on.
 static ON: AtomicBool = AtomicBool::new(false);
@@ -39,6 +40,17 @@ pub fn set_now_ns(now_ns: u64) {
 /// Sets the difference between the wall clock and true time.
 pub fn set_wall_ns(offset_ns: i64) {
     WALL_NS.store(offset_ns, Ordering::Relaxed);
+}
+
+/// Returns the real processor time that this process has used.
+pub fn processor_time() -> Duration {
+    let mut used = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    let clock = libc::CLOCK_PROCESS_CPUTIME_ID;
+    unsafe { libc::syscall(libc::SYS_clock_gettime, clock, &raw mut used) };
+    Duration::new(used.tv_sec as u64, used.tv_nsec as u32)
 }
 
 fn next() -> u64 {

@@ -66,7 +66,7 @@ proptest! {
         let queued: u32 = queued.filter(|((class, _), _)| is_open(*class)).map(|(_, users)| users).sum();
         prop_assert_eq!(waiting, u64::from(queued));
         let in_use: u64 = front_ends.front_ends.iter().map(|front_end| front_end.in_use).sum();
-        prop_assert_eq!(pool.held, in_use + front_ends.without_queue.slots);
+        prop_assert_eq!(pool.held, in_use + front_ends.without_queue.slots, "a slot is idle");
     }
 
     #[test]

@@ -1,0 +1,209 @@
+//! Plants each deliberate bug alone, and checks that its seed or test finds it.
+//!
+//! A failure counts only if it has the expected text, and if the same seed or test passes without
+//! the bug.
+
+mod table;
+
+use std::collections::BTreeMap;
+use std::process::{Command, ExitCode};
+use std::time::Instant;
+
+use table::{FINDERS, Finder};
+
+/// Tests the named bugs, or all if `only` is empty. Tries at most `most` seeds for each.
+pub fn run(only: &[String], most: usize) -> ExitCode {
+    if !mutation::planted() {
+        eprintln!("this build has no planted bugs; build it with PREAU_MUTATIONS=1");
+        return ExitCode::from(2);
+    }
+    let is_listed = |name: &&String| mutation::ALL.iter().any(|bug| bug.name == *name);
+    if let Some(unknown) = only.iter().find(|name| !is_listed(name)) {
+        eprintln!("no bug is named {unknown:?}; crates/mutation/src/lib.rs lists them");
+        return ExitCode::from(2);
+    }
+    let names = mutation::ALL.iter().map(|bug| bug.name);
+    let chosen = names.filter(|name| only.is_empty() || only.iter().any(|only| only == name));
+    let mut controls = Controls::default();
+    let (mut found, mut missed) = (0, 0);
+    for bug in chosen {
+        let began = Instant::now();
+        let result = find(bug, most, &mut controls);
+        let seconds = began.elapsed().as_secs_f64();
+        match result {
+            Ok(how) => {
+                found += 1;
+                println!("{bug:<22} {seconds:>6.1} s  {how}");
+            }
+            Err(why) => {
+                missed += 1;
+                println!("{bug:<22} {seconds:>6.1} s  MISSED: {why}");
+            }
+        }
+    }
+    println!("{found} found, {missed} missed");
+    match missed {
+        0 => ExitCode::SUCCESS,
+        _ => ExitCode::FAILURE,
+    }
+}
+
+/// Returns what has found a bug, or why nothing has.
+fn find(bug: &str, most: usize, controls: &mut Controls) -> Result<String, String> {
+    let finder = FINDERS.iter().find(|(name, _)| *name == bug);
+    match finder.ok_or("the table names no seed or test")?.1 {
+        Finder::Seed { first, step, text } => {
+            for seed in (first..).step_by(step).take(most) {
+                let ran = Ran::of(&mut seed_command(seed)?, bug)?;
+                let Some(finding) = ran.finding(text) else {
+                    continue;
+                };
+                controls.check(seed_command(seed)?, "\ntrace ")?;
+                let note = match seed == first {
+                    true => String::new(),
+                    false => format!(" (the table says {first})"),
+                };
+                return Ok(format!("seed {seed}{note}: {finding:.120}"));
+            }
+            Err(format!("none of {most} seeds from {first} finds {text:?}"))
+        }
+        Finder::Test {
+            program,
+            name,
+            text,
+        } => {
+            controls.check(test_command(program, name), &format!("test {name} ... ok"))?;
+            let ran = Ran::of(&mut test_command(program, name), bug)?;
+            match ran.has_failed(name, text) {
+                true => Ok(format!("test {name}")),
+                false => Err(format!("{name} doesn't fail with {text:?}:\n{}", ran.text)),
+            }
+        }
+    }
+}
+
+fn seed_command(seed: u64) -> Result<Command, String> {
+    let me = std::env::current_exe().map_err(|error| format!("can't start seeds: {error}"))?;
+    let mut command = Command::new(me);
+    command.args(["--seed", &seed.to_string()]);
+    Ok(command)
+}
+
+fn test_command(program: &str, name: &str) -> Command {
+    let mut command = Command::new("cargo");
+    command
+        .args(["test", "--locked"])
+        .args(program.split(' '))
+        .args(["--", "--color=never", "--exact", name])
+        .env("PREAU_MUTATIONS", "1")
+        // The test's own output would break the line with its result.
+        .env_remove("RUST_TEST_NOCAPTURE")
+        // proptest would shrink the failure, and save it in the source tree.
+        .env("PROPTEST_MAX_SHRINK_ITERS", "0")
+        .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
+    command
+}
+
+/// The result of a process.
+struct Ran {
+    has_passed: bool,
+    /// Standard output, then standard error.
+    text: String,
+}
+
+impl Ran {
+    /// Runs a command with one active bug, or with none if `bug` is empty.
+    fn of(command: &mut Command, bug: &str) -> Result<Self, String> {
+        let output = command.env("PREAU_MUTATION", bug).output();
+        let output = output.map_err(|error| format!("can't start {command:?}: {error}"))?;
+        Ok(Self {
+            has_passed: output.status.success(),
+            text: String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        })
+    }
+
+    /// Returns the first finding of a seed that contains `text`.
+    fn finding(&self, text: &str) -> Option<&str> {
+        let mut findings = self.text.lines().filter(|line| line.starts_with("found "));
+        findings.find(|finding| !self.has_passed && finding.contains(text))
+    }
+
+    /// Whether the named test has failed, and its output contains `text`.
+    fn has_failed(&self, name: &str, text: &str) -> bool {
+        let failure = self.text.split_once(&format!("---- {name} stdout ----"));
+        !self.has_passed && failure.is_some_and(|(_, output)| output.contains(text))
+    }
+}
+
+/// Results of the runs without a bug, by command. Many bugs share a seed or a test.
+#[derive(Default)]
+struct Controls(BTreeMap<String, Result<(), String>>);
+
+impl Controls {
+    /// Checks that a command passes without a bug, and prints `proof` that it has done its work.
+    fn check(&mut self, mut command: Command, proof: &str) -> Result<(), String> {
+        let args = format!("{:?}", command.get_args().collect::<Vec<_>>());
+        let result = self.0.entry(args).or_insert_with_key(|args| {
+            let ran = Ran::of(&mut command, "")?;
+            match ran.has_passed && ran.text.contains(proof) {
+                true => Ok(()),
+                false => Err(format!(
+                    "without the bug, {args} must pass and print {proof:?}:\n{}",
+                    ran.text
+                )),
+            }
+        });
+        result.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(text: &str) -> Ran {
+        Ran {
+            has_passed: false,
+            text: text.into(),
+        }
+    }
+
+    #[test]
+    fn the_table_names_every_bug_once() {
+        let mut named: Vec<&str> = FINDERS.iter().map(|(name, _)| *name).collect();
+        let mut all: Vec<&str> = mutation::ALL.iter().map(|bug| bug.name).collect();
+        named.sort_unstable();
+        all.sort_unstable();
+        assert_eq!(named, all);
+    }
+
+    #[test]
+    fn a_seed_finds_a_bug_only_with_the_expected_finding() {
+        let ran = failed("count 3 crash\nfound panic: oops\nfound Budget at 2 s\ntrace 1f");
+        assert_eq!(ran.finding("found Budget"), Some("found Budget at 2 s"));
+        assert_eq!(ran.finding("found Order"), None);
+        assert_eq!(ran.finding("crash"), None);
+    }
+
+    #[test]
+    fn a_test_finds_a_bug_only_with_its_own_expected_failure() {
+        let ran = failed("test a::b ... FAILED\n\n---- a::b stdout ----\nover budget: 10 of 9");
+        assert!(ran.has_failed("a::b", "over budget"));
+        assert!(!ran.has_failed("a::b", "still works"));
+        assert!(!ran.has_failed("a::c", "over budget"));
+        let ran = failed("error[E0425]: cannot find value\n 7 | assert!(ok, \"over budget\")");
+        assert!(!ran.has_failed("a::b", "over budget"));
+    }
+
+    #[test]
+    fn a_control_must_pass_and_show_that_it_ran() {
+        let check = |script: &str| {
+            let mut command = Command::new("sh");
+            command.args(["-c", script]);
+            Controls::default().check(command, "test a ... ok")
+        };
+        assert_eq!(check("echo test a ... ok"), Ok(()));
+        assert!(check("echo running 0 tests").is_err());
+        assert!(check("echo test a ... ok; exit 1").is_err());
+    }
+}

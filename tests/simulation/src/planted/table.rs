@@ -1,0 +1,137 @@
+//! The seed or test that finds each bug of `mutation::ALL`.
+
+/// What finds a bug.
+#[derive(Debug, Clone, Copy)]
+pub enum Finder {
+    /// A run of the simulation. Any change of the code shifts the runs, so the search goes on after
+    /// the named seed.
+    Seed {
+        /// The seed that found the bug last.
+        first: u64,
+        /// Distance between the seeds to try. Some settings of a run repeat with the seed.
+        step: usize,
+        /// Part of the expected finding.
+        text: &'static str,
+    },
+    /// A test that fails.
+    Test {
+        /// Arguments of `cargo test` that select the test's program.
+        program: &'static str,
+        /// The test's full name.
+        name: &'static str,
+        /// Part of the expected failure.
+        text: &'static str,
+    },
+}
+
+// With these packages, dependencies have the features of `cargo test --workspace` and are reused.
+const CLIENT: &str = "-p client -p features -p bench --lib";
+const NODE: &str = "--workspace --test nodes";
+const QUOTA: &str = "--workspace --test rules";
+
+/// The simulation's front-ends are no gates. The gates have a simulation of their own.
+const GATES: Finder = Finder::Test {
+    program: CLIENT,
+    name: "region_tests::gates::random::budget_holds_whatever_happens_to_gates",
+    text: "\nover budget",
+};
+
+/// Each bug's name, and what finds it.
+pub const FINDERS: &[(&str, Finder)] = &[
+    ("answer-before-flush", seed(1, "but restarted with entry")),
+    ("forget-vote", seed(0, "but restarted with a vote")),
+    ("expire-early", seed(0, "found Budget")),
+    ("clock-ahead", seed(0, "found Budget")),
+    ("wall-clock", seed(0, "found Budget")),
+    ("skip-dedup", seed(0, "found Once")),
+    (
+        "repeat-admin",
+        seed(0, "the budget: no order of the requests"),
+    ),
+    ("lower-at-once", seed(0, "found Budget")),
+    ("remove-early", seed(0, "found Durable")),
+    ("snapshot-ignored", seed(0, "found Agreement")),
+    // Only in every fourth run does a client read the leases all the time.
+    ("stale-reads", every(4, 3, "a read of pool")),
+    ("grow-past-capacity", seed(0, "found Budget")),
+    ("reserves-uncounted", seed(0, "found Budget")),
+    ("leak-slots", seed(3, "after all holders stopped")),
+    ("hoard", seed(0, "after all holders stopped")),
+    ("ask-again", seed(0, "simulated time stands still")),
+    ("seat-unsettled", seed(0, "found Order")),
+    ("seat-own-first", seed(0, "found Order")),
+    ("claim-unasked", seed(0, "has seats at two front-ends")),
+    ("forget-kept", seed(1, "users were not admitted in time")),
+    (
+        "trust-forwarded",
+        seed(0, "in the operator's name without a role"),
+    ),
+    ("unchecked-reads", seed(0, "read without a role")),
+    ("closed-class-enters", seed(0, "of a closed class")),
+    ("last-in-turn", seed(0, "class \"last\")")),
+    ("reset-place", seed(0, "ticket was replaced")),
+    // The simulation needs dozens of seeds for each of these two.
+    (
+        "forget-drift",
+        Finder::Test {
+            program: CLIENT,
+            name: "lease::keeper::tests::\
+                   slots_are_usable_for_the_time_to_live_less_the_clock_drift",
+            text: "left: 10s\n right: 9.9s",
+        },
+    ),
+    (
+        "deadline-from-answer",
+        Finder::Test {
+            program: CLIENT,
+            name: "lease::keeper::tests::the_deadline_counts_from_the_first_attempt",
+            text: "left: 1\n right: 0",
+        },
+    ),
+    // The simulation doesn't measure idle slots.
+    (
+        "closed-class-waits",
+        Finder::Test {
+            program: QUOTA,
+            name: "queues::invariants::no_slot_is_idle_while_users_wait",
+            text: "a slot is idle",
+        },
+    ),
+    // The simulation revokes no certificates.
+    (
+        "ignore-revocation",
+        Finder::Test {
+            program: NODE,
+            name: "tls::open_connections_end_when_their_certificate_is_revoked",
+            text: "the revoked certificate still works",
+        },
+    ),
+    (
+        "use-given-back",
+        Finder::Test {
+            program: CLIENT,
+            name: "region_tests::cut_off::a_cut_off_front_end_uses_no_slot_that_it_has_given_back",
+            text: "11 of 10 in use",
+        },
+    ),
+    ("free-unacknowledged", GATES),
+    ("copy-outlives-lease", GATES),
+    ("return-shared", GATES),
+    (
+        "inherit-unchecked",
+        Finder::Test {
+            program: CLIENT,
+            name: "region_tests::gates::stories::\
+                   heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach",
+            text: "\nover budget",
+        },
+    ),
+];
+
+const fn seed(first: u64, text: &'static str) -> Finder {
+    every(1, first, text)
+}
+
+const fn every(step: usize, first: u64, text: &'static str) -> Finder {
+    Finder::Seed { first, step, text }
+}
