@@ -87,7 +87,7 @@ nextest() {
 # lock that the tests need, and replace their programs.
 copy_build_to() {
     mkdir -p "$1"
-    cp -a target/debug "$1"
+    [ -d "$1/debug" ] || cp -a target/debug "$1"
 }
 
 # Installs, upgrades and removes the Debian package of the program in a profile.
