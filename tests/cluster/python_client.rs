@@ -16,7 +16,7 @@ const PACKAGES: &[&str] = &[
 /// Returns a Python with gRPC, or skips the test if pip can't install it.
 pub async fn python() -> Option<PathBuf> {
     let venv = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interop-venv");
-    let venv = tokio::task::spawn_blocking(move || needs::python(&venv, &PACKAGES));
+    let venv = tokio::task::spawn_blocking(move || needs::python(&venv, PACKAGES));
     Some(needs::or_skip(venv.await.unwrap())?.join("bin/python"))
 }
 
