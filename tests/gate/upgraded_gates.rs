@@ -67,8 +67,8 @@ async fn gates_of_the_last_release_are_upgraded_one_by_one_while_users_come_and_
     full.check_all_slots_move().await;
 }
 
-/// Each seated user opens a page, and each waiting one polls. Returns how many have got in. As many
-/// newcomers join the queue.
+/// Each seated user opens a page, and each waiting one polls. Newcomers fill the queue again.
+/// Returns how many users have got in.
 async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>, port: u16) -> usize {
     for user in seated.iter_mut() {
         let session = id(user.token.as_deref().unwrap());

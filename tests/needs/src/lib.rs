@@ -1,4 +1,4 @@
-//! What tests need from the machine: programs, packages and permissions.
+//! Helpers for tests that need a program, a package or a permission of the machine.
 
 use std::fmt::Display;
 use std::fs::{self, File};
@@ -30,7 +30,7 @@ pub fn or_skip<T>(needed: Result<T, impl Display>) -> Option<T> {
 /// Runs a command, and returns its output.
 ///
 /// # Errors
-/// With the command and all that it printed, unless it succeeds.
+/// If the command fails. The error has the command and its output.
 pub fn run(command: &mut Command) -> Result<String, String> {
     let ran = command.output();
     let ran = ran.map_err(|error| format!("{command:?}: {error}"))?;
