@@ -9,9 +9,9 @@ use crate::harness::said;
 /// The releases that this version works with, oldest first, by their commits: a clone may lack the
 /// tags. The scripts in `.ci` read this list.
 pub const RELEASES: [&str; 3] = [
-    "319b85351e00364708853478100c5bb596fe52db",
-    "e8aadfe4488082057ba57a16e7493250855a77ae",
-    "e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8",
+    "319b85351e00364708853478100c5bb596fe52db", // 0.1.0
+    "e8aadfe4488082057ba57a16e7493250855a77ae", // 0.1.0, later
+    "e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8", // 0.2.0
 ];
 
 /// Builds the last release, which `.ci/run` upgrades from.

@@ -171,8 +171,8 @@ impl Grant {
             if meant.is_none() && !self.force {
                 let near = name::suggestion(given, known.iter().copied());
                 note(&format!(
-                    "warning: the cluster has no {what} {given:?} so far{near} (the role applies \
-                     once it exists; --force silences this)"
+                    "there is no {what} {given:?} for this role yet{near} (create it with exactly \
+                     this spelling; --force silences this warning)"
                 ));
             }
             meant.unwrap_or(given).to_owned()
