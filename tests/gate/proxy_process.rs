@@ -100,12 +100,15 @@ impl Proxy {
                     .arg(dir.join("nginx.conf"));
             }
             Self::Haproxy => {
-                copy("haproxy/preau.lua", "", &[]);
+                // Tests run side by side, and a machine has one namespace for abstract sockets.
+                let socket = ("abns@preau-gates", &*format!("abns@preau-{port}"));
+                copy("haproxy/preau.lua", "", &[socket]);
                 copy("haproxy/preau-down.http", "", &[]);
                 let own = format!("{at}/");
                 let changes = [
                     ("bind :8090", "bind 127.0.0.1:8090"),
                     ("/etc/haproxy/", &own),
+                    socket,
                 ];
                 let file = copy("haproxy/haproxy.cfg", "", &changes);
                 command.args(["-db", "-f"]).arg(file);
