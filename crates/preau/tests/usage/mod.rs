@@ -84,10 +84,13 @@ fn wrong_flags_are_usage_errors() {
         );
     }
     assert_eq!(preau(&["plan", "-f", "x", "--output", "xml"]).code, 2);
-    assert_eq!(
-        preau(&["--version"]).ok(),
-        format!("preau {}\n", env!("PREAU_VERSION"))
-    );
+    let version = preau(&["--version"]).ok();
+    if crate::common::command().get_program() == env!("CARGO_BIN_EXE_preau") {
+        assert_eq!(version, format!("preau {}\n", env!("PREAU_VERSION")));
+    }
+    // An optimised build adds its commit.
+    let words = Vec::from_iter(version.split_whitespace().take(2));
+    assert_eq!(words, ["preau", env!("CARGO_PKG_VERSION")]);
 }
 
 /// Checks a gate's configuration: a valid file with some lines added.
