@@ -186,7 +186,9 @@ async fn calls_fail_once_the_server_is_gone() {
     let mut waits = client.clone();
     let waits = tokio::spawn(async move { waits.lease_revoke(LeaseRevokeRequest { id: 1 }).await });
     tokio::task::yield_now().await;
-    server.shutdown_background();
+    // A drop waits until the listener is closed, and may block.
+    let stopped = tokio::task::spawn_blocking(|| drop(server));
+    stopped.await.unwrap();
     assert!(waits.await.unwrap().is_err(), "call in progress");
     let later = client.lease_grant(LeaseGrantRequest { ttl: 1 });
     assert!(later.await.is_err(), "new call");
