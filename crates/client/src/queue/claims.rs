@@ -435,9 +435,13 @@ impl Queue {
         }
     }
 
-    /// Claims a user of this front-end. A waiting user leaves the queue until the claim is settled.
+    /// Claims a user of this front-end. A waiting user leaves the queue until the claim is settled,
+    /// unless it waits for another front-end: for a dead one, that takes ten seconds.
     fn reclaim(&mut self, at: u32) {
+        let issuer = self.claims.unclaimed.get(&self.users[at].id);
+        let is_foreign = issuer.is_some_and(|&issuer| issuer != KEPT_BY_CLAIMER);
         match self.users[at].state {
+            State::Waiting if is_foreign => {}
             State::Waiting => {
                 self.dequeue(at);
                 self.users[at].state = State::Checking;

@@ -73,6 +73,23 @@ fn users_of_a_dead_front_end_move_on_before_its_lease_ends() {
 }
 
 #[test]
+fn a_user_who_was_taken_over_in_an_outage_keeps_the_place_while_the_claim_is_open() {
+    let mut region = Region::new(6, 2);
+    region.set_ttl(LONG_TTL_MS);
+    region.fill(6);
+    let ticket = region.arrive(0, 0).unwrap();
+    region.front_ends[1].connected = false;
+    region.run(12_000);
+    region.front_ends[0].runs = false;
+    region.show_token(1, ticket);
+    region.front_ends[1].connected = true;
+    for _ in 0..12 {
+        region.run(1_000);
+        assert_eq!(region.waiting_at(1), 1);
+    }
+}
+
+#[test]
 fn a_front_end_that_was_cut_off_hears_who_has_moved_on() {
     let mut region = Region::new(6, 2);
     region.set_ttl(LONG_TTL_MS);
