@@ -17,6 +17,12 @@ pub fn requests(data: &[u8]) {
         return;
     };
     let mut state = snapshot::lived_in();
+    if which % 5 == 3
+        && let Some(message) = decode::<v1::EditBudgetRequest>(data)
+        && let Some(edit) = refused(quota::EditBudget::try_from(message))
+    {
+        refused(quota::Operation::from(edit).check());
+    }
     let command = match which % 5 {
         0 => decode::<v1::LeaseRequest>(data).map(|m| Command::Take(Take::from(m))),
         1 => decode::<v1::ReturnRequest>(data).map(|m| Command::Return(Return::from(m))),

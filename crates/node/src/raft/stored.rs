@@ -1,10 +1,10 @@
-//! What the cluster relies on the members' disks to hold.
+//! The votes and entries that the members have acknowledged as durable.
 
 use openraft::async_runtime::WatchReceiver as _;
 
 use super::replica::Replica;
 
-/// What a member has acknowledged as durable. It must have at least this after any restart.
+/// The durable state that a member has acknowledged. It must have at least this after any restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Stored {

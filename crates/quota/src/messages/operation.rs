@@ -1,4 +1,4 @@
-//! Operations: the released commands, and those that later releases add.
+//! Operations: the released commands, and the commands that later releases add.
 
 use serde::de::VariantAccess;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

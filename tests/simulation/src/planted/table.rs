@@ -1,6 +1,6 @@
 //! The seed or test that finds each bug of `mutation::ALL`.
 
-/// What finds a bug.
+/// The seed or test that finds a bug.
 #[derive(Debug, Clone, Copy)]
 pub enum Finder {
     /// A run of the simulation. Any change of the code shifts the runs, so the search goes on after

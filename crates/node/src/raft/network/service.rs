@@ -174,7 +174,7 @@ impl PeerCalls {
     /// This guards against three bugs of openraft 0.10.0-alpha.37, and can go with 0.10.2:
     ///
     /// - It skips a snapshot of entries that it knows to be committed, and acknowledges it at once.
-    ///   Those entries may not be synced yet, but the leader counts them as stored.
+    ///   The leader counts such entries as stored, but they may not be synced yet.
     /// - It drops the log below a snapshot as soon as it accepts the snapshot. If it has yet to
     ///   apply one of those entries, it panics (openraft issue 2116).
     /// - If a snapshot ends inside the log from the same leader, it loses track of the later

@@ -1,4 +1,4 @@
-//! Edits of the budget: the released changes, and those that later releases add.
+//! Edits of the budget: the released changes, and the changes that later releases add.
 
 use serde::de::VariantAccess;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
