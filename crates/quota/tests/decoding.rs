@@ -219,8 +219,8 @@ fn errors_name_what_is_wrong_with_a_batch() {
     check(b"", "batch is damaged: it is empty");
     check(b"\0", "batch is damaged: its format is 0");
     check(
-        b"\x03",
-        "batch is of format 3, and this version reads up to 2: upgrade this node",
+        b"\x04",
+        "batch is of format 4, and this version reads up to 3: upgrade this node",
     );
     check(
         &[batch(), vec![0, 0]].concat(),

@@ -36,7 +36,7 @@ use std::time::Duration;
 use crate::seats::SeatCounter;
 use arrival_rate::ArrivalRate;
 use clock::ClusterClock;
-use quota::limits::{DEFAULT_SLOW_MS, MAX_CLASSES};
+use quota::limits::{DEFAULT_SLOW_MS, LOTTERY_S, MAX_CLASSES};
 use quota::{ClassPriority, Mode, RegionForecast, Schedule, SessionRules, Step};
 use slab::{BySecond, Entry, NONE, Slab, State};
 use tally::Tally;
@@ -55,8 +55,6 @@ pub use wait::Accuracy;
 pub const MAX_USERS: u32 = 1 << INDEX_BITS;
 /// Bits of a user's id that contain their index. The other bits are random.
 const INDEX_BITS: u32 = 24;
-/// Users who arrive while their region or class is closed get a random arrival second out of this many.
-const LOTTERY_S: u32 = 120;
 
 /// Options of a queue.
 #[derive(Debug, Clone, Copy)]

@@ -167,7 +167,7 @@ impl Context {
         };
         let needed = match operation {
             Operation::Command(Command::Restore(restore)) if restore.is_last => NEWEST_VERSION,
-            Operation::EditBudget(it) if it.changes.iter().any(is_pause) => NEWEST_VERSION,
+            Operation::EditBudget(it) if it.changes.iter().any(is_pause) => 2,
             operation => operation.version(),
         };
         if self.replica.with_state(State::version) < needed {

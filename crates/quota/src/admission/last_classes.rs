@@ -5,7 +5,8 @@
 //! complete.
 
 use crate::admission::priority::{Priority, UsersByClass};
-use crate::admission::queue::{ClassQueue, RegionQueue};
+use crate::admission::queue::{ClassQueue, ClassTerms, RegionQueue};
+use crate::limits::LOTTERY_S;
 use crate::messages::reply::Admission;
 use crate::messages::time::ClusterTime;
 
@@ -16,21 +17,23 @@ use crate::messages::time::ClusterTime;
 pub(crate) fn hold_back(
     queue: &RegionQueue,
     priority: &Priority,
-    now: ClusterTime,
+    (now, version): (ClusterTime, u8),
     next: &mut UsersByClass,
 ) {
-    let complete_s = priority.complete_before_s;
-    let newest_s = queue
-        .newest_complete_s()
-        .max(now.second().saturating_add(1));
-    if newest_s <= complete_s.saturating_add(1) {
-        return;
-    }
-    // Later seconds are places by lot.
-    let is_held_up =
-        |class: &ClassQueue| class.seconds.range(complete_s..newest_s).next().is_some();
-    let mut classes = queue.classes.iter().zip(&priority.terms);
-    if classes.any(|(class, terms)| !terms.is_shut && !terms.goes_last() && is_held_up(class)) {
+    let (complete_s, next_s) = (priority.complete_before_s, now.second().saturating_add(1));
+    let newest_s = queue.newest_complete_s().max(next_s);
+    let lags = newest_s > complete_s.saturating_add(1);
+    let is_held_up = |(class, terms): (&ClassQueue, &ClassTerms)| {
+        let has_any = |from: u32, to: u32| class.seconds.range(from..to.max(from)).next().is_some();
+        // Seconds that no front-end has reached are places by lot, if the class was closed lately.
+        let lots_end_s = terms.opened_s.saturating_add(LOTTERY_S) * u32::from(terms.opened_s > 0);
+        // A second that is ahead of cluster time lasts two, and says nothing of its users' wait.
+        let ahead_s = complete_s.max(next_s);
+        let is_ahead = has_any(ahead_s, newest_s) || has_any(ahead_s.max(lots_end_s), u32::MAX);
+        terms.goes_before_last()
+            && (lags && has_any(complete_s, newest_s) || version >= 3 && is_ahead)
+    };
+    if queue.classes.iter().zip(&priority.terms).any(is_held_up) {
         let classes = next.iter_mut().zip(&priority.terms);
         for (next, _) in classes.filter(|(_, terms)| terms.goes_last()) {
             *next = 0;
@@ -53,7 +56,7 @@ pub(crate) fn enter_after_others(
     }
     let (complete_s, mut others_ms) = (priority.complete_before_s, 0);
     for (class, terms) in classes.iter_mut().zip(&priority.terms) {
-        if terms.is_shut || terms.goes_last() {
+        if !terms.goes_before_last() {
             continue;
         }
         let seconds = class.seconds.range(..complete_s).map(|(&second, _)| second);

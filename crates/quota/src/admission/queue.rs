@@ -36,6 +36,11 @@ impl ClassTerms {
     pub fn goes_last(&self) -> bool {
         self.priority == ClassPriority::Last
     }
+
+    /// Whether its users may enter, and don't go last. Slots are kept only for such users.
+    pub fn goes_before_last(&self) -> bool {
+        !self.is_shut && !self.goes_last()
+    }
 }
 
 /// The terms of each class, by its position in the rules.
@@ -167,7 +172,7 @@ impl RegionQueue {
     /// The arrival second of the oldest user for whom others have to make room.
     pub fn oldest_s(&self) -> Option<u32> {
         let classes = self.classes.iter().zip(&self.terms);
-        let ahead = classes.filter(|(_, terms)| !terms.is_shut && !terms.goes_last());
+        let ahead = classes.filter(|(_, terms)| terms.goes_before_last());
         ahead.filter_map(|(class, _)| class.oldest()).min()
     }
 
@@ -291,7 +296,7 @@ impl RegionQueue {
     pub fn count_overtaken(&mut self) -> (u64, u64) {
         let (mut overtaken, mut assured) = (0, 0);
         for (class, terms) in self.classes.iter_mut().zip(&self.terms) {
-            let counts = !terms.is_shut && !terms.goes_last();
+            let counts = terms.goes_before_last();
             let before_s = if counts { class.priority_before_s() } else { 0 };
             let users = class
                 .seconds
@@ -303,6 +308,35 @@ impl RegionQueue {
             assured += class.assured;
         }
         (overtaken, assured)
+    }
+
+    /// Gives all waiting users their turn, so that their slots are kept until their front-ends
+    /// report. Places by lot that are still to come are left out.
+    pub fn schedule_all(&mut self, now: ClusterTime) {
+        let newest_s = self.newest_complete_s();
+        for (class, terms) in self.classes.iter_mut().zip(&self.terms) {
+            let seconds = class.seconds.range(..newest_s).map(|(&second, _)| second);
+            if let Some(last) = seconds
+                .clone()
+                .next_back()
+                .filter(|_| terms.goes_before_last())
+            {
+                // One second more makes them all overtaken.
+                class
+                    .schedule
+                    .extend(seconds.chain([last + 1]), now.0, true);
+            }
+        }
+    }
+
+    /// Takes back the turns of seconds in which users have yet to arrive, because a front-end is
+    /// behind the others. Those users would enter at once, and in no order.
+    pub fn take_back_future_turns(&mut self, now: ClusterTime) {
+        let complete_s = self.complete_before_s().unwrap_or(u32::MAX);
+        let limit_s = complete_s.max(now.second().saturating_add(1));
+        for class in &mut self.classes {
+            class.schedule.lower(limit_s, now.0);
+        }
     }
 
     /// When the last admitted user enters.

@@ -56,6 +56,13 @@ impl WalkIn {
         self.schedule.last_before_s() == Step::EVERYONE
     }
 
+    /// Whether [`WalkIn::decide`] would announce an opening.
+    pub fn is_due_to_open(&self, supply: Supply, now: ClusterTime) -> bool {
+        let is_calm = now >= self.last_short.plus_ms(CALM_MS);
+        let is_switching = self.schedule.next_ms(now.0).is_some();
+        supply == Supply::Full && is_calm && !is_switching && !self.ends_open()
+    }
+
     /// Switches the region if its supply asks for it.
     ///
     /// `settle` says that other front-ends have to hear of it first. A region reopens once it has been fully
@@ -67,7 +74,6 @@ impl WalkIn {
         let now_ms = now.0;
         let wait_ms = if settle { SETTLE_MS } else { 0 };
         let settled_ms = now_ms.saturating_add(wait_ms);
-        let is_calm = now >= self.last_short.plus_ms(CALM_MS);
         let is_switching = self.schedule.next_ms(now_ms).is_some();
         let closed = |at_ms| Step { at_ms, before_s: 0 };
         match (supply, self.ends_open()) {
@@ -81,7 +87,7 @@ impl WalkIn {
             (Supply::Tight, true) if !is_switching => {
                 self.schedule.push(closed(settled_ms), now_ms)
             }
-            (Supply::Full, false) if !is_switching && is_calm => {
+            _ if self.is_due_to_open(supply, now) => {
                 self.open(settled_ms.max(last_entry_ms), now_ms);
             }
             _ => {}

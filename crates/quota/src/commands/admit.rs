@@ -36,7 +36,7 @@ impl State {
         queue: &QueueReport,
         held: u64,
     ) -> Decision {
-        let now = self.now;
+        let (now, version) = (self.now, self.version());
         let (lease, pool) = self.lease_and_pool(index);
         let region = &pool.regions[lease.region];
         let mode = pool.status_in(region).mode;
@@ -45,8 +45,11 @@ impl State {
         let settle = region.leases.with_queue > 1;
         let available = available(pool, region, part);
         let reachable = part.min(region.leases.queue_held + available);
-        let supply = supply(region, reachable, now.second());
-        let last_entry_ms = region.queue.last_entry_ms();
+        let supply = match supply(region, reachable, now.second()) {
+            // An opening that some front-ends lack the slots for is called off.
+            Supply::Short if version >= 3 => Supply::None,
+            supply => supply,
+        };
         let known = lease.expect_queue();
         let waiting = users_who_count(&known.waiting, region.queue.terms());
         let wanted = queue.in_use + waiting + known.spare;
@@ -56,7 +59,13 @@ impl State {
             Mode::Open => free(pool, region, part, kept - queue.in_use),
             Mode::Paused | Mode::Draining | Mode::Closed => 0,
         };
-        let walk_in = &mut pool.regions[lease.region].walk_in;
+        if version >= 3 && settle && region.walk_in.is_due_to_open(supply, now) {
+            // Another region may ask for the slots before all front-ends have fetched theirs.
+            pool.regions[lease.region].queue.schedule_all(now);
+            pool.count_overtaken(lease.region);
+        }
+        let region = &mut pool.regions[lease.region];
+        let (walk_in, last_entry_ms) = (&mut region.walk_in, region.queue.last_entry_ms());
         walk_in.decide(supply, now, settle, last_entry_ms);
         let (is_open, ends_open) = (walk_in.is_open(now), walk_in.ends_open());
 
@@ -92,7 +101,8 @@ impl State {
         free: u64,
         settle: bool,
     ) -> Vec<Admission> {
-        let (now, is_strict) = (self.now, self.version() >= 2);
+        let (now, version) = (self.now, self.version());
+        let is_strict = version >= 2;
         self.admit_with(index, |priority, queue, buckets, rest| {
             let classes = &mut queue.classes;
             if mode == Mode::Frozen || mutation::on("seat-own-first") {
@@ -100,7 +110,7 @@ impl State {
             }
             let mut next = priority::next_users(classes, priority, free);
             if is_strict {
-                last_classes::hold_back(queue, priority, now, &mut next);
+                last_classes::hold_back(queue, priority, (now, version), &mut next);
             }
             let classes = &mut queue.classes;
             let mut admissions = priority::admit(classes, priority, &next, buckets, rest);

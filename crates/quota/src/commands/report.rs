@@ -35,7 +35,7 @@ impl State {
 
     /// Records what a front-end reports.
     fn record_queue(&mut self, index: LeaseIndex, renew: &Renew, queue: &QueueReport) {
-        let now = self.now;
+        let (now, version) = (self.now, self.version());
         self.add_queue(index);
         let (lease, pool) = self.lease_and_pool(index);
         let region = &mut pool.regions[lease.region];
@@ -53,6 +53,9 @@ impl State {
         region
             .queue
             .set_complete_before(known.complete_before_s, complete_before_s);
+        if version >= 3 {
+            region.queue.take_back_future_turns(now);
+        }
         let was_stale = known.complete_before_s.is_none();
         known.waiting.clone_from(&queue.waiting);
         known.complete_before_s = complete_before_s;
@@ -76,7 +79,7 @@ impl State {
         });
         // This report has just given back the slots of ended sessions, and its answer takes them
         // again. Version 1 mistakes that for a pool that has too few slots.
-        let counts_free = self.version() >= 2;
+        let counts_free = version >= 2;
         let (lease, pool) = self.lease_and_pool(index);
         let free = pool.usable().saturating_sub(pool.held);
         let free = if counts_free { free } else { 0 };

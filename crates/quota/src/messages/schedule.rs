@@ -124,6 +124,14 @@ impl Schedule {
         }
     }
 
+    /// Lowers the limit to `before_s`, unless a step lies ahead.
+    pub(crate) fn lower(&mut self, before_s: u32, now_ms: u64) {
+        let at_ms = self.last_ms();
+        if at_ms <= now_ms && self.last_before_s() > before_s {
+            self.push(Step { at_ms, before_s }, now_ms);
+        }
+    }
+
     fn drop_past(&mut self, now_ms: u64) {
         while self.0.get(1).is_some_and(|step| step.at_ms <= now_ms) {
             self.0.pop_front();

@@ -8,6 +8,7 @@
 //! | 1 | the rules and formats of release 0.1.0 |
 //! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates; take-overs |
 //! | | calendar entries with dates; overrides |
+//! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
 
 use crate::messages::command::Command;
 use crate::messages::operation::Operation;
@@ -18,7 +19,7 @@ use crate::messages::settings::edit::Edit;
 /// Version of a new state.
 pub const FIRST_VERSION: u8 = 1;
 /// Newest version that this release supports.
-pub const NEWEST_VERSION: u8 = 2;
+pub const NEWEST_VERSION: u8 = 3;
 
 /// The version of a state.
 #[derive(Debug, Clone, Copy)]

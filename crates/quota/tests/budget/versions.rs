@@ -46,12 +46,13 @@ fn formats_change_only_with_the_version_and_the_version_never_falls() {
         (1, 2)
     );
 
-    assert!(state.apply(&Batch::new(2, [Command::RaiseVersion(3)]))[0].is_err());
+    let unknown = || Batch::new(2, [Command::RaiseVersion(quota::NEWEST_VERSION + 1)]);
+    assert!(state.apply(&unknown())[0].is_err());
     for version in [2, 1] {
         run(&mut state, 2, Command::RaiseVersion(version)).unwrap();
         assert_eq!((state.version(), state.snapshot()[6]), (2, 4));
     }
-    let next = Batch::new(1, [Command::RaiseVersion(3)]).encode().unwrap();
+    let next = unknown().encode().unwrap();
     let error = Batch::decode(&next).unwrap_err().to_string();
     assert!(error.ends_with("upgrade this node"), "{error}");
 }
@@ -74,10 +75,11 @@ fn option_survives_snapshot_backup_and_recovery() {
 }
 
 #[test]
-fn backup_of_version_1_is_restored_in_version_2() {
+fn backup_of_version_1_is_restored_in_the_newest_version() {
     let mut new = State::newest();
     run(&mut new, 3, restore(with_budget(State::default()).backup())).unwrap();
-    assert_eq!((new.version(), new.pool("ent").unwrap().capacity), (2, 100));
+    assert_eq!(new.version(), quota::NEWEST_VERSION);
+    assert_eq!(new.pool("ent").unwrap().capacity, 100);
 }
 
 /// A state whose calendar has closed the pool and cut its capacity a month early.
