@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use client::Seats;
 use client::clock;
-use client::fuzzing::SeatCounter;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use front_end::seats::SeatCounter;
 
 const THREADS: [usize; 5] = [1, 2, 4, 8, 16];
 const SLOTS: u64 = 1_000;

@@ -10,14 +10,15 @@ use api::connect::Connector;
 use tls::TlsError;
 
 use crate::error::ConnectError;
-use crate::front_end::FrontEnd;
 use crate::holder::{Holder, Seats};
-use crate::lease::{Keeper, LeaseFile, Names, POLL_EVERY, Settings, SharedAdmitter, Task};
+use crate::lease::{LeaseFile, Names, POLL_EVERY, SharedAdmitter, Task};
 use crate::nodes::{AddressError, Nodes, Options};
 use crate::queue;
-use crate::seats::SeatCounter;
+use crate::queue_front_end::FrontEnd;
 use crate::shared_queue::SharedQueue;
 use crate::tokens::Scope;
+use front_end::lease::{Keeper, Settings};
+use front_end::seats::SeatCounter;
 
 /// Default for [`Builder::spare`].
 const DEFAULT_SPARE: u64 = 16;
@@ -219,7 +220,7 @@ impl Builder {
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
         if let Some(address) = gate_address {
-            queue.lock().queue.become_gate(address);
+            queue.lock().gate.become_gate(address);
         }
         let run = lease_file.as_ref().and_then(LeaseFile::run);
         if let Some(run) = run.filter(|run| run.is_of(&names)) {
@@ -227,7 +228,7 @@ impl Builder {
             let now = run.saved.own;
             keeper = keeper.resume(run.epoch, run.seq, run.lease, now);
             queue.resume(now, run.saved.cluster, run.queue, run.rules);
-            queue.lock().queue.resume_gate(now, run.gates);
+            queue.lock().gate.resume_gate(now, run.gates);
         }
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));

@@ -1,9 +1,4 @@
-//! Entry points for fuzzing: the lease keeper, and the functions that read the cluster's answers. A benchmark uses the
-//! seat counter.
+//! Entry points for fuzzing: the functions that read the cluster's answers.
 
-pub use crate::lease::{
-    Admitter, Answer, Keeper, Known, Refused, Request, Settings, Tag, granted, refused, request,
-    response,
-};
-pub use crate::seats::{SeatCounter, Usage};
+pub use crate::lease::{Known, granted, refused, request, response};
 pub use crate::shared_queue::KnownRules;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use crate::clock;
-use crate::lease::{Running, Status};
-use crate::seats::{Seat, SeatCounter};
+use crate::lease::Running;
+use front_end::lease::Status;
+use front_end::seats::{Seat, SeatCounter};
 
 /// A lease on part of a pool, which a background task keeps alive.
 ///

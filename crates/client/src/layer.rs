@@ -88,7 +88,7 @@ mod tests {
     use tower::{ServiceExt as _, service_fn};
 
     use super::*;
-    use crate::seats::{Seat, SeatCounter};
+    use front_end::seats::{Seat, SeatCounter};
 
     #[tokio::test]
     async fn seat_lasts_until_the_answer_or_for_as_long_as_the_service_keeps_it() {

@@ -48,21 +48,22 @@
 //!
 //! # Where to look
 //!
+//! The decisions are those of the crate `front_end`, which has no I/O. This one runs them:
+//!
 //! | module | content |
 //! | --- | --- |
-//! | `lease` | keeps a lease alive: a state machine without I/O, and the task that runs it |
-//! | [`queue`] | the users who wait at this front-end and their sessions, without I/O |
+//! | `lease` | the task that keeps a lease alive, its gRPC calls, and the lease file |
+//! | [`queue`] | the users who wait at this front-end and their sessions, from `front_end` |
 //! | `shared_queue` | that queue behind a lock, with signed tokens |
 //! | [`peers`] | what a gate exchanges with the other gates of its region |
-//! | [`tokens`] | tickets, seats and invitations, and the keys that sign them |
-//! | `seats`, `layer` | count open seats in one atomic word; take one for each HTTP request |
+//! | [`tokens`] | tickets, seats and invitations, and the files of their keys |
+//! | `layer` | takes a seat for each HTTP request |
 //! | `nodes` | sends any call to a node that can answer it: see [`Nodes`] |
 
 mod builder;
 #[doc(hidden)]
 pub mod clock;
 mod error;
-mod front_end;
 #[doc(hidden)]
 pub mod fuzzing;
 mod holder;
@@ -70,24 +71,23 @@ mod layer;
 mod lease;
 mod nodes;
 pub mod peers;
-pub mod queue;
-#[cfg(test)]
-mod region_tests;
-mod seats;
+mod queue_front_end;
 mod shared_queue;
 pub mod tokens;
 
 pub use builder::Builder;
 pub use error::ConnectError;
-pub use front_end::{FrontEnd, QueueStatus};
+pub use front_end::lease::{Status, usable};
+pub use front_end::queue;
+pub use front_end::seats::{MAX_SEATS, Seat};
 pub use holder::{Holder, Seats};
 pub use layer::{SeatLayer, SeatService};
-pub use lease::{LeaseFile, LeaseFileError, Status, usable};
+pub use lease::{LeaseFile, LeaseFileError};
 pub use nodes::{
     AddressError, MAX_CONNECTIONS, MAX_NODES, Nodes, Options, leader_address, reason, retry_after,
 };
 pub use queue::UserKey;
-pub use seats::{MAX_SEATS, Seat};
+pub use queue_front_end::{FrontEnd, QueueStatus};
 pub use shared_queue::{Loan, QueueAnswer};
 pub use tls::TlsError;
 pub use tokens::keys;

@@ -7,12 +7,14 @@
 
 use std::time::Duration;
 
+use front_end::gates::{Query, Route, Search, StopStep};
+
 use crate::clock;
 use crate::queue::ForeignToken;
 use crate::shared_queue::SharedQueue;
 use crate::tokens::ReplyKey;
 
-pub use crate::queue::gates::{Changes, Owner, Pull};
+pub use front_end::gates::{Changes, Owner, Pull};
 
 /// A gate's view of the other gates of its region. Each is named by its [`quota::issuer`].
 #[derive(Debug, Clone, Copy)]
@@ -49,7 +51,7 @@ impl<'a> Peers<'a> {
     /// Returns the other gates.
     pub fn list(self) -> Vec<Peer> {
         let inner = self.0.lock();
-        let peers = inner.queue.gates.peers();
+        let peers = inner.gate.peers();
         let peers = peers.map(|(issuer, peer)| Peer {
             issuer,
             address: peer.address.clone(),
@@ -61,21 +63,21 @@ impl<'a> Peers<'a> {
 
     /// Whether this gate is the only one that is running.
     pub fn is_alone(self) -> bool {
-        let gates = &self.0.lock().queue.gates;
-        gates.peers().next().is_none()
+        let gate = &self.0.lock().gate;
+        gate.peers().next().is_none()
     }
 
     /// Makes the next pull from a gate; `None` if it is no longer listed. Only one may be pending.
     pub fn pull(self, issuer: u32) -> Option<PendingPull> {
         let sent = clock::now();
-        let pull = self.0.lock().queue.pull(sent, issuer)?;
+        let pull = self.0.lock().gate.pull(sent, issuer)?;
         Some(PendingPull { pull, issuer, sent })
     }
 
     /// Takes the answer to a pull; `None` if none came.
     pub fn pulled(self, pending: &PendingPull, changes: Option<&Changes>) {
-        let queue = &mut self.0.lock().queue;
-        queue.pulled(
+        let gate = &mut self.0.lock().gate;
+        gate.pulled(
             (pending.sent, clock::now()),
             pending.issuer,
             &pending.pull,
@@ -85,7 +87,7 @@ impl<'a> Peers<'a> {
 
     /// Answers the pull of another gate; `None` once this one has stopped.
     pub fn answer_pull(self, pull: &Pull) -> Option<Changes> {
-        self.0.lock().queue.answer_pull(clock::now(), pull)
+        self.0.lock().gate.answer_pull(clock::now(), pull)
     }
 
     /// Returns the id of a ticket's or seat's user, and their gate; `None` if the token is invalid.
@@ -94,79 +96,105 @@ impl<'a> Peers<'a> {
         let token = self.0.read(now, token).ok()?;
         Some((
             token.id,
-            self.0.lock().queue.owner(now, &token, self.0.issuer()),
+            self.0.lock().gate.owner(now, &token, self.0.issuer()),
         ))
+    }
+
+    /// Begins to look for the gate of a ticket's or seat's user; `None` if the token is invalid.
+    #[doc(hidden)]
+    pub fn route(self, token: &str) -> Option<Route> {
+        let now = clock::now();
+        let token = self.0.read(now, token).ok()?;
+        Some(self.0.lock().gate.route(now, &token, self.0.issuer()))
+    }
+
+    /// Goes on with a search, after the other gates have answered.
+    #[doc(hidden)]
+    pub fn search_on(self, search: Search, agreed: Option<u32>) -> Route {
+        self.0.lock().gate.search_on(search, agreed)
+    }
+
+    /// Answers the question of another gate's search.
+    #[doc(hidden)]
+    pub fn agrees(self, query: Query) -> bool {
+        self.0.lock().gate.agrees(clock::now(), query)
+    }
+
+    /// Returns the next step of a stop, which the first call begins.
+    #[doc(hidden)]
+    pub fn stop(self, has_lease_file: bool, is_connected: bool) -> StopStep {
+        let gate = &mut self.0.lock().gate;
+        gate.stop(clock::now(), has_lease_file, is_connected)
     }
 
     /// Returns the gate that all gates choose for a key; `None` for this one.
     pub fn home(self, key: u64) -> Option<u32> {
-        self.0.lock().queue.gates.home(key)
+        self.0.lock().gate.home(key)
     }
 
     /// Whether this gate has a user of a lost gate, or had them last.
     pub fn knows(self, id: u64) -> bool {
-        self.0.lock().queue.knows(id)
+        self.0.lock().gate.knows(id)
     }
 
     /// Whether this gate has restarted, and keeps slots for users who have yet to show their seat.
     pub fn awaits_seats(self) -> bool {
-        self.0.lock().queue.awaits_seats()
+        self.0.lock().gate.awaits_seats()
     }
 
     /// Returns whether a user of this very gate is in, and their arrival second.
     pub fn standing(self, id: u64) -> Option<(bool, u32)> {
-        let queue = &self.0.lock().queue;
-        Some((queue.is_seated(id), queue.arrival(id)?.1))
+        let gate = &self.0.lock().gate;
+        Some((gate.queue.is_seated(id), gate.queue.arrival(id)?.1))
     }
 
     /// Whether other gates may still honour the seat of a session that has ended here.
     pub fn holds(self, id: u64) -> bool {
-        self.0.lock().queue.gates.holds(id)
+        self.0.lock().gate.holds(id)
     }
 
     /// Slots that have no user, and are held back because other gates may honour their seats.
     pub fn held(self) -> u64 {
-        self.0.lock().queue.gates.held()
+        self.0.lock().gate.held()
     }
 
     /// Whether this gate has all seats of the gates that answer.
     pub fn has_all_copies(self) -> bool {
-        self.0.lock().queue.has_all_copies()
+        self.0.lock().gate.has_all_copies()
     }
 
     /// Whether a gate that answers can inherit this one's sessions.
     pub fn has_heir(self) -> bool {
-        self.0.lock().queue.readers().next().is_some()
+        self.0.lock().gate.has_heir()
     }
 
     /// Returns a check for whether a node has answered a renewal that went out after this call.
     pub fn fresh_answer(self) -> impl Fn() -> bool {
         let since = clock::now();
-        move || self.0.lock().queue.gates.confirm_since(since)
+        move || self.0.lock().gate.confirm_since(since)
     }
 
     /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
     pub fn is_inheriting(self) -> bool {
-        let gates = &self.0.lock().queue.gates;
-        gates.awaits_return() || gates.report().is_some_and(|it| !it.inherit.is_empty())
+        self.0.lock().gate.is_inheriting()
     }
 
     /// Whether the gates that answer have all seats of this one.
     pub fn is_copied(self) -> bool {
-        self.0.lock().queue.readers().all(|has_all| has_all)
+        self.0.lock().gate.is_copied()
     }
 
     /// Stops taking users, and gives up those who wait. Pass each of them to their
     /// [home](Peers::home), and then [hand over](crate::FrontEnd::hand_over) the lease.
     pub fn retire(self) -> Vec<ForeignToken> {
-        self.0.lock().queue.retire()
+        self.0.lock().gate.retire()
     }
 
     /// Takes over waiting users of a gate that retires.
     pub fn take_over(self, users: &[ForeignToken]) {
-        let (now, queue) = (clock::now(), &mut self.0.lock().queue);
+        let (now, gate) = (clock::now(), &mut self.0.lock().gate);
         for &user in users {
-            queue.take_over(now, user);
+            gate.take_over(now, user);
         }
     }
 
@@ -174,7 +202,7 @@ impl<'a> Peers<'a> {
     pub fn seal(self, to: u32, request: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
         self.0
             .keys
-            .with(|keys| self.0.scope().seal(keys, to, request))
+            .with(|keys| self.0.sealer().seal(keys, to, request))
     }
 
     /// Decrypts a request; `None` unless a gate of this region has sealed it for this one.
@@ -182,6 +210,6 @@ impl<'a> Peers<'a> {
         let own = self.0.issuer();
         self.0
             .keys
-            .with(|keys| self.0.scope().open(keys, own, sealed))
+            .with(|keys| self.0.sealer().open(keys, own, sealed))
     }
 }

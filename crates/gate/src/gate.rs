@@ -267,21 +267,13 @@ impl Gate {
     /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
     /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
-        let (region, mut retiring) = (&self.room.region, self.room.admission.front_end());
-        if let Some(front_end) = retiring {
-            // Only the cluster can move slots, and a lease that may have moved can't be resumed.
-            let may_move = async {
-                self.lease_file.is_none()
-                    || !front_end.peers().is_alone() && region.reaches_cluster(front_end).await
-            };
-            let ((), may_move) = tokio::join!(region.finish_inheriting(front_end), may_move);
-            retiring = retiring.filter(|it| may_move && it.peers().has_heir());
-        }
-        if let Some(front_end) = retiring {
-            self.room.region.retire(front_end).await;
-        }
+        let has_file = self.lease_file.is_some();
+        let returns = match self.room.admission.front_end() {
+            Some(front_end) => self.room.region.stop(front_end, has_file).await,
+            None => !has_file,
+        };
         self.tasks.stop().await;
-        if retiring.is_some() || self.lease_file.is_none() {
+        if returns {
             let returned = timeout(RETURNED_WITHIN, self.room.admission.hand_over());
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");

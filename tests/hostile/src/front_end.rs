@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ::front_end::gates::Gate;
+use ::front_end::lease::{Admitter, Answer, Keeper, Refused, Request, Settings, Tag};
+use ::front_end::seats::SeatCounter;
 use api::v1;
 use arbitrary::Unstructured;
 use bytes::Bytes;
 use client::MAX_SEATS;
-use client::fuzzing::{
-    Admitter, Answer, Keeper, Known, KnownRules, Request, SeatCounter, Settings, Tag, granted,
-    refused, response,
-};
+use client::fuzzing::{Known, KnownRules, granted, refused, response};
 use client::queue::{self, Arrival, ForeignToken, Queue};
 use quota::Grant;
 use tonic::{Code, Status};
@@ -35,7 +35,7 @@ struct Run {
     now: Duration,
     keeper: Keeper,
     seats: SeatCounter,
-    queue: Option<Queue>,
+    gate: Option<Gate>,
     rules: KnownRules,
     /// All requests so far, and when each was first sent.
     out: Vec<(Tag, Request)>,
@@ -55,7 +55,7 @@ impl Run {
             now: Duration::from_secs(1),
             keeper: Keeper::new(settings, 1),
             seats: SeatCounter::default(),
-            queue: waits.then(|| Queue::new(queue::Settings::default(), 1)),
+            gate: waits.then(|| Gate::new(Queue::new(queue::Settings::default(), 1))),
             rules: KnownRules::default(),
             out: Vec::new(),
             sent: BTreeMap::new(),
@@ -65,8 +65,8 @@ impl Run {
     }
 
     fn with<T>(&mut self, f: impl FnOnce(&mut Keeper, Duration, Admitter<'_>) -> T) -> T {
-        let front = match &mut self.queue {
-            Some(queue) => Admitter::Queue(queue),
+        let front = match &mut self.gate {
+            Some(gate) => Admitter::Queue(gate),
             None => Admitter::Seats(&self.seats),
         };
         f(&mut self.keeper, self.now, front)
@@ -105,7 +105,7 @@ impl Run {
         let status = self.with(|keeper, now, front| keeper.status(now, front));
         assert!(status.slots <= MAX_SEATS, "{status:?}");
         assert!(status.overdue <= status.in_use, "{status:?}");
-        if let Some(queue) = &mut self.queue {
+        if let Some(Gate { queue, .. }) = &mut self.gate {
             queue.events().for_each(drop);
         }
         Ok(())
@@ -130,13 +130,13 @@ impl Run {
             1 => {
                 let current = data.arbitrary()?;
                 let refused = *data.choose(&[
-                    client::fuzzing::Refused::Ended,
-                    client::fuzzing::Refused::Closing,
-                    client::fuzzing::Refused::Unknown,
-                    client::fuzzing::Refused::Invalid,
-                    client::fuzzing::Refused::StaleSeq,
-                    client::fuzzing::Refused::Other,
-                    client::fuzzing::Refused::StaleEpoch { current },
+                    Refused::Ended,
+                    Refused::Closing,
+                    Refused::Unknown,
+                    Refused::Invalid,
+                    Refused::StaleSeq,
+                    Refused::Other,
+                    Refused::StaleEpoch { current },
                 ])?;
                 self.with(|keeper, now, front| keeper.refused(now, tag, refused, front));
             }
@@ -153,7 +153,7 @@ impl Run {
                     Request::Renew { queue: Some(_), .. } => {
                         let grant = self.grant(tag, grant(data)?);
                         let (grant, rules) = response(grant, queue_grant(data)?, &self.rules);
-                        if let (Some(rules), Some(queue)) = (rules, &mut self.queue) {
+                        if let (Some(rules), Some(Gate { queue, .. })) = (rules, &mut self.gate) {
                             queue.set_classes(rules.classes.iter().map(|(_, first)| *first));
                             self.rules = rules;
                         }
@@ -183,7 +183,7 @@ impl Run {
 
     fn user(&mut self, data: &mut Unstructured<'_>) -> arbitrary::Result<()> {
         let now = self.now;
-        let Some(queue) = &mut self.queue else {
+        let Some(Gate { queue, .. }) = &mut self.gate else {
             if data.arbitrary()? {
                 if self.seats.admit(|| now) {
                     let in_use = self.seats.usage().in_use;

@@ -5,11 +5,14 @@
 
 use std::time::Duration;
 
-use client::queue::{Arrival, Queue, ReplayGate, Settings};
+use front_end::fake_network::{Host, Links, Names, Network};
+use front_end::gates::{Gate, Visit};
+use front_end::lease::{self, Keeper};
+use front_end::queue::{Arrival, Queue, Settings};
+use front_end::tokens::Token;
 use gate::fuzzing::{Message, Response};
 use quota::{
-    Batch, Change, Command, Configure, LeaseId, Renew, RenewGate, Reply, SetPool, SetRegion, State,
-    Take,
+    Change, Command, Configure, LogEntry, Outcome, Proposal, Refusal, SetPool, SetRegion, State,
 };
 
 use crate::text;
@@ -18,132 +21,132 @@ const NAMES: [&str; 2] = ["own", "other"];
 const CAPACITY: u64 = 100;
 const MAX_LINES: usize = 20;
 
-/// A cluster and its two gates.
-struct Region {
-    state: State,
-    queues: [Queue; 2],
-    leases: Vec<LeaseId>,
-    seconds: u64,
-}
+/// A cluster whose messages take no time.
+struct Cluster(State);
 
 pub fn gates(data: &[u8]) {
     let Some(text) = text(data) else { return };
-    let mut region = Region::new();
-    let ids = [0, 1].map(|at| region.seat(at));
-    region.go_on();
-    let peer = quota::issuer(NAMES[1], 1);
+    let mut network = start();
+    let ids = [0, 1].map(|at| seat(&mut network, at));
+    run(&mut network, 1);
+    let [own, peer] = [0, 1].map(|at| network.hosts[at].issuer());
     let text = text.replace("PEER", &peer.to_string());
     let text = text.replace("OWN", &ids[0].to_string());
     let text = text.replace("OTHER", &ids[1].to_string());
     for line in text.lines().take(MAX_LINES) {
-        let (now, queue) = (region.now(), &mut region.queues[0]);
+        let (now, gate) = (network.now(), &mut network.hosts[0].gate);
         match serde_json::from_str(line) {
-            Ok(Message::Pull(pull)) => drop(ReplayGate(queue).answer(now, &pull)),
+            Ok(Message::Pull(pull)) => drop(gate.answer_pull(now, &pull)),
             Ok(Message::TakeOver(users)) => {
                 for &user in users.iter() {
-                    ReplayGate(queue).take_over(now, user);
+                    gate.take_over(now, user);
                 }
             }
             Ok(message) => drop(serde_json::to_string(&message).unwrap()),
             Err(_) => {}
         }
-        if let Ok(Response::Changes(changes)) = serde_json::from_str(line) {
-            ReplayGate(queue).apply(now, peer, &changes);
+        if let Ok(Response::Changes(changes)) = serde_json::from_str(line)
+            && let Some(pull) = gate.pull(now, peer)
+        {
+            gate.pulled((now, now), peer, &pull, Some(&changes));
         }
-        queue.arrive(now, 0);
-        for id in ids {
-            ReplayGate(queue).honours(now, id);
-            queue.poll(now, id);
+        gate.queue.arrive(now, 0);
+        for (id, issuer) in ids.into_iter().zip([own, peer]) {
+            let token = Token {
+                issuer,
+                class: 0,
+                second: 0,
+                issued_s: 0,
+                id,
+                seat: None,
+            };
+            gate.show(now, &token, own, Visit::Poll(None));
         }
-        region.go_on();
-        assert!(region.queues.iter().map(Queue::in_use).sum::<u64>() <= CAPACITY);
+        run(&mut network, 1);
+        let in_use = network.hosts.iter().map(|host| host.gate.queue.in_use());
+        assert!(in_use.sum::<u64>() <= CAPACITY);
     }
 }
 
-impl Region {
-    fn new() -> Self {
-        let mut region = Self {
-            state: State::newest(),
-            queues: [1, 2].map(|seed| Queue::new(Settings::default(), seed)),
-            leases: Vec::new(),
-            seconds: 1_000,
+/// Starts a cluster and its two gates.
+fn start() -> Network<Cluster> {
+    let pool = Change::SetPool(SetPool {
+        name: "ent".into(),
+        capacity: CAPACITY,
+        ttl_ms: None,
+        drift_ppm: None,
+    });
+    let all = Change::SetRegion(SetRegion {
+        pool: "ent".into(),
+        name: "all".into(),
+        nominal: CAPACITY,
+        ceiling: None,
+        weight: 1,
+    });
+    let budget = Command::Configure(Configure {
+        request_id: "pool".into(),
+        expected_revision: None,
+        changes: vec![pool, all],
+    });
+    let mut state = State::newest();
+    state.apply_entry(&LogEntry::new(0, vec![budget.into()]));
+    let mut network = Network::new(Cluster(state), Duration::from_secs(1));
+    for (at, name) in NAMES.into_iter().enumerate() {
+        let mut gate = Gate::new(Queue::new(Settings::default(), at as u64));
+        gate.become_gate(format!("http://{name}"));
+        let settings = lease::Settings {
+            spare: 0,
+            renew_every: None,
         };
-        let pool = Change::SetPool(SetPool {
-            name: "ent".into(),
-            capacity: CAPACITY,
-            ttl_ms: None,
-            drift_ppm: None,
-        });
-        let all = Change::SetRegion(SetRegion {
-            pool: "ent".into(),
-            name: "all".into(),
-            nominal: CAPACITY,
-            ceiling: None,
-            weight: 1,
-        });
-        region.run(Command::Configure(Configure {
-            request_id: "pool".into(),
-            expected_revision: None,
-            changes: vec![pool, all],
-        }));
-        for (at, name) in NAMES.into_iter().enumerate() {
-            ReplayGate(&mut region.queues[at]).start(format!("http://{name}"));
-            let Reply::Grant(grant) = region.run(Command::Take(Take {
-                pool: "ent".into(),
-                region: "all".into(),
-                holder: name.into(),
-                epoch: 1,
-                seq: 1,
-                wanted: 0,
-                kept: 0,
-            })) else {
-                panic!("no lease")
-            };
-            region.leases.push(grant.lease);
-        }
-        (0..8).for_each(|_| region.go_on());
-        region
+        let names = Names::new("ent", "all", name);
+        network
+            .hosts
+            .push(Host::new(names, gate, Keeper::new(settings, 1)));
+        network.start(at, Duration::ZERO);
+    }
+    run(&mut network, 4);
+    network
+}
+
+fn seat(network: &mut Network<Cluster>, at: usize) -> u64 {
+    let now = network.now();
+    match network.hosts[at].gate.queue.arrive(now, 0) {
+        Arrival::Seated(user) => user.id,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Lets seconds pass, in which the gates renew their leases and pull from each other.
+fn run(network: &mut Network<Cluster>, seconds: u64) {
+    let until = network.now() + Duration::from_secs(seconds);
+    while network.step(until).is_some() {}
+}
+
+impl Links for Cluster {
+    fn state(&self) -> &State {
+        &self.0
     }
 
-    const fn now(&self) -> Duration {
-        Duration::from_secs(self.seconds)
+    fn request_delay(&mut self, _: &Proposal) -> Option<Duration> {
+        Some(Duration::ZERO)
     }
 
     /// The cluster must accept whatever a gate reports.
-    fn run(&mut self, command: Command) -> Reply {
-        let batch = Batch::new(self.seconds * 1_000, vec![command]);
-        self.state.apply(&batch).remove(0).unwrap()
+    fn carry_out(&mut self, now: Duration, _: &Host, proposal: &Proposal) -> Option<Outcome> {
+        let entry = LogEntry::new(now.as_millis().try_into().ok()?, vec![proposal.clone()]);
+        let outcome = self.0.apply_entry(&entry).pop();
+        assert!(
+            !matches!(outcome, Some(Err(Refusal::Invalid { .. }))),
+            "{outcome:?}"
+        );
+        outcome
     }
 
-    fn seat(&mut self, at: usize) -> u64 {
-        match self.queues[at].arrive(Duration::from_secs(self.seconds), 0) {
-            Arrival::Seated(user) => user.id,
-            other => panic!("{other:?}"),
-        }
+    fn answer_delay(&mut self, _: &Outcome) -> Option<Duration> {
+        Some(Duration::ZERO)
     }
 
-    /// Lets a second pass, in which the gates renew their leases and pull from each other.
-    fn go_on(&mut self) {
-        self.seconds += 1;
-        let (now, deadline) = (self.now(), self.now() + Duration::from_secs(60));
-        for (at, lease) in self.leases.clone().into_iter().enumerate() {
-            let report = self.queues[at].report(now);
-            let renew = Renew {
-                lease,
-                seq: self.seconds,
-                kept: report.kept,
-                wanted: report.wanted,
-                queue: Some(report.queue),
-            };
-            let gate = ReplayGate(&mut self.queues[at]).report().unwrap();
-            let renewal = Command::RenewGate(Box::new(RenewGate { renew, gate }));
-            let Reply::QueueGrant(mut granted) = self.run(renewal) else {
-                panic!("no grant")
-            };
-            let (queue, directory) = (&mut self.queues[at], self.state.directory(lease).unwrap());
-            ReplayGate(queue).listed((now, deadline), &mut granted, directory);
-            queue.granted(now, deadline, &granted);
-        }
-        ReplayGate::exchange(now, &mut self.queues.each_mut());
+    fn peer_delay(&mut self) -> Option<Duration> {
+        Some(Duration::ZERO)
     }
 }

@@ -12,12 +12,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-use super::keeper::SavedLease;
 use super::wire::Names;
 use crate::clock;
 use crate::queue::SavedQueue;
-use crate::queue::gates::SavedGates;
 use crate::shared_queue::KnownRules;
+use front_end::gates::SavedGates;
+use front_end::lease::SavedLease;
 
 /// First word of the file.
 const FORMAT: &str = "preau-lease-1";
@@ -223,10 +223,8 @@ mod tests {
     use crate::queue::Modes;
 
     fn run(seq: u64, reason: &str) -> Run {
-        let modes = Modes {
-            reason: reason.into(),
-            ..Modes::default()
-        };
+        let mut modes = Modes::default();
+        modes.reason = reason.into();
         let queue = SavedQueue {
             modes,
             ..SavedQueue::default()

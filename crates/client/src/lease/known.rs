@@ -1,7 +1,5 @@
 //! The front-end's knowledge, which each request carries.
 
-use quota::GateReport;
-
 use crate::shared_queue::KnownRules;
 
 /// What the front-end knows already. Answers leave it out.
@@ -11,8 +9,6 @@ pub struct Known {
     pub rules: KnownRules,
     /// When the region's newest forecast was made, in seconds of cluster time; 0 for none.
     pub forecast_s: u32,
-    /// A gate's addition to its renewals.
-    pub gate: Option<GateReport>,
     /// Whether the holder's earlier runs have stopped for certain.
     pub takes_over: bool,
 }

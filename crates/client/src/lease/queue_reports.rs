@@ -8,8 +8,8 @@ use quota::{
 };
 
 use super::known::Known;
-use crate::seats::MAX_SEATS;
 use crate::shared_queue::KnownRules;
+use front_end::seats::MAX_SEATS;
 
 /// Converts a queue's report.
 pub fn request(queue: &QueueReport, known: &Known) -> v1::QueueReport {

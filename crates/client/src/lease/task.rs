@@ -8,18 +8,18 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use super::admitter::Admitter;
 use super::file::{LeaseFile, Moment, Run};
-use super::keeper::Keeper;
 use super::known::Known;
-use super::requests::{Refused, Request, Tag};
-use super::status::Status;
 use super::wire::{self, Names, Outcome};
 use crate::clock;
 use crate::error::ConnectError;
 use crate::nodes::Nodes;
-use crate::seats::SeatCounter;
 use crate::shared_queue::SharedQueue;
+use front_end::lease::Admitter;
+use front_end::lease::Keeper;
+use front_end::lease::Status;
+use front_end::lease::{Refused, Request, Tag};
+use front_end::seats::SeatCounter;
 
 /// How often the keeper checks demand and deadlines.
 pub const POLL_EVERY: Duration = Duration::from_millis(50);
@@ -39,7 +39,7 @@ impl SharedAdmitter {
     fn with<R>(&self, f: impl FnOnce(Admitter<'_>) -> R) -> R {
         match self {
             Self::Seats(seats) => f(Admitter::Seats(seats)),
-            Self::Queue(queue) => f(Admitter::Queue(&mut queue.lock().queue)),
+            Self::Queue(queue) => f(Admitter::Queue(&mut queue.lock().gate)),
         }
     }
 
@@ -50,8 +50,7 @@ impl SharedAdmitter {
                 let inner = queue.lock();
                 Known {
                     rules: inner.rules.clone(),
-                    forecast_s: inner.queue.forecast_s(),
-                    gate: inner.queue.gates.report(),
+                    forecast_s: inner.gate.queue.forecast_s(),
                     takes_over: false,
                 }
             }
@@ -221,14 +220,23 @@ impl Task {
         };
         let (queue, gates, rules, cluster) = {
             let inner = queue.lock();
-            if inner.queue.gates.is_gone() {
+            if inner.gate.is_gone() {
                 // An heir may have the slots by the time that the next process starts.
                 return file.save(Run::default());
             }
             // The very first renewal can already get slots, which a new epoch would leave stuck.
-            let cluster = inner.queue.cluster_time(clock::now()).unwrap_or_default();
-            let gates = inner.queue.gates.saved();
-            (inner.queue.saved(), gates, inner.rules.clone(), cluster)
+            let cluster = inner
+                .gate
+                .queue
+                .cluster_time(clock::now())
+                .unwrap_or_default();
+            let gates = inner.gate.saved();
+            (
+                inner.gate.queue.saved(),
+                gates,
+                inner.rules.clone(),
+                cluster,
+            )
         };
         let (seq, lease) = self.keeper.saved();
         file.save(Run {

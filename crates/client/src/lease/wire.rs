@@ -12,9 +12,9 @@ use tonic::{Code, Status};
 
 use super::known::Known;
 use super::queue_reports;
-use super::requests::{Answer, Refused, Request};
 use crate::nodes::{self, Nodes};
 use crate::shared_queue::KnownRules;
+use front_end::lease::{Answer, Refused, Request};
 
 /// Names that identify a holder.
 #[derive(Debug, Clone)]
@@ -97,6 +97,7 @@ async fn one_try(
             kept,
             wanted,
             ref queue,
+            ref gate,
         } => {
             let request = v1::RenewRequest {
                 lease_id: lease.0,
@@ -107,13 +108,13 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let (response, directory) = renew(channel, request, known.gate.as_ref()).await?;
+            let (response, directory) = renew(channel, request, gate.as_deref()).await?;
             nodes.follow(&response.nodes);
             let grant = granted(response.grant)?;
             match response.queue {
                 Some(queue) => {
                     let (grant, changed) = queue_reports::response(grant, queue, &known.rules);
-                    let answer = match known.gate {
+                    let answer = match gate {
                         Some(_) => Answer::GateGrant(Box::new(grant), directory),
                         None => Answer::QueueGrant(Box::new(grant)),
                     };

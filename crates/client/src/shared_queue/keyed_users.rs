@@ -10,9 +10,9 @@ impl SharedQueue {
     /// Returns a ticket or seat for the user with a key, if this front-end has or honours one.
     pub fn token_by_key(&self, now: Duration, key: UserKey) -> Option<String> {
         let (user, issued_s) = {
-            let queue = &self.lock().queue;
-            let user = queue.find_by_key(now, key, self.issuer()).next()?;
-            (user, queue.second(now)?)
+            let gate = &self.lock().gate;
+            let user = gate.find_by_key(now, key, self.issuer()).next()?;
+            (user, gate.queue.second(now)?)
         };
         let max_s = None;
         let token = Token {
@@ -35,18 +35,18 @@ impl SharedQueue {
     ) -> Result<QueueAnswer, NoEntry> {
         let inner = &mut *self.lock();
         let class = inner.rules.class(class).ok_or(NoEntry::NoSuchClass)?;
-        let id = inner.queue.arrive_by_key(now, class, key)?;
-        let state = inner.queue.poll(now, id);
-        self.answer(inner, now, id, state, None)
+        let id = inner.gate.arrive_by_key(now, class, key)?;
+        let state = inner.gate.queue.poll(now, id);
+        self.answer(inner, now, id, state)
             .map_err(|_| NoEntry::NotReady)
     }
 
     /// Ends the sessions and places with a key that this front-end has or honours.
     pub fn leave_by_key(&self, now: Duration, key: UserKey) {
-        let queue = &mut self.lock().queue;
-        let users = Vec::from_iter(queue.find_by_key(now, key, self.issuer()));
+        let gate = &mut self.lock().gate;
+        let users = Vec::from_iter(gate.find_by_key(now, key, self.issuer()));
         for user in users {
-            queue.leave(now, user.id);
+            gate.leave(now, user.id);
         }
     }
 }

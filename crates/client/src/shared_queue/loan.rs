@@ -21,7 +21,7 @@ impl Loan {
         let mut inner = queue.lock();
         let class = inner.rules.class(class)?;
         Some(Self {
-            id: inner.queue.borrow(clock::now(), class)?,
+            id: inner.gate.queue.borrow(clock::now(), class)?,
             queue: Arc::clone(queue),
             late_for: None,
         })
@@ -31,7 +31,7 @@ impl Loan {
         let now = clock::now();
         let seat = queue.read(now, seat).ok()?;
         Some(Self {
-            id: queue.lock().queue.borrow_late(now, &seat)?,
+            id: queue.lock().gate.queue.borrow_late(now, &seat)?,
             queue: Arc::clone(queue),
             late_for: Some(seat.id),
         })
@@ -45,17 +45,17 @@ impl Loan {
     /// Returns the seat if the loan has a slot now. This counts as activity.
     pub fn seat(&mut self) -> Option<QueueAnswer> {
         let (now, inner) = (clock::now(), &mut *self.queue.lock());
-        let state @ UserState::Seated(_) = inner.queue.poll_loan(now, self.id) else {
+        let state @ UserState::Seated(_) = inner.gate.queue.poll_loan(now, self.id) else {
             return None;
         };
         self.late_for = None;
-        self.queue.answer(inner, now, self.id, state, None).ok()
+        self.queue.answer(inner, now, self.id, state).ok()
     }
 }
 
 impl Drop for Loan {
     fn drop(&mut self) {
-        let queue = &mut self.queue.lock().queue;
+        let queue = &mut self.queue.lock().gate.queue;
         queue.end_loan(clock::now(), self.id);
         if let Some(seat_id) = self.late_for {
             queue.refund_late(seat_id);

@@ -14,12 +14,14 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use front_end::gates::{Gate, Shown, Visit};
 use tokio::sync::broadcast;
 
 use crate::queue::{
-    Arrival, Event, ForeignToken, NoEntry, Place, Queue, SavedQueue, Session, Settings, UserState,
+    Arrival, Event, NoEntry, Place, Queue, SavedQueue, Session, Settings, UserState,
 };
 use crate::tokens::keys::KeysError;
+use crate::tokens::seal::Sealer;
 use crate::tokens::{Scope, SeatTerm, Token, TokenError};
 use signing_keys::SigningKeys;
 
@@ -68,7 +70,7 @@ pub struct SharedQueue {
 /// The part behind the lock.
 #[derive(Debug)]
 pub struct Inner {
-    pub queue: Queue,
+    pub gate: Gate,
     pub rules: KnownRules,
 }
 
@@ -78,7 +80,7 @@ impl SharedQueue {
         Ok(Self {
             inner: Mutex::new(Inner {
                 // Ids may be guessable, because the signature protects the tokens.
-                queue: Queue::new(settings, fastrand::u64(..)),
+                gate: Gate::new(Queue::new(settings, fastrand::u64(..))),
                 rules: KnownRules::default(),
             }),
             keys: SigningKeys::new(keys)?,
@@ -91,12 +93,12 @@ impl SharedQueue {
     pub fn arrive(&self, now: Duration, class: &str) -> Result<QueueAnswer, NoEntry> {
         let inner = &mut *self.lock();
         let class = inner.rules.class(class).ok_or(NoEntry::NoSuchClass)?;
-        let (user, state) = match inner.queue.arrive(now, class) {
+        let (user, state) = match inner.gate.queue.arrive(now, class) {
             Arrival::Refused(why) => return Err(why),
             Arrival::Waiting(user, place) => (user, UserState::Waiting(place)),
-            Arrival::Seated(user) => (user, inner.queue.poll(now, user.id)),
+            Arrival::Seated(user) => (user, inner.gate.queue.poll(now, user.id)),
         };
-        self.answer(inner, now, user.id, state, None)
+        self.answer(inner, now, user.id, state)
             .map_err(|_| NoEntry::NotReady)
     }
 
@@ -113,7 +115,7 @@ impl SharedQueue {
     }
 
     pub fn poll(&self, now: Duration, token: &str) -> Result<QueueAnswer, TokenError> {
-        self.answer_token(now, token, true, Queue::poll)
+        self.answer_token(now, token, Visit::Poll(None))
     }
 
     /// Like [`SharedQueue::poll`], for a user who has this class now.
@@ -124,51 +126,28 @@ impl SharedQueue {
         class: &str,
     ) -> Result<QueueAnswer, TokenError> {
         let class = self.lock().rules.class(class);
-        self.answer_token(now, token, true, |queue, now, id| {
-            if let Some(class) = class {
-                queue.set_class(now, id, class);
-            }
-            queue.poll(now, id)
-        })
+        self.answer_token(now, token, Visit::Poll(class))
     }
 
     /// Like [`SharedQueue::poll`], but does not count as activity of the user.
     pub fn peek(&self, now: Duration, token: &str) -> Result<QueueAnswer, TokenError> {
-        self.answer_token(now, token, false, Queue::peek)
+        self.answer_token(now, token, Visit::Peek)
     }
 
-    /// Answers a user who shows a token. `ask` looks up a user of this front-end. All others have to be claimed first.
     fn answer_token(
         &self,
         now: Duration,
         text: &str,
-        is_activity: bool,
-        ask: impl FnOnce(&mut Queue, Duration, u64) -> UserState,
+        visit: Visit,
     ) -> Result<QueueAnswer, TokenError> {
         let (token, mut inner) = self.verify(now, text)?;
-        let inner = &mut *inner;
-        if let Some((user, session)) = inner.queue.honour(now, token.id, is_activity) {
-            let user = (user.issuer, Some((user.class, user.second)));
-            let (state, current) = (UserState::Seated(session), Some((text, &token)));
-            return self.answer_for(inner, now, (token.id, user), state, current);
-        }
-        inner.queue.rejoin(now, &token);
-        let own = token.issuer == self.issuer() && !inner.queue.gave_up(token.id);
-        let state = if own && inner.queue.may_be_resumed(token.id, token.issued_s) {
-            inner
-                .queue
-                .claim(now, foreign(&token, quota::KEPT_BY_CLAIMER))
-        } else if own || inner.queue.arrival(token.id).is_some() {
-            ask(&mut inner.queue, now, token.id)
-        } else {
-            inner.queue.claim(now, foreign(&token, token.issuer))
-        };
-        self.answer(inner, now, token.id, state, Some((text, &token)))
+        let shown = inner.gate.show(now, &token, self.issuer(), visit);
+        self.sign_answer(&inner, now, token.id, shown, Some((text, &token)))
     }
 
     pub fn leave(&self, now: Duration, token: &str) -> Result<(), TokenError> {
         let (token, mut inner) = self.verify(now, token)?;
-        if inner.queue.leave(now, token.id) {
+        if inner.gate.leave(now, token.id) {
             Ok(())
         } else {
             Err(TokenError::AlreadyUsed)
@@ -188,6 +167,7 @@ impl SharedQueue {
     pub fn set_rules(&self, rules: KnownRules) {
         let inner = &mut *self.lock();
         inner
+            .gate
             .queue
             .set_classes(rules.classes.iter().map(|(_, priority)| *priority));
         inner.rules = rules;
@@ -196,7 +176,7 @@ impl SharedQueue {
     /// Goes on where an earlier process has stopped. `cluster` is the cluster time now.
     pub fn resume(&self, now: Duration, cluster: Duration, saved: SavedQueue, rules: KnownRules) {
         self.set_rules(rules);
-        self.lock().queue.resume(now, cluster, saved);
+        self.lock().gate.queue.resume(now, cluster, saved);
     }
 
     /// Sends the queue's events to the subscribers. From here on, new tokens name this holder and epoch as issuer.
@@ -204,14 +184,14 @@ impl SharedQueue {
         self.issuer
             .store(quota::issuer(holder, epoch), Ordering::Release);
         let inner = &mut *self.lock();
-        for event in inner.queue.events() {
+        for event in inner.gate.queue.events() {
             // Sending fails if there are no subscribers.
             let _ = self.events.send(event);
         }
     }
 
-    pub fn scope(&self) -> &Scope {
-        &self.scope
+    pub fn sealer(&self) -> Sealer {
+        Sealer(self.scope)
     }
 
     pub fn issuer(&self) -> u32 {
@@ -219,7 +199,7 @@ impl SharedQueue {
     }
 
     fn second(&self, now: Duration) -> Option<u32> {
-        self.lock().queue.second(now)
+        self.lock().gate.queue.second(now)
     }
 
     /// Verifies a token, whose session may have ended.
@@ -237,43 +217,42 @@ impl SharedQueue {
     ) -> Result<(Token, MutexGuard<'_, Inner>), TokenError> {
         let token = self.read(now, text)?;
         let inner = self.lock();
-        let now_s = inner.queue.second(now).ok_or(TokenError::NotYet)?;
+        let now_s = inner.gate.queue.second(now).ok_or(TokenError::NotYet)?;
         // A session can outlast the end that its token names, because the operator may have raised the limit.
         let is_known =
-            || inner.queue.arrival(token.id).is_some() || inner.queue.is_let_in(now, token.id);
+            || inner.gate.queue.arrival(token.id).is_some() || inner.gate.is_let_in(now, token.id);
         if now_s >= token.expires_s() && !is_known() {
             return Err(TokenError::Expired);
         }
         Ok((token, inner))
     }
 
-    /// Makes the answer for a user, with a token. `current` is the token that the user has.
+    /// Makes the answer for a user who has no token yet.
     fn answer(
         &self,
         inner: &Inner,
         now: Duration,
         id: u64,
         state: UserState,
-        current: Option<(&str, &Token)>,
     ) -> Result<QueueAnswer, TokenError> {
-        let user = (self.issuer(), inner.queue.arrival(id));
-        self.answer_for(inner, now, (id, user), state, current)
+        let shown = inner.gate.describe(id, self.issuer(), state);
+        self.sign_answer(inner, now, id, shown, None)
     }
 
-    /// Like [`SharedQueue::answer`], for a user of any issuer, with their class and arrival second.
-    fn answer_for(
+    /// Makes the answer for a user, with a token. `current` is the token that the user has.
+    fn sign_answer(
         &self,
         inner: &Inner,
         now: Duration,
-        (id, (issuer, arrival)): (u64, (u32, Option<(u8, u32)>)),
-        state: UserState,
+        id: u64,
+        shown: Shown,
         current: Option<(&str, &Token)>,
     ) -> Result<QueueAnswer, TokenError> {
-        let issued_s = inner.queue.second(now).ok_or(TokenError::NotYet)?;
+        let issued_s = inner.gate.queue.second(now).ok_or(TokenError::NotYet)?;
         let sign = |seat| {
-            let (class, second) = arrival.ok_or(TokenError::AlreadyUsed)?;
+            let (class, second) = shown.arrival.ok_or(TokenError::AlreadyUsed)?;
             let token = Token {
-                issuer,
+                issuer: shown.issuer,
                 class,
                 second,
                 issued_s,
@@ -292,7 +271,7 @@ impl SharedQueue {
             }
             Ok(self.keys.with(|keys| self.scope.sign(keys, &token)))
         };
-        match state {
+        match shown.state {
             UserState::Waiting(place) => Ok(QueueAnswer::Waiting {
                 ticket: sign(None)?,
                 place,
@@ -312,16 +291,5 @@ impl SharedQueue {
             UserState::Checking => Ok(QueueAnswer::Checking),
             UserState::Gone => Err(TokenError::AlreadyUsed),
         }
-    }
-}
-
-/// Converts a token for the queue, which claims it from `issuer`.
-fn foreign(token: &Token, issuer: u32) -> ForeignToken {
-    ForeignToken {
-        id: token.id,
-        issuer,
-        class: token.class,
-        second: token.second,
-        start_s: token.seat.map(|seat| seat.start_s),
     }
 }

@@ -19,7 +19,7 @@ impl SharedQueue {
             }
             if is_new {
                 known.users += 1;
-                inner.queue.count_pass(code_hash);
+                inner.gate.queue.count_pass(code_hash);
             }
             u32::try_from(left_s).unwrap_or(u32::MAX)
         };

@@ -44,7 +44,7 @@ fn front_end(holder: &str, keys: &std::path::Path, first: &QueueGrant) -> Shared
 
 impl SharedQueue {
     fn granted(&self, now: Duration, grant: &QueueGrant) {
-        let queue = &mut self.lock().queue;
+        let queue = &mut self.lock().gate.queue;
         queue.report(now);
         queue.granted(now, LATE, grant);
     }
@@ -139,7 +139,7 @@ fn peeking_keeps_the_place_and_does_not_take_the_seat() {
     let seated = matches!(queue.peek(at(15), &first), Ok(QueueAnswer::Seated { .. }));
     assert!(seated);
     assert_eq!(ticket(&queue.peek(at(69), &second).unwrap()), second);
-    queue.lock().queue.tick(at(70));
+    queue.lock().gate.queue.tick(at(70));
     let later = ticket(&queue.peek(at(70), &second).unwrap());
     assert_eq!(queue.id(at(70), &later), queue.id(at(70), &second));
 }
@@ -163,7 +163,7 @@ fn a_session_continues_if_the_limit_was_raised_after_its_token_was_signed() {
         panic!("the session continues");
     };
     assert_ne!(later, seat, "the new token names the new limit");
-    queue.lock().queue.tick(at(311));
+    queue.lock().gate.queue.tick(at(311));
     for seat in [&seat, &later] {
         assert_eq!(queue.poll(at(311), seat), Err(TokenError::Expired));
     }
@@ -177,11 +177,11 @@ fn after_a_restart_old_tokens_are_claimed_until_their_user_leaves() {
         panic!("open");
     };
     let after = front_end("portal-1", &keys, &QueueGrant::default());
-    let saved = before.lock().queue.saved();
-    after.lock().queue.resume(at(20), at(20), saved);
+    let saved = before.lock().gate.queue.saved();
+    after.lock().gate.queue.resume(at(20), at(20), saved);
     after.granted(at(20), &grant(20, 1, false));
     assert_eq!(after.poll(at(21), &seat), Ok(QueueAnswer::Checking));
-    let claims = after.lock().queue.report(at(21)).queue.claims;
+    let claims = after.lock().gate.queue.report(at(21)).queue.claims;
     assert_eq!(
         (claims.len(), claims[0].issuer),
         (1, quota::KEPT_BY_CLAIMER)
@@ -209,11 +209,11 @@ fn after_a_restart_tokens_from_a_clock_that_was_ahead_are_valid_and_peeking_is_e
         panic!("open");
     };
     let after = front_end("portal-1", &keys, &QueueGrant::default());
-    let saved = before.lock().queue.saved();
-    after.lock().queue.resume(at(310), at(310), saved);
+    let saved = before.lock().gate.queue.saved();
+    after.lock().gate.queue.resume(at(310), at(310), saved);
     after.granted(at(310), &grant(20, 1, false));
     assert_eq!(after.peek(at(311), &seat), Ok(QueueAnswer::Checking));
-    let claims = after.lock().queue.report(at(311)).queue.claims;
+    let claims = after.lock().gate.queue.report(at(311)).queue.claims;
     after.granted(
         at(312),
         &QueueGrant {
@@ -222,7 +222,7 @@ fn after_a_restart_tokens_from_a_clock_that_was_ahead_are_valid_and_peeking_is_e
         },
     );
     // Reading a page that only peeks is enough to keep the seat.
-    after.lock().queue.tick(at(312 + 119));
+    after.lock().gate.queue.tick(at(312 + 119));
     let seated = matches!(
         after.peek(at(312 + 119), &seat),
         Ok(QueueAnswer::Seated { .. })
@@ -249,7 +249,7 @@ fn only_tokens_of_other_front_ends_are_claimed() {
     let two = front_end("portal-2", &keys, &grant(10, 0, false));
     let token = ticket(&one.arrive(at(10), "pupils").unwrap());
     assert_eq!(two.poll(at(11), &token), Ok(QueueAnswer::Checking));
-    let claims = two.lock().queue.report(at(12)).queue.claims;
+    let claims = two.lock().gate.queue.report(at(12)).queue.claims;
     assert_eq!(claims.len(), 1);
     assert_eq!(claims[0].issuer, quota::issuer("portal-1", 1));
     let granted = vec![(claims[0].id, quota::ClaimState::Granted)];
@@ -270,7 +270,7 @@ fn only_tokens_of_other_front_ends_are_claimed() {
     );
     assert_eq!(one.poll(at(14), &moved), Ok(QueueAnswer::Checking));
     assert_eq!(
-        one.lock().queue.report(at(15)).queue.claims[0].issuer,
+        one.lock().gate.queue.report(at(15)).queue.claims[0].issuer,
         quota::issuer("portal-2", 1)
     );
 }
@@ -290,7 +290,7 @@ fn a_user_can_come_back_after_another_front_end_claimed_the_token() {
     );
     // The other front-end has died before it issued a token of its own.
     assert_eq!(one.poll(at(12), &token), Ok(QueueAnswer::Checking));
-    let report = one.lock().queue.report(at(12));
+    let report = one.lock().gate.queue.report(at(12));
     assert_eq!(
         (report.queue.released, report.queue.claims[0].id),
         (vec![id], id)
@@ -350,7 +350,7 @@ fn a_pass_counts_each_user_once_until_it_is_used_up_ended_or_removed() {
     assert_eq!(again, Some((proof.clone(), 1)));
     assert!(queue.take_pass(99, &typed, None).is_some());
     assert_eq!(queue.take_pass(99, &typed, None), None);
-    let report = queue.lock().queue.report(at(11)).queue;
+    let report = queue.lock().gate.queue.report(at(11)).queue;
     let counted = quota::PassCount {
         code_hash: hash,
         users: 2,

@@ -8,12 +8,14 @@
 //! 3. Remove the old key once its tokens have expired, after [`TOKEN_LIFE_S`](super::TOKEN_LIFE_S) seconds.
 
 use std::fmt;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use front_end::tokens::KeyRing;
+use ring::digest;
 use ring::rand::{SecureRandom as _, SystemRandom};
-use ring::{digest, hmac};
 
 /// Length of a key.
 const KEY_BYTES: usize = 32;
@@ -57,8 +59,14 @@ pub enum KeysError {
 
 /// Signing keys. The first one signs, and all of them verify.
 #[derive(Clone)]
-pub struct Keys {
-    keys: Vec<(u8, hmac::Key)>,
+pub struct Keys(KeyRing);
+
+impl Deref for Keys {
+    type Target = KeyRing;
+
+    fn deref(&self) -> &KeyRing {
+        &self.0
+    }
 }
 
 impl Keys {
@@ -67,7 +75,7 @@ impl Keys {
     /// # Errors
     /// If there is no key, two keys have the same id, or a line is invalid.
     pub fn parse(text: &str) -> Result<Self, KeysError> {
-        let mut keys: Vec<(u8, hmac::Key)> = Vec::new();
+        let mut keys: Option<KeyRing> = None;
         for (at, line) in text.lines().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
@@ -75,16 +83,16 @@ impl Keys {
             }
             let (id, key) =
                 parse_line(line).map_err(|what| KeysError::Line { line: at + 1, what })?;
-            if keys.iter().any(|(other, _)| *other == id) {
+            if keys.as_ref().is_some_and(|keys| keys.get(id).is_some()) {
                 let what = format!("key {id} appears twice; expected each id once");
                 return Err(KeysError::Line { line: at + 1, what });
             }
-            keys.push((id, key));
+            keys = Some(match keys {
+                Some(keys) => keys.with(id, &key),
+                None => KeyRing::new(id, &key),
+            });
         }
-        if keys.is_empty() {
-            return Err(KeysError::None);
-        }
-        Ok(Self { keys })
+        keys.map(Self).ok_or(KeysError::None)
     }
 
     /// Makes up a key. Only this process can verify the tokens that it signs.
@@ -92,26 +100,7 @@ impl Keys {
     /// # Errors
     /// If the operating system provides no random bytes.
     pub fn random() -> Result<Self, KeysError> {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, &random_bytes::<KEY_BYTES>()?);
-        Ok(Self {
-            keys: vec![(0, key)],
-        })
-    }
-
-    pub(crate) fn signing(&self) -> (u8, &hmac::Key) {
-        let (id, key) = &self.keys[0];
-        (*id, key)
-    }
-
-    pub(crate) fn get(&self, id: u8) -> Option<&hmac::Key> {
-        self.keys
-            .iter()
-            .find(|(other, _)| *other == id)
-            .map(|(_, key)| key)
-    }
-
-    fn ids(&self) -> Vec<u8> {
-        self.keys.iter().map(|(id, _)| *id).collect()
+        Ok(Self(KeyRing::new(0, &random_bytes::<KEY_BYTES>()?)))
     }
 }
 
@@ -141,7 +130,7 @@ pub(super) fn random_bytes<const N: usize>() -> Result<[u8; N], KeysError> {
     Ok(bytes)
 }
 
-fn parse_line(line: &str) -> Result<(u8, hmac::Key), String> {
+fn parse_line(line: &str) -> Result<(u8, Vec<u8>), String> {
     let (id, key) = line
         .split_once('=')
         .ok_or_else(|| format!("no `=`; expected `id = base64 of {KEY_BYTES} bytes`"))?;
@@ -158,7 +147,7 @@ fn parse_line(line: &str) -> Result<(u8, hmac::Key), String> {
             bytes.len()
         ));
     }
-    Ok((number, hmac::Key::new(hmac::HMAC_SHA256, &bytes)))
+    Ok((number, bytes))
 }
 
 /// A key file that can be reloaded.

@@ -34,7 +34,11 @@ impl fmt::Debug for ReplyKey {
     }
 }
 
-impl Scope {
+/// Seals and opens the messages and links of one region.
+#[derive(Debug, Clone, Copy)]
+pub struct Sealer(pub Scope);
+
+impl Sealer {
     /// Seals a request for the gate with this issuer.
     pub(crate) fn seal(&self, keys: &Keys, to: u32, text: &[u8]) -> Option<(Vec<u8>, ReplyKey)> {
         self.seal_as(keys, (REQUEST, to), text)
@@ -71,7 +75,8 @@ impl Scope {
     }
 
     fn message_key(&self, key: &hmac::Key, to: u32, salt: &[u8]) -> Option<ReplyKey> {
-        let context = [PURPOSE, &self.pool, &self.region, &to.to_be_bytes(), salt].concat();
+        let [pool, region] = self.0.fingerprints();
+        let context = [PURPOSE, &pool, &region, &to.to_be_bytes(), salt].concat();
         let key = UnboundKey::new(&CHACHA20_POLY1305, hmac::sign(key, &context).as_ref());
         key.ok().map(LessSafeKey::new).map(ReplyKey)
     }
@@ -122,7 +127,7 @@ mod tests {
         const REPLY: &str = "IyCvecgUFGG7o-qY97QiQP5tof4y9F887PKLSoUZqV9q";
         let keys = Keys::parse("1 = AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=").unwrap();
         let [request, reply] = [REQUEST, REPLY].map(|it| URL_SAFE_NO_PAD.decode(it).unwrap());
-        let opened = Scope::new("ent", "normandie").open(&keys, 7, &request);
+        let opened = Sealer(Scope::new("ent", "normandie")).open(&keys, 7, &request);
         let (text, key) = opened.unwrap();
         assert_eq!(text, br#""AwaitsSeats""#);
         assert_eq!(key.open(&reply).unwrap(), br#""Yes""#);
@@ -130,10 +135,16 @@ mod tests {
 
     #[test]
     fn link_opens_only_in_its_region_and_is_no_request() {
-        let (keys, scope) = (Keys::random().unwrap(), Scope::new("ent", "normandie"));
+        let (keys, scope) = (
+            Keys::random().unwrap(),
+            Sealer(Scope::new("ent", "normandie")),
+        );
         let link = scope.seal_link(&keys, b"a user").unwrap();
         assert_eq!(scope.open_link(&keys, &link).unwrap(), b"a user");
-        assert_eq!(Scope::new("ent", "corse").open_link(&keys, &link), None);
+        assert_eq!(
+            Sealer(Scope::new("ent", "corse")).open_link(&keys, &link),
+            None
+        );
         let bytes = URL_SAFE_NO_PAD.decode(link).unwrap();
         assert!(scope.open(&keys, 0, &bytes).is_none());
         let request = URL_SAFE_NO_PAD.encode(scope.seal(&keys, 0, b"a user").unwrap().0);
@@ -142,7 +153,10 @@ mod tests {
 
     #[test]
     fn only_the_recipient_in_the_same_region_opens_a_request() {
-        let (keys, scope) = (Keys::random().unwrap(), Scope::new("ent", "normandie"));
+        let (keys, scope) = (
+            Keys::random().unwrap(),
+            Sealer(Scope::new("ent", "normandie")),
+        );
         let (sealed, key) = scope.seal(&keys, 7, b"a seat").unwrap();
         assert!(!sealed.windows(6).any(|part| part == b"a seat"));
         let (text, reply_key) = scope.open(&keys, 7, &sealed).unwrap();
@@ -150,8 +164,8 @@ mod tests {
         assert!(scope.open(&keys, 8, &sealed).is_none());
         assert!(scope.open(&Keys::random().unwrap(), 7, &sealed).is_none());
         for other in [
-            Scope::new("ent", "bretagne"),
-            Scope::new("cned", "normandie"),
+            Sealer(Scope::new("ent", "bretagne")),
+            Sealer(Scope::new("cned", "normandie")),
         ] {
             assert!(other.open(&keys, 7, &sealed).is_none());
         }

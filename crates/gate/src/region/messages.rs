@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use client::peers::{Changes, Pull};
 use client::queue::{ForeignToken, Session};
 use client::{FrontEnd, UserKey};
+use front_end::gates::Query;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -63,6 +64,15 @@ impl<'a> Message<'a> {
             question,
             remembered,
             is_final,
+        }
+    }
+}
+
+impl From<Query> for Message<'_> {
+    fn from(query: Query) -> Self {
+        match query {
+            Query::Knows(id) => Self::Knows(id),
+            Query::AwaitsSeats => Self::AwaitsSeats,
         }
     }
 }
@@ -130,8 +140,8 @@ impl Region {
                 let token = reply.answer.token_of(&user).cloned();
                 Response::Reply(reply, token)
             }
-            Message::Knows(id) => yes_if(peers.knows(id) || front_end.is_seated(id)),
-            Message::AwaitsSeats => yes_if(peers.awaits_seats()),
+            Message::Knows(id) => yes_if(peers.agrees(Query::Knows(id))),
+            Message::AwaitsSeats => yes_if(peers.agrees(Query::AwaitsSeats)),
             Message::Standing(user) => admission
                 .standing(front_end, &user)
                 .map_or(Response::No, Response::Standing),

@@ -2,7 +2,7 @@
 //!
 //! A gate lets a seated user through by itself, from its copy of the other gates' seats (`pulls`).
 //! It passes every other question on to the gate that has the user (`routing`). The rules that
-//! keep the budget are in [`client::peers`].
+//! keep the budget are in `front_end::gates`.
 
 mod address;
 mod batches;
@@ -22,6 +22,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use client::FrontEnd;
+use client::queue::ForeignToken;
+use front_end::gates::StopStep;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
@@ -121,59 +123,36 @@ impl Region {
         }
     }
 
-    /// Passes the waiting users on, and lets the other gates copy the last seats.
-    pub async fn retire(&self, front_end: &FrontEnd) {
-        self.is_retiring.store(true, Relaxed);
-        let peers = front_end.peers();
-        let mut by_gate = BTreeMap::<_, Vec<_>>::new();
-        let waiting = peers.retire();
-        tracing::info!(
-            waiting = waiting.len(),
-            "handing users and slots over to the other gates"
-        );
-        for user in waiting {
-            by_gate.entry(peers.home(user.id)).or_default().push(user);
+    /// Hands the users over to the other gates if it can. Returns whether to return the lease.
+    pub async fn stop(&self, front_end: &FrontEnd, has_lease_file: bool) -> bool {
+        loop {
+            let is_connected = front_end.status().lease.connected;
+            match front_end.peers().stop(has_lease_file, is_connected) {
+                StopStep::Wait => sleep(LOOK_EVERY).await,
+                StopStep::PassOn(by_gate) => self.pass_on_users(front_end, &by_gate).await,
+                StopStep::Return => return true,
+                StopStep::KeepLease => return false,
+            }
         }
-        let passed = by_gate.iter().map(async |(gate, users)| {
+    }
+
+    async fn pass_on_users(&self, front_end: &FrontEnd, users: &BTreeMap<u32, Vec<ForeignToken>>) {
+        self.is_retiring.store(true, Relaxed);
+        let waiting: usize = users.values().map(Vec::len).sum();
+        tracing::info!(waiting, "handing users and slots over to the other gates");
+        let passed = users.iter().map(async |(&gate, users)| {
             for users in users.chunks(USERS_PER_MESSAGE) {
                 let message = Message::TakeOver(Cow::Borrowed(users));
-                self.call(front_end, (*gate)?, &message).await?;
+                self.call(front_end, gate, &message).await?;
             }
             Some(())
         });
-        let passed = join_all(passed.collect::<Vec<_>>());
-        let retired = async {
-            passed.await;
-            // The others stop sending new users here with their next pull.
-            sleep(4 * LOOK_EVERY).await;
-            while !peers.is_copied() {
-                sleep(LOOK_EVERY).await;
-            }
-        };
-        if timeout(RETIRE_WITHIN, retired).await.is_err() {
+        if timeout(RETIRE_WITHIN, join_all(Vec::from_iter(passed)))
+            .await
+            .is_err()
+        {
             tracing::warn!("the other gates take over the remaining users at their next request");
         }
-    }
-
-    /// Takes over the lease of a gate that has just retired, so that it doesn't stay behind.
-    pub async fn finish_inheriting(&self, front_end: &FrontEnd) {
-        let end = Instant::now() + RETIRE_WITHIN;
-        let can_go_on = || front_end.status().lease.connected && Instant::now() < end;
-        while front_end.peers().is_inheriting() && can_go_on() {
-            sleep(LOOK_EVERY).await;
-        }
-    }
-
-    /// Whether a node answers now. The lease's status notices an outage only after seconds.
-    pub async fn reaches_cluster(&self, front_end: &FrontEnd) -> bool {
-        let (end, has_answered) = (
-            Instant::now() + RETIRE_WITHIN,
-            front_end.peers().fresh_answer(),
-        );
-        while !has_answered() && front_end.status().lease.connected && Instant::now() < end {
-            sleep(LOOK_EVERY).await;
-        }
-        has_answered()
     }
 
     /// Calls a gate that is within reach, and gives up as soon as it no longer is.

@@ -7,16 +7,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use client::FrontEnd;
+use front_end::gates::{PULL_TIMEOUT, pause_after};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::messages::{Message, Response};
 use super::{LOOK_EVERY, Region};
 
-/// Pause between two pulls from one gate: usually, and while a slot waits for the next one.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(5));
-/// A gate that takes longer to answer counts as out of reach.
-const PULL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest time for which a new gate isn't ready, because it lacks the others' seats.
 const WARM_WITHIN: Duration = Duration::from_secs(3);
 
@@ -50,14 +47,14 @@ impl Region {
     /// Pulls from a gate for as long as it is listed, and then returns it.
     async fn pull_from(self: Arc<Self>, issuer: u32) -> u32 {
         while let Some(front_end) = self.admission.front_end()
-            && let Some(is_urgent) = self.pull(front_end, issuer).await
+            && let Some(pause) = self.pull(front_end, issuer).await
         {
-            sleep(if is_urgent { PAUSE.1 } else { PAUSE.0 }).await;
+            sleep(pause).await;
         }
         issuer
     }
 
-    async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<bool> {
+    async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<Duration> {
         let peers = front_end.peers();
         let peer = peers
             .list()
@@ -83,6 +80,6 @@ impl Region {
             (Ok(_), false) => tracing::info!(address = peer.address, "another gate answers again"),
             _ => {}
         }
-        Some(changes.is_ok_and(|changes| changes.is_urgent()))
+        Some(pause_after(changes.as_ref().ok()))
     }
 }

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use client::peers::Owner;
 use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, UserKey};
+use front_end::gates::{Route, Target};
 use tokio::time::{Instant, sleep};
 
 use super::Region;
@@ -17,22 +17,6 @@ use crate::user_status::State;
 /// Pauses before asking again about a user whom no gate has. They may be on their way from a gate
 /// that retires, or from one that this gate has yet to hear of.
 const MOVING_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(600)];
-
-/// The gate to ask.
-#[derive(Debug, Clone, Copy)]
-pub struct Target {
-    /// `None` for this one.
-    pub gate: Option<u32>,
-    /// Whether it must answer by itself. Otherwise it may know that the user has moved on.
-    is_final: bool,
-}
-
-impl Target {
-    fn surely(gate: Option<u32>) -> Self {
-        let is_final = true;
-        Self { gate, is_final }
-    }
-}
 
 impl Region {
     /// Answers a question at the gate that has the user.
@@ -77,35 +61,15 @@ impl Region {
     pub(super) async fn find_owner(&self, front_end: &FrontEnd, user: &User) -> Option<Target> {
         let (peers, remembered) = (front_end.peers(), self.admission.remembered(user));
         let mut tokens = user.tokens.iter().chain(&remembered);
-        let (token, (id, owner)) = tokens.find_map(|token| Some((token, peers.owner(token)?)))?;
-        let gate = match owner {
-            Owner::Here => None,
-            Owner::Copy(gate) | Owner::Gate(gate) => {
-                let (gate, is_final) = (Some(gate), false);
-                return Some(Target { gate, is_final });
-            }
-            Owner::Lost | Owner::Moved => {
-                match self.first_to_agree(front_end, &Message::Knows(id)).await {
-                    None if owner == Owner::Lost => self.find_adopter(front_end, token, id).await,
-                    found => found,
-                }
-            }
-        };
-        Some(Target::surely(gate))
-    }
-
-    /// Returns the gate that takes over a user of a lost gate. A seat goes to a gate that has
-    /// restarted, because its earlier process may have inherited the seat's slot.
-    async fn find_adopter(&self, front_end: &FrontEnd, token: &str, id: u64) -> Option<u32> {
-        let peers = front_end.peers();
-        if Kind::of(token) != Some(Kind::Seat) {
-            return peers.home(id);
+        let mut route = tokens.find_map(|token| peers.route(token))?;
+        loop {
+            let search = match route {
+                Route::Found(target) => return Some(target),
+                Route::Ask(search) => search,
+            };
+            let agreed = self.first_to_agree(front_end, &search.query.into()).await;
+            route = peers.search_on(search, agreed);
         }
-        if peers.awaits_seats() {
-            return None;
-        }
-        let restarted = self.first_to_agree(front_end, &Message::AwaitsSeats).await;
-        restarted.or_else(|| peers.home(id))
     }
 
     /// Returns the gate for a user without a ticket or seat. All gates choose the same one, so that

@@ -6,7 +6,8 @@
 //! - Cluster time never runs faster than real time (`ClusterClock` in the crate `node`).
 //! - A renewal can postpone the expiry of a lease, but never bring it forward (`State::answer`).
 //! - The holder's countdown starts when it sends the request, not when the answer arrives, and leaves a margin for clock
-//!   drift (`Keeper` in the crate `client`). The holder stops using the slots before the cluster gives them to others.
+//!   drift (`Keeper` in the crate `front_end`). The holder stops using the slots before the cluster
+//!   gives them to others.
 
 use crate::limits::{KEEP_AUDIT_MS, REMEMBER_ENDED_MS};
 use crate::messages::time::ClusterTime;

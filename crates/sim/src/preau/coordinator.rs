@@ -1,14 +1,16 @@
 //! The coordinator: the real state machine behind a network that delays and loses messages.
 
+use std::time::Duration;
+
+use front_end::fake_network::{Host, Links};
 use quota::{
-    Action, Batch, CalendarEntry, Change, Class, Command, Configure, Directory, Forecast, Mode,
-    Outcome, Reply, Rules, SetPool, SetRegion, State, When,
+    Action, CalendarEntry, Change, Class, Command, Configure, Forecast, LogEntry, Mode, Outcome,
+    Proposal, Reply, Rules, SetPool, SetRegion, State, When,
 };
 
 use crate::clock::TimeOfDay;
 use crate::random::{Draw, exponential, rng};
-use crate::run::Run;
-use crate::scenario::{Fault, Scenario};
+use crate::scenario::{Fault, FrontEnds, Scenario};
 use crate::users::{self, Ms};
 
 pub const POOL: &str = "ent";
@@ -23,6 +25,7 @@ const ENVELOPE_BYTES: u64 = 120;
 #[derive(Debug)]
 pub struct Coordinator {
     state: State,
+    network: FrontEnds,
     random: fastrand::Rng,
     configured: u64,
     /// Calendar entries, with their times.
@@ -42,6 +45,7 @@ impl Coordinator {
     pub fn new(scenario: &Scenario, seed: u64) -> Self {
         let mut coordinator = Self {
             state: State::newest(),
+            network: scenario.front_ends.clone(),
             random: rng(seed, Draw::Network, 0),
             configured: 0,
             planned: planned_entries(scenario),
@@ -80,21 +84,13 @@ impl Coordinator {
         self.state.pool(POOL).map_or(0, |pool| pool.held)
     }
 
-    /// Returns the gates of the region, if a command is the renewal of one of them.
-    pub fn directory(&self, command: &Command) -> Option<Directory> {
-        match command {
-            Command::RenewGate(renewal) => self.state.directory(renewal.renew.lease),
-            _ => None,
-        }
-    }
-
-    pub fn apply(&mut self, now: Ms, command: Command) -> Option<Outcome> {
-        let batch = Batch::new(Self::cluster_ms(now), vec![command]);
-        self.state.apply(&batch).pop()
+    pub fn apply(&mut self, now: Ms, proposal: impl Into<Proposal>) -> Option<Outcome> {
+        let entry = LogEntry::new(Self::cluster_ms(now), vec![proposal.into()]);
+        self.state.apply_entry(&entry).pop()
     }
 
     /// Adds the newest forecast to the answer for a front-end that knows an older one.
-    pub fn add_forecast(&mut self, now: Ms, region: &str, known_s: u32, outcome: &mut Outcome) {
+    fn add_forecast(&mut self, now: Ms, region: &str, known_s: u32, outcome: &mut Outcome) {
         if Self::cluster_s(now) >= self.forecast.made_s() + FORECAST_S {
             self.forecast = self.new_forecast(now);
         }
@@ -152,15 +148,52 @@ impl Coordinator {
         self.configure(now, vec![change]);
     }
 
-    /// Sends a message of this many bytes. Returns when it arrives, or `None` if it is lost.
-    pub fn send(&mut self, run: &Run<'_>, bytes: usize) -> Option<Ms> {
-        let network = &run.scenario.front_ends;
+    /// Sends a message of this many bytes. Returns its delay, or `None` if it is lost.
+    fn send(&mut self, bytes: usize) -> Option<Duration> {
+        let network = &self.network;
         self.messages += 1;
         self.bytes += bytes as u64 + ENVELOPE_BYTES;
         let lost = self.random.f64() < network.loss;
         let delay = network.delay_ms + exponential(&mut self.random, network.jitter_ms);
-        (!lost).then(|| run.now + (delay.round() as Ms).max(1))
+        (!lost).then(|| time_of((delay.round() as Ms).max(1)))
     }
+}
+
+impl Links for Coordinator {
+    fn state(&self) -> &State {
+        &self.state
+    }
+
+    fn request_delay(&mut self, proposal: &Proposal) -> Option<Duration> {
+        self.send(proposal.encoded_len())
+    }
+
+    fn carry_out(&mut self, now: Duration, host: &Host, proposal: &Proposal) -> Option<Outcome> {
+        let now = Some(ms_of(now)).filter(|&now| now >= self.lost_until)?;
+        let mut outcome = self.apply(now, proposal.clone())?;
+        let known_s = host.gate.queue.forecast_s();
+        self.add_forecast(now, &host.names.region, known_s, &mut outcome);
+        Some(outcome)
+    }
+
+    fn answer_delay(&mut self, outcome: &Outcome) -> Option<Duration> {
+        self.send(answer_bytes(outcome))
+    }
+
+    /// The gates of a region share a network without delay.
+    fn peer_delay(&mut self) -> Option<Duration> {
+        Some(Duration::ZERO)
+    }
+}
+
+/// Converts a replay time to the front-ends' clock.
+pub fn time_of(now: Ms) -> Duration {
+    Duration::from_millis(now.into())
+}
+
+/// Converts a time of the front-ends' clock to the replay's, rounded up.
+pub fn ms_of(time: Duration) -> Ms {
+    Ms::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(Ms::MAX)
 }
 
 /// The calendar that the forecast knows: planned capacities, and the hours of classes.
@@ -249,7 +282,7 @@ fn changes(scenario: &Scenario) -> Vec<Change> {
 }
 
 /// Estimated size of an answer in bytes. Most numbers are small: two bytes each, plus one for the tag.
-pub fn answer_bytes(outcome: &Outcome) -> usize {
+fn answer_bytes(outcome: &Outcome) -> usize {
     const NUMBER: usize = 3;
     match outcome {
         Ok(Reply::QueueGrant(granted)) => {

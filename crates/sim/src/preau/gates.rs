@@ -1,85 +1,54 @@
-//! Front-ends that are gates: they copy each other's seats, and serve the users of a killed one.
+//! The users of a killed gate, who go on at the region's other gates.
 
-use client::queue::{ReplayGate, UserState};
+use front_end::gates::Visit;
+use front_end::queue::{ForeignToken, UserState};
+use front_end::tokens::{SeatTerm, Token};
 
-use super::front_end::queue_time;
-use super::{NOWHERE, Preau};
+use super::Preau;
+use super::coordinator::time_of;
 use crate::run::{Run, Stage};
-use crate::users::{Ms, retry_ms};
+use crate::users::retry_ms;
 
-/// Pause between two pulls of a gate, in milliseconds.
-pub const PULL_MS: Ms = 100;
+/// Returns the token of a user.
+pub fn token(user: ForeignToken) -> Token {
+    let max_s = None;
+    Token {
+        issuer: user.issuer,
+        class: user.class,
+        second: user.second,
+        issued_s: user.second,
+        id: user.id,
+        seat: user.start_s.map(|start_s| SeatTerm { start_s, max_s }),
+    }
+}
 
 impl Preau {
-    /// Lets the gates of each region pull from each other. They share a network without delay.
-    pub(super) fn exchange(&mut self, run: &mut Run<'_>) {
-        for region in 0..self.of_region.len() {
-            let gates = self.of_region[region].clone();
-            let running = &mut self.front_ends[gates.clone()];
-            // Overseas mornings make the replay last for many hours, in which most gates are empty.
-            if running
-                .iter()
-                .all(|it| !it.is_running || it.queue.in_use() == 0)
-            {
-                continue;
-            }
-            let running = running.iter_mut();
-            let running = running.filter(|it| it.is_running).map(|it| &mut it.queue);
-            ReplayGate::exchange(queue_time(run.now), &mut Vec::from_iter(running));
-            for gate in gates {
-                if self.front_ends[gate].is_running {
-                    self.handle_events(run, gate);
-                }
-            }
-        }
-    }
-
-    /// Lets each user of a killed gate make a request at another one.
+    /// Lets each user of a killed gate make a request, until a running gate has them.
     pub(super) fn serve_orphans(&mut self, run: &mut Run<'_>) {
-        let now = queue_time(run.now);
-        for (user, token) in self.orphans.clone() {
-            let mut at = self.choose(run, user);
-            if run.stage(user) == Stage::Seated {
-                if !self.front_ends[at].gate().honours(now, token.id) {
-                    self.lose(run, user);
-                }
-            } else {
-                let home = self.front_ends[at].gate().home(token.id);
-                let mut gates = self.of_region[run.region(user)].clone();
-                let is_home = |&gate: &usize| Some(self.front_ends[gate].issuer()) == home;
-                at = gates.find(is_home).unwrap_or(at);
-                if self.front_ends[at].is_running {
-                    self.front_ends[at].queue.claim(now, token);
-                }
-            }
-            self.handle_events(run, at);
-        }
-    }
-
-    /// Ends the sessions of users who have got no new slot before the copy of their seat expired.
-    pub(super) fn check_copies(&mut self, run: &mut Run<'_>) {
-        let now = queue_time(run.now);
-        for user in std::mem::take(&mut self.on_copies) {
-            let (at, id) = (
-                self.front_end_of[user as usize],
-                self.queue_id_of[user as usize],
-            );
-            if at == NOWHERE || run.stage(user) != Stage::Seated {
-                continue;
-            }
-            let gate = &mut self.front_ends[usize::from(at)];
-            if matches!(gate.queue.peek(now, id), UserState::Seated(_)) {
-                continue;
-            }
-            match gate.gate().honours(now, id) {
-                true => self.on_copies.push(user),
-                false => self.lose(run, user),
+        let now = time_of(run.now);
+        let is_lost = |&(&user, _): &(&u32, &Token)| {
+            let at = usize::from(self.front_end_of[user as usize]);
+            self.network.hosts.get(at).is_none_or(|host| {
+                let has_seat = host.gate.queue.is_seated(self.queue_id_of[user as usize]);
+                !host.is_up() || run.stage(user) == Stage::Seated && !has_seat
+            })
+        };
+        let lost = self.orphans.iter().filter(is_lost);
+        for (user, token) in Vec::from_iter(lost.map(|(&user, &token)| (user, token))) {
+            let from = self.choose(run, user);
+            let at = match self.network.hosts[from].gate.is_let_in(now, token.id) {
+                true => from,
+                false => self.network.route(from, &token),
+            };
+            let host = &mut self.network.hosts[at];
+            let shown = host
+                .gate
+                .show(now, &token, host.issuer(), Visit::Poll(None));
+            self.changed(run, at);
+            if run.stage(user) == Stage::Seated && !matches!(shown.state, UserState::Seated(_)) {
+                self.leave(run, user);
+                run.lose(user, retry_ms(run.scenario, &mut self.random));
             }
         }
-    }
-
-    fn lose(&mut self, run: &mut Run<'_>, user: u32) {
-        self.leave(run, user);
-        run.lose(user, retry_ms(run.scenario, &mut self.random));
     }
 }

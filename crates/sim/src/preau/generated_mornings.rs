@@ -102,7 +102,11 @@ fn generated(seed: u64) -> (Scenario, Users) {
 impl Preau {
     /// Notes what a waiting user reads. Before their class opens, they read the hour instead.
     pub(super) fn note_figure(&mut self, run: &Run<'_>, user: u32, at: usize, wait: Option<Wait>) {
-        let (mode, _) = self.front_ends[at].queue.modes().of(run.class(user));
+        let (mode, _) = self.network.hosts[at]
+            .gate
+            .queue
+            .modes()
+            .of(run.class(user));
         if mode == Mode::Open {
             let now_s = Coordinator::cluster_s(run.now);
             self.estimates.reads(user, now_s, wait);

@@ -2,7 +2,6 @@
 
 mod coordinator;
 mod estimates;
-mod front_end;
 mod gates;
 #[cfg(test)]
 mod generated_mornings;
@@ -12,27 +11,24 @@ mod portals;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use client::queue::{Arrival, Event, ForeignToken, NoEntry, User, UserState};
-use quota::ClassPriority;
+use front_end::fake_network::{Host, Names, Network};
+use front_end::gates::Gate;
+use front_end::lease::{self, Keeper};
+use front_end::queue::{self, Arrival, Event, ForeignToken, NoEntry, Queue, User, UserState};
+use front_end::tokens::Token;
 
 use crate::random::{Draw, rng};
 use crate::run::{Run, Stage};
 use crate::scenario::Scenario;
 use crate::users::{Ms, by_population, retry_ms};
-use coordinator::{Coordinator, answer_bytes};
+use coordinator::{Coordinator, POOL, ms_of, time_of};
 use estimates::EstimateMeter;
-use front_end::{FrontEnd, queue_time};
 use portals::Swing;
 
 /// Front-ends start this many milliseconds before their region's morning, or as the replay begins.
 const BEFORE_MS: Ms = 5_000;
 /// Retry delay of a user whose front-end isn't ready yet, in milliseconds.
 const AGAIN_MS: Ms = 1_000;
-/// Reports per interval while arrivals are about to use up the free slots.
-const EAGER: Ms = 4;
-/// A fresh report replaces one that was not answered for this long, in milliseconds. With short leases, that happens after
-/// half their time to live.
-const STALE_MS: u64 = 5_000;
 /// Marks a user without a front-end.
 const NOWHERE: u16 = u16::MAX;
 /// Pages ask for the estimated wait after this many seconds.
@@ -40,12 +36,15 @@ const POLL_S: Ms = 10;
 
 #[derive(Debug)]
 pub struct Preau {
-    coordinator: Coordinator,
-    front_ends: Vec<FrontEnd>,
+    /// The coordinator and the front-ends.
+    network: Network<Coordinator>,
+    /// When the timer for the network's next event fires.
+    network_due: Option<Ms>,
+    /// For each front-end, the users by their index in its queue.
+    users_at: Vec<Vec<u32>>,
     /// The front-ends of each region. Killed ones come last.
     of_region: Vec<Range<usize>>,
     running: Vec<usize>,
-    cut_off: Vec<bool>,
     /// Each user's front-end, and their id in its queue.
     front_end_of: Vec<u16>,
     queue_id_of: Vec<u64>,
@@ -64,55 +63,37 @@ pub struct Preau {
     swings: Vec<Swing>,
     /// Whether the front-ends are gates that act for each other.
     has_gates: bool,
-    /// Users who still belong to a killed gate, with their tokens.
-    orphans: BTreeMap<u32, ForeignToken>,
-    /// Users of a killed gate who are in by a copy while they queue for a new slot.
-    on_copies: Vec<u32>,
+    /// Users who have been at a killed gate, with their tokens.
+    orphans: BTreeMap<u32, Token>,
 }
 
-/// A timer of this policy. It is packed into 32 bits with the front-end and the request's sequence number.
+/// A timer of this policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Tick {
-    /// A front-end sends a report.
-    Report,
-    /// A request reaches the coordinator.
-    Deliver,
-    /// An answer reaches the front-end.
-    Answer,
-    /// The front-end stops waiting for an answer and sends the request again.
-    Timeout,
-    /// A lease expires.
-    LeaseExpires,
-    /// A front-end checks its queue for users to admit.
-    Admit,
+    /// The network has an event.
+    Network,
     /// A second has ended.
     Second,
-    /// The supervisor of a killed front-end says that it has stopped.
-    Remove,
-    /// The gates of each region pull from each other.
-    Pull,
-}
-const NUMBER_BITS: u32 = 14;
-const INDEX_BITS: u32 = 14;
-
-fn packed(tick: Tick, front_end: usize, seq: u64) -> u32 {
-    (tick as u32) << (NUMBER_BITS + INDEX_BITS) | (front_end as u32) << NUMBER_BITS | number_of(seq)
+    /// An operator says that this killed front-end has stopped.
+    Remove(usize),
 }
 
-fn unpacked(of: u32) -> (Tick, usize, u32) {
-    let tick = match of >> (NUMBER_BITS + INDEX_BITS) {
-        0 => Tick::Report,
-        1 => Tick::Deliver,
-        2 => Tick::Answer,
-        3 => Tick::Timeout,
-        4 => Tick::LeaseExpires,
-        5 => Tick::Admit,
-        6 => Tick::Second,
-        7 => Tick::Remove,
-        _ => Tick::Pull,
-    };
-    let front_end = (of >> NUMBER_BITS) as usize & ((1 << INDEX_BITS) - 1);
-    (tick, front_end, of & ((1 << NUMBER_BITS) - 1))
+impl Tick {
+    fn packed(self) -> u32 {
+        match self {
+            Self::Network => 0,
+            Self::Second => 1,
+            Self::Remove(front_end) => 2 + front_end as u32,
+        }
+    }
+
+    fn unpacked(of: u32) -> Self {
+        match of {
+            0 => Self::Network,
+            1 => Self::Second,
+            _ => Self::Remove(of as usize - 2),
+        }
+    }
 }
 
 impl Preau {
@@ -120,40 +101,30 @@ impl Preau {
     pub fn new(scenario: &Scenario, seed: u64, gates: Option<u8>) -> Self {
         let same = |gates: u8| vec![gates.into(); scenario.region.len()];
         let counts = gates.map_or_else(|| counts(scenario), same);
-        let classes = scenario.classes();
-        let priorities: Vec<ClassPriority> = classes.iter().map(|class| class.priority).collect();
+        let timeout = time_of(scenario.front_ends.timeout_ms);
+        let mut network = Network::new(Coordinator::new(scenario, seed), timeout);
         let mut random = rng(seed, Draw::FrontEnd, 0);
-        let mut front_ends = Vec::new();
         let mut of_region = Vec::new();
-        for (at, (region, count)) in scenario.region.iter().zip(counts).enumerate() {
-            let begin = front_ends.len();
+        for (region, count) in scenario.region.iter().zip(counts) {
+            let begin = network.hosts.len();
             for i in 1..=count {
-                let name = format!("{}-{i}", region.name);
-                let phase = random.u32(..scenario.front_ends.report_ms);
-                let seed = random.u64(..);
-                front_ends.push(FrontEnd::new(
-                    name,
-                    at,
-                    &region.name,
-                    phase,
-                    &priorities,
-                    seed,
-                ));
+                let names = Names::new(POOL, &region.name, &format!("{}-{i}", region.name));
+                let mut host = new_host(scenario, names, random.u64(..));
+                if gates.is_some() {
+                    host.gate
+                        .become_gate(format!("http://gate-{}", host.issuer()));
+                }
+                network.hosts.push(host);
             }
-            of_region.push(begin..front_ends.len());
-        }
-        for front_end in front_ends.iter_mut().filter(|_| gates.is_some()) {
-            let address = format!("http://gate-{}", front_end.issuer());
-            front_end.gate().start(address);
+            of_region.push(begin..network.hosts.len());
         }
         Self {
             has_gates: gates.is_some(),
             orphans: BTreeMap::new(),
-            on_copies: Vec::new(),
-            coordinator: Coordinator::new(scenario, seed),
             running: of_region.iter().map(Range::len).collect(),
-            cut_off: vec![false; of_region.len()],
-            front_ends,
+            users_at: vec![Vec::new(); network.hosts.len()],
+            network,
+            network_due: None,
             of_region,
             front_end_of: Vec::new(),
             queue_id_of: Vec::new(),
@@ -166,6 +137,46 @@ impl Preau {
             max_over: 0,
             swings: vec![Swing::default(); scenario.region.len()],
         }
+    }
+
+    fn queue(&mut self, front_end: usize) -> &mut Queue {
+        &mut self.network.hosts[front_end].gate.queue
+    }
+
+    /// Remembers which user has an index in the queue of a front-end.
+    fn register(&mut self, front_end: usize, entry: User, user: u32) {
+        let (users, index) = (&mut self.users_at[front_end], entry.index as usize);
+        if users.len() <= index {
+            users.resize(index + 1, u32::MAX);
+        }
+        users[index] = user;
+        self.front_end_of[user as usize] = front_end as u16;
+        self.queue_id_of[user as usize] = entry.id;
+    }
+
+    /// Handles the network's events up to now.
+    fn advance(&mut self, run: &mut Run<'_>) {
+        while let Some(front_end) = self.network.step(time_of(run.now)) {
+            self.handle_events(run, front_end);
+        }
+    }
+
+    /// Sets a timer for the network's next event.
+    fn arm(&mut self, run: &mut Run<'_>) {
+        let Some(due) = self.network.next_event().map(ms_of) else {
+            return;
+        };
+        if self.network_due.is_none_or(|set| due < set) {
+            self.network_due = Some(due);
+            run.set_timer(due.max(run.now), Tick::Network.packed());
+        }
+    }
+
+    /// Lets a front-end react to what a user has just done.
+    fn changed(&mut self, run: &mut Run<'_>, front_end: usize) {
+        self.handle_events(run, front_end);
+        self.network.wake(front_end, time_of(run.now));
+        self.arm(run);
     }
 
     /// Chooses the front-end that a user arrives at.
@@ -181,111 +192,78 @@ impl Preau {
 
     fn join_queue(&mut self, run: &mut Run<'_>, user: u32) {
         let chosen = self.choose(run, user);
-        let front_end = &mut self.front_ends[chosen];
-        let class = run.class(user);
-        if let Some(second) = front_end.queue.second(queue_time(run.now)) {
+        let (class, now) = (run.class(user), time_of(run.now));
+        if let Some(second) = self.queue(chosen).second(now) {
             run.set_arrival_second(user, Coordinator::second_of(second));
         }
-        match front_end.queue.arrive(queue_time(run.now), class) {
+        match self.queue(chosen).arrive(now, class) {
             Arrival::Seated(entry) => {
-                front_end.register_user(entry.index, user);
-                (
-                    self.front_end_of[user as usize],
-                    self.queue_id_of[user as usize],
-                ) = (chosen as u16, entry.id);
+                self.register(chosen, entry, user);
                 run.seat(user);
             }
             Arrival::Waiting(entry, place) => {
-                front_end.register_user(entry.index, user);
+                self.register(chosen, entry, user);
                 if !run.is_bot(user) {
                     self.estimates.arrives(user, place.wait);
                     #[cfg(test)]
                     self.note_figure(run, user, chosen, place.wait);
                 }
-                (
-                    self.front_end_of[user as usize],
-                    self.queue_id_of[user as usize],
-                ) = (chosen as u16, entry.id);
             }
             Arrival::Refused(why) => {
                 debug_assert_eq!(why, NoEntry::NotReady);
                 self.front_end_of[user as usize] = NOWHERE;
-                run.turn_away(user, AGAIN_MS);
+                return run.turn_away(user, AGAIN_MS);
             }
         }
-        let report_ms = run.scenario.front_ends.report_ms;
-        let front_end = &self.front_ends[chosen];
-        if front_end.pending.is_none()
-            && run.now >= front_end.reported + report_ms / EAGER
-            && front_end.queue.should_report_early()
-        {
-            self.send_next_request(run, chosen);
-        }
+        self.network.wake(chosen, now);
+        self.arm(run);
     }
 
     /// Removes a user from the queue, or ends their session.
     fn leave(&mut self, run: &mut Run<'_>, user: u32) {
-        if let Some(token) = self.orphans.remove(&user) {
-            self.shown.remove(&token.id);
-            self.front_end_of[user as usize] = self.choose(run, user) as u16;
-        }
         let index = std::mem::replace(&mut self.front_end_of[user as usize], NOWHERE);
-        if index == NOWHERE || !self.front_ends[usize::from(index)].is_running {
-            return;
+        let index = match self.orphans.remove(&user) {
+            Some(token) => {
+                self.shown.remove(&token.id);
+                self.network.route(self.choose(run, user), &token)
+            }
+            None => index.into(),
+        };
+        if let Some(host) = self.network.hosts.get_mut(index).filter(|it| it.is_up()) {
+            host.gate
+                .leave(time_of(run.now), self.queue_id_of[user as usize]);
+            self.changed(run, index);
         }
-        let front_end = &mut self.front_ends[usize::from(index)];
-        front_end
-            .queue
-            .leave(queue_time(run.now), self.queue_id_of[user as usize]);
-        self.handle_events(run, index.into());
     }
 
     /// Handles the events of a front-end's queue.
     fn handle_events(&mut self, run: &mut Run<'_>, index: usize) {
-        for event in self.front_ends[index].events() {
+        for event in Vec::from_iter(self.queue(index).events()) {
             match event {
                 Event::Called(called) => self.called(run, index, called),
                 Event::Ended(ended, _) => {
-                    let user = self.front_ends[index].users[ended.index as usize];
+                    let user = self.users_at[index][ended.index as usize];
                     self.front_end_of[user as usize] = NOWHERE;
+                    self.orphans.remove(&user);
                     if run.stage(user) == Stage::Seated {
                         run.lose(user, retry_ms(run.scenario, &mut self.random));
                     }
                 }
-                Event::Adopted(adopted) => {
-                    if let Some(user) = self.shown.remove(&adopted.id) {
-                        self.front_ends[index].register_user(adopted.index, user);
-                        if self.orphans.remove(&user).is_some() {
-                            self.front_end_of[user as usize] = index as u16;
-                            self.on_copies.push(user);
-                        }
-                    }
-                }
+                Event::Adopted(adopted) => match self.shown.get(&adopted.id) {
+                    Some(&user) => self.register(index, adopted, user),
+                    // The user has left since, at a gate that had no copy of the seat.
+                    None => drop(self.queue(index).leave(time_of(run.now), adopted.id)),
+                },
                 Event::Notice(..) | Event::Abandoned(_) | Event::Moved(_) => {}
             }
-        }
-        self.wake(run, index);
-    }
-
-    /// Sets a timer for when the front-end can next admit a user.
-    fn wake(&mut self, run: &mut Run<'_>, index: usize) {
-        let front_end = &mut self.front_ends[index];
-        let Some(due) = front_end.queue.next_call_at(queue_time(run.now)) else {
-            return;
-        };
-        let due = (due.as_nanos().div_ceil(1_000_000) as Ms).max(run.now + 1);
-        if front_end.next_check <= run.now || due < front_end.next_check {
-            front_end.next_check = due;
-            run.set_timer(due, packed(Tick::Admit, index, 0));
         }
     }
 
     fn called(&mut self, run: &mut Run<'_>, index: usize, called: User) {
-        let front_end = &mut self.front_ends[index];
-        let user = front_end.users[called.index as usize];
+        let user = self.users_at[index][called.index as usize];
         if self.has_gates && run.stage(user) == Stage::Seated {
             // The user was in by a copy until now.
-            front_end.queue.poll(queue_time(run.now), called.id);
+            self.queue(index).poll(time_of(run.now), called.id);
             return;
         }
         if run.stage(user) != Stage::Waiting {
@@ -294,7 +272,7 @@ impl Preau {
             return;
         }
         // The waiting page has a request open, so the user learns of it at once.
-        let standing = front_end.queue.poll(queue_time(run.now), called.id);
+        let standing = self.queue(index).poll(time_of(run.now), called.id);
         debug_assert!(matches!(standing, UserState::Seated(_)), "{standing:?}");
         let waited_s = f64::from(run.now - run.since(user)) / 1_000.0;
         self.estimates
@@ -314,8 +292,8 @@ impl Preau {
                 continue;
             }
             if run.stage(user) == Stage::Waiting && front_end != NOWHERE {
-                let queue = &mut self.front_ends[usize::from(front_end)].queue;
-                let state = queue.peek(queue_time(run.now), self.queue_id_of[user as usize]);
+                let id = self.queue_id_of[user as usize];
+                let state = self.queue(front_end.into()).peek(time_of(run.now), id);
                 if let UserState::Waiting(place) = state {
                     self.estimates.polls(user, now_s, place.wait);
                     #[cfg(test)]
@@ -329,95 +307,24 @@ impl Preau {
 
     /// Checks the budget against the slots that the queues themselves count as in use.
     fn check_budget(&mut self, run: &Run<'_>) {
-        let used: u64 = self
-            .front_ends
-            .iter()
-            .filter(|f| f.is_running)
-            .map(|f| f.queue.in_use())
-            .sum();
-        let out = used.max(self.coordinator.held());
+        let running = self.network.hosts.iter().filter(|host| host.is_up());
+        let used: u64 = running.map(|host| host.gate.queue.in_use()).sum();
+        let out = used.max(self.network.links.held());
         self.allowed = run.capacity.max(self.allowed.min(out));
         self.max_over = self.max_over.max(used.saturating_sub(self.allowed));
     }
 
-    /// Sends a front-end's next request.
-    fn send_next_request(&mut self, run: &mut Run<'_>, index: usize) {
-        self.front_ends[index].next_request(run.now);
-        self.handle_events(run, index);
-        self.send(run, index);
-    }
-
-    /// Sends or repeats a front-end's pending request.
-    fn send(&mut self, run: &mut Run<'_>, index: usize) {
-        let front_end = &self.front_ends[index];
-        let Some(pending) = &front_end.pending else {
-            return;
-        };
-        let (seq, bytes) = (pending.seq, pending.call.encoded_len());
-        let comes = self.coordinator.send(run, bytes);
-        if let Some(comes) = comes.filter(|_| !self.cut_off[front_end.region]) {
-            run.set_timer(comes, packed(Tick::Deliver, index, seq));
-        }
-        let timeout = run.now + run.scenario.front_ends.timeout_ms;
-        run.set_timer(timeout, packed(Tick::Timeout, index, seq));
-    }
-
-    /// Delivers a request to the coordinator and sends its answer.
-    fn deliver(&mut self, run: &mut Run<'_>, index: usize, number: u32) {
-        let front_end = &self.front_ends[index];
-        let pending = front_end.pending.as_ref();
-        let Some(pending) = pending.filter(|pending| number_of(pending.seq) == number) else {
-            // A repeated request that has already been answered.
-            return;
-        };
-        if self.cut_off[front_end.region] || run.now < self.coordinator.lost_until {
-            return;
-        }
-        let seq = pending.seq;
-        let command = &pending.call.command;
-        let Some(mut outcome) = self.coordinator.apply(run.now, command.clone()) else {
-            return;
-        };
-        let directory = self.coordinator.directory(command);
-        let (region, known_s) = (
-            &run.scenario.region[front_end.region].name,
-            front_end.queue.forecast_s(),
-        );
-        self.coordinator
-            .add_forecast(run.now, region, known_s, &mut outcome);
-        if let Some(comes) = self.coordinator.send(run, answer_bytes(&outcome)) {
-            self.front_ends[index]
-                .answers
-                .push((seq, outcome, directory));
-            run.set_timer(comes, packed(Tick::Answer, index, seq));
-        }
-    }
-
-    fn report_due(&mut self, run: &mut Run<'_>, index: usize) {
-        let report_ms = run.scenario.front_ends.report_ms;
-        let front_end = &mut self.front_ends[index];
-        if !front_end.is_running {
-            return;
-        }
-        let region_users = &run.users.by_region[front_end.region];
+    /// Ends the front-ends of each region whose morning is over, and whose last user has left.
+    fn end_mornings(&mut self, run: &Run<'_>) {
         let length = (run.scenario.to.seconds - run.scenario.from.seconds) * 1_000;
-        let over = run.now >= region_users.begins + length;
-        if over && front_end.queue.in_use() == 0 && front_end.queue.waiting() == 0 {
-            // The region's morning is over and its last user has left.
-            front_end.is_running = false;
-            return;
-        }
-        front_end.tick(run.now);
-        let stale_ms = STALE_MS.min(run.scenario.front_ends.ttl_ms / 2);
-        let pending = front_end.pending.as_ref();
-        let stale = pending.is_none_or(|pending| u64::from(run.now - pending.sent) >= stale_ms);
-        if front_end.deadline > run.now && front_end.deadline <= run.now + report_ms {
-            run.set_timer(front_end.deadline, packed(Tick::LeaseExpires, index, 0));
-        }
-        run.set_timer(run.now + report_ms, packed(Tick::Report, index, 0));
-        self.handle_events(run, index);
-        if stale {
-            self.send_next_request(run, index);
+        for (front_ends, users) in self.of_region.iter().zip(&run.users.by_region) {
+            let mut hosts = self.network.hosts[front_ends.clone()].iter();
+            let is_empty = |queue: &Queue| queue.in_use() + queue.waiting() == 0;
+            if run.now >= users.begins + length
+                && hosts.all(|host| !host.is_up() || is_empty(&host.gate.queue))
+            {
+                front_ends.clone().for_each(|at| self.network.kill(at));
+            }
         }
     }
 
@@ -428,10 +335,10 @@ impl Preau {
         for _ in 0..count.min(self.running[region] - 1) {
             self.running[region] -= 1;
             let killed = first + self.running[region];
-            let issuer = self.front_ends[killed].issuer();
-            self.front_ends[killed].is_running = false;
+            let issuer = self.network.hosts[killed].issuer();
+            self.network.kill(killed);
             if let Some(freed_ms) = freed_ms {
-                run.set_timer(run.now + freed_ms, packed(Tick::Remove, killed, 0));
+                run.set_timer(run.now + freed_ms, Tick::Remove(killed).packed());
             }
             for user in run.users.by_region[region].users.clone() {
                 if usize::from(self.front_end_of[user as usize]) != killed {
@@ -457,21 +364,32 @@ impl Preau {
                 };
                 self.shown.insert(id, user);
                 if self.has_gates {
-                    self.orphans.insert(user, shown);
+                    self.orphans.insert(user, gates::token(shown));
                     continue;
                 }
                 let chosen = self.choose(run, user);
-                self.front_ends[chosen]
-                    .queue
-                    .claim(queue_time(run.now), shown);
+                self.queue(chosen).claim(time_of(run.now), shown);
                 self.front_end_of[user as usize] = chosen as u16;
             }
         }
     }
 }
 
-fn number_of(seq: u64) -> u32 {
-    seq as u32 & ((1 << NUMBER_BITS) - 1)
+/// Returns a front-end that has yet to start.
+fn new_host(scenario: &Scenario, names: Names, seed: u64) -> Host {
+    // The replay itself reports users who leave silently. Polls from each user every few seconds
+    // would be most of its events.
+    let settings = queue::Settings {
+        poll_timeout_s: None,
+        ..queue::Settings::default()
+    };
+    let mut queue = Queue::new(settings, seed);
+    queue.set_classes(scenario.classes().iter().map(|class| class.priority));
+    let settings = lease::Settings {
+        spare: settings.spare,
+        renew_every: Some(time_of(scenario.front_ends.report_ms)),
+    };
+    Host::new(names, Gate::new(queue), Keeper::new(settings, 1))
 }
 
 /// Number of front-ends in each region: in proportion to its population, at least two.

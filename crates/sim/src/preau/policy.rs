@@ -1,9 +1,11 @@
 //! Passes the events of a run on to the front-ends and the coordinator.
 
+use quota::{Command, RemoveHolder};
+
+use super::coordinator::time_of;
 use super::estimates::EstimateMeter;
-use super::front_end::queue_time;
-use super::gates::PULL_MS;
-use super::{BEFORE_MS, NOWHERE, POLL_S, Preau, Tick, number_of, packed, unpacked};
+use super::{BEFORE_MS, NOWHERE, POLL_S, Preau, Tick};
+use crate::random::{Draw, rng};
 use crate::run::{Policy, PolicyResults, Run, Stage};
 use crate::scenario::Fault;
 use crate::users::Ms;
@@ -13,18 +15,17 @@ impl Policy for Preau {
         self.front_end_of = vec![NOWHERE; run.users.len()];
         self.queue_id_of = vec![0; run.users.len()];
         self.estimates = EstimateMeter::new(run.users.len());
-        for index in 0..self.front_ends.len() {
-            let front_end = &mut self.front_ends[index];
-            front_end.is_running = true;
-            let begins = run.users.by_region[front_end.region]
-                .begins
-                .saturating_sub(BEFORE_MS);
-            run.set_timer(begins + front_end.phase, packed(Tick::Report, index, 0));
+        // Front-ends don't all report at once.
+        let mut phases = rng(run.seed, Draw::Network, 1);
+        for (front_ends, users) in self.of_region.iter().zip(&run.users.by_region) {
+            for at in front_ends.clone() {
+                let phase = phases.u32(..run.scenario.front_ends.report_ms);
+                let begins = users.begins.saturating_sub(BEFORE_MS);
+                self.network.start(at, time_of(begins + phase));
+            }
         }
-        run.set_timer(1_000, packed(Tick::Second, 0, 0));
-        if self.has_gates {
-            run.set_timer(PULL_MS, packed(Tick::Pull, 0, 0));
-        }
+        self.arm(run);
+        run.set_timer(1_000, Tick::Second.packed());
     }
 
     fn arrive(&mut self, run: &mut Run<'_>, user: u32) {
@@ -65,81 +66,58 @@ impl Policy for Preau {
     }
 
     fn tick(&mut self, run: &mut Run<'_>, of: u32) {
-        let (tick, index, number) = unpacked(of);
-        match tick {
-            Tick::Report => self.report_due(run, index),
-            Tick::Deliver => self.deliver(run, index, number),
-            Tick::Answer => {
-                let front_end = &mut self.front_ends[index];
-                if !front_end.is_running || self.cut_off[front_end.region] {
-                    return;
-                }
-                let again = front_end.handle_answer(run.now, |seq| number_of(seq) == number);
-                self.handle_events(run, index);
-                if again {
-                    self.send_next_request(run, index);
-                }
+        match Tick::unpacked(of) {
+            Tick::Network if self.network_due.is_some_and(|due| due <= run.now) => {
+                self.network_due = None;
+                self.advance(run);
             }
-            Tick::Timeout => {
-                let front_end = &self.front_ends[index];
-                let pending = front_end.pending.as_ref();
-                if front_end.is_running
-                    && pending.is_some_and(|pending| number_of(pending.seq) == number)
-                {
-                    self.send(run, index);
-                }
-            }
-            Tick::LeaseExpires => {
-                let front_end = &mut self.front_ends[index];
-                if front_end.is_running && front_end.deadline <= run.now {
-                    front_end.queue.lease_expired(queue_time(run.now), true);
-                    self.handle_events(run, index);
-                }
-            }
-            Tick::Admit => {
-                if self.front_ends[index].is_running {
-                    self.front_ends[index].queue.tick(queue_time(run.now));
-                    self.handle_events(run, index);
-                }
-            }
-            Tick::Remove => {
-                let removal = self.front_ends[index].removal();
-                let outcome = self.coordinator.apply(run.now, removal);
-                debug_assert!(matches!(outcome, Some(Ok(_))), "{outcome:?}");
-            }
-            Tick::Pull => {
-                self.exchange(run);
-                run.set_timer(run.now + PULL_MS, packed(Tick::Pull, 0, 0));
+            Tick::Network => {}
+            Tick::Remove(front_end) => {
+                let holder = self.network.hosts[front_end].names.holder.clone();
+                let removal = Command::RemoveHolder(RemoveHolder {
+                    request_id: format!("{holder}-stopped"),
+                    holder,
+                    pool: None,
+                    is_stopped: true,
+                });
+                // Its lease may have ended already.
+                self.network.links.apply(run.now, removal);
             }
             Tick::Second => {
+                self.advance(run);
                 self.check_budget(run);
                 if (run.now / 1_000).is_multiple_of(POLL_S) {
                     self.poll_estimates(run);
                     self.serve_orphans(run);
-                    self.check_copies(run);
+                    self.end_mornings(run);
                 }
                 self.watch_portals(run);
-                run.set_timer(run.now + 1_000, packed(Tick::Second, 0, 0));
+                run.set_timer(run.now + 1_000, Tick::Second.packed());
             }
         }
+        self.arm(run);
     }
 
     fn fault(&mut self, run: &mut Run<'_>, fault: &Fault, begins: bool) {
         let of = |name: &String| run.scenario.region.iter().position(|r| r.name == *name);
         match fault {
             Fault::LeaderLost { for_s, .. } if begins => {
-                self.coordinator.lost_until = run.now + (for_s * 1_000.0) as Ms;
+                self.network.links.lost_until = run.now + (for_s * 1_000.0) as Ms;
             }
             Fault::LeaderLost { .. } | Fault::PortalSlows { .. } => {}
             Fault::RegionCutOff { region, .. } => {
                 if let Some(region) = of(region) {
-                    self.cut_off[region] = begins;
+                    for host in &mut self.network.hosts[self.of_region[region].clone()] {
+                        host.reaches_cluster = !begins;
+                    }
                 }
             }
-            Fault::Capacity { capacity, .. } => self.coordinator.set_capacity(run.now, *capacity),
+            Fault::Capacity { capacity, .. } => self.network.links.set_capacity(run.now, *capacity),
             Fault::ClassClosed { class, region, .. } => {
                 let region = region.as_deref();
-                self.coordinator.close_class(run.now, class, region, begins);
+                self.network
+                    .links
+                    .close_class(run.now, class, region, begins);
             }
             Fault::FrontEndsKilled {
                 region,
@@ -156,13 +134,13 @@ impl Policy for Preau {
     }
 
     fn handed_out(&self) -> u64 {
-        self.coordinator.held()
+        self.network.links.held()
     }
 
     fn end(&mut self, run: &Run<'_>) -> PolicyResults {
         PolicyResults {
-            messages: self.coordinator.messages,
-            bytes: self.coordinator.bytes,
+            messages: self.network.links.messages,
+            bytes: self.network.links.bytes,
             max_over_budget: self.max_over,
             portals: self.portal_figures(run),
             estimates: self.estimates.results(),

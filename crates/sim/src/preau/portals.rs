@@ -37,8 +37,8 @@ impl Preau {
         };
         for (region, front_ends) in self.of_region.iter().enumerate() {
             let running =
-                &mut self.front_ends[front_ends.start..front_ends.start + self.running[region]];
-            let slow_ms = running[0].queue.slow_after().as_millis() as f64;
+                &mut self.network.hosts[front_ends.start..front_ends.start + self.running[region]];
+            let slow_ms = running[0].gate.queue.slow_after().as_millis() as f64;
             let sessions = run.meter.used[region];
             let seen = portals.second(region, sessions, slow_ms, run.now);
             if !watched {
@@ -48,13 +48,13 @@ impl Preau {
             // Users are spread evenly over the front-ends.
             let part = |of: u32, i: u32| of / count + u32::from(i < of % count);
             for (i, front_end) in (0..).zip(running) {
-                front_end.queue.count_portal_answers(PortalAnswers {
+                front_end.gate.queue.count_portal_answers(PortalAnswers {
                     answers: part(seen.answers, i),
                     slow: part(seen.slow, i).min(part(seen.answers, i)),
                 });
             }
         }
-        for (name, limit) in self.coordinator.portal_limits() {
+        for (name, limit) in self.network.links.portal_limits() {
             let region = run
                 .scenario
                 .region

@@ -25,13 +25,13 @@ pub enum Finder {
 }
 
 // With these packages, dependencies have the features of `cargo test --workspace` and are reused.
-const CLIENT: &str = "-p client -p features -p bench --lib";
+const FRONT_END: &str = "-p front_end -p features -p bench --lib";
 const NODE: &str = "--workspace --test nodes";
 const QUOTA: &str = "--workspace --test rules";
 
 /// The simulation's front-ends are no gates. The gates have a simulation of their own.
 const GATES: Finder = Finder::Test {
-    program: CLIENT,
+    program: FRONT_END,
     name: "region_tests::gates::random::budget_holds_whatever_happens_to_gates",
     text: "\nover budget",
 };
@@ -74,7 +74,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     (
         "forget-drift",
         Finder::Test {
-            program: CLIENT,
+            program: FRONT_END,
             name: "lease::keeper::tests::\
                    slots_are_usable_for_the_time_to_live_less_the_clock_drift",
             text: "left: 10s\n right: 9.9s",
@@ -83,7 +83,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     (
         "deadline-from-answer",
         Finder::Test {
-            program: CLIENT,
+            program: FRONT_END,
             name: "lease::keeper::tests::the_deadline_counts_from_the_first_attempt",
             text: "left: 1\n right: 0",
         },
@@ -109,7 +109,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     (
         "use-given-back",
         Finder::Test {
-            program: CLIENT,
+            program: FRONT_END,
             name: "region_tests::cut_off::a_cut_off_front_end_uses_no_slot_that_it_has_given_back",
             text: "11 of 10 in use",
         },
@@ -120,7 +120,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     (
         "inherit-unchecked",
         Finder::Test {
-            program: CLIENT,
+            program: FRONT_END,
             name: "region_tests::gates::stories::\
                    heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach",
             text: "\nover budget",

@@ -1,0 +1,108 @@
+//! Converts a keeper's requests and their outcomes, as the client and a node do together.
+
+use quota::{Command, Operation, Outcome, Refusal, Renew, RenewGate, Reply, Return, State, Take};
+
+use crate::lease::{Answer, Refused, Request};
+
+/// Names that identify a holder.
+#[derive(Debug, Clone)]
+pub struct Names {
+    /// The pool.
+    pub pool: String,
+    /// The region.
+    pub region: String,
+    /// The holder.
+    pub holder: String,
+}
+
+impl Names {
+    /// Copies the names.
+    pub fn new(pool: &str, region: &str, holder: &str) -> Self {
+        let [pool, region, holder] = [pool, region, holder].map(str::to_owned);
+        Self {
+            pool,
+            region,
+            holder,
+        }
+    }
+
+    /// Returns the operation that a node proposes for a request.
+    pub fn operation(&self, request: Request) -> Operation {
+        let command = match request {
+            Request::Take {
+                epoch,
+                seq,
+                wanted,
+                kept,
+            } => Command::Take(Take {
+                pool: self.pool.as_str().into(),
+                region: self.region.as_str().into(),
+                holder: self.holder.as_str().into(),
+                epoch,
+                seq,
+                wanted,
+                kept,
+            }),
+            Request::Renew {
+                lease,
+                seq,
+                kept,
+                wanted,
+                queue,
+                gate,
+            } => {
+                let queue = queue.map(|queue| *queue);
+                let renew = Renew {
+                    lease,
+                    seq,
+                    kept,
+                    wanted,
+                    queue,
+                };
+                match gate {
+                    Some(gate) => Command::RenewGate(Box::new(RenewGate { renew, gate: *gate })),
+                    None => Command::Renew(renew),
+                }
+            }
+            Request::Return { lease, seq } => Command::Return(Return { lease, seq }),
+        };
+        command.into()
+    }
+}
+
+/// Returns what a keeper learns of an operation that a state has just carried out.
+///
+/// # Errors
+/// If the state has refused it.
+pub fn outcome_of(
+    state: &State,
+    operation: &Operation,
+    outcome: Outcome,
+) -> Result<Answer, Refused> {
+    match outcome.map_err(|refusal| refused(&refusal))? {
+        Reply::Grant(grant) => Ok(Answer::Grant(grant)),
+        Reply::QueueGrant(granted) => Ok(match operation {
+            Operation::Command(Command::Renew(_)) => Answer::QueueGrant(granted),
+            _ => {
+                let directory = state.directory(granted.grant.lease);
+                Answer::GateGrant(granted, directory)
+            }
+        }),
+        Reply::Returned(_) => Ok(Answer::Returned),
+        _ => Err(Refused::Other),
+    }
+}
+
+fn refused(refusal: &Refusal) -> Refused {
+    match *refusal {
+        Refusal::LeaseEnded { .. } => Refused::Ended,
+        Refusal::NoSuchLease { .. } => Refused::Unknown,
+        Refusal::LeaseClosing { .. } => Refused::Closing,
+        Refusal::StaleEpoch { current, .. } => Refused::StaleEpoch {
+            current: Some(current),
+        },
+        Refusal::StaleSeq { .. } => Refused::StaleSeq,
+        Refusal::Invalid { .. } => Refused::Invalid,
+        _ => Refused::Other,
+    }
+}

@@ -1,0 +1,143 @@
+//! Carries pulls and questions between gates.
+
+use std::time::Duration;
+
+use super::{Event, Links, Network};
+use crate::gates::{Changes, PULL_TIMEOUT, Pull, Route, Target, pause_after};
+use crate::tokens::Token;
+
+/// A pull on its way.
+#[derive(Debug)]
+pub struct Pending {
+    /// The sender's host and process.
+    from: (usize, u32),
+    to: u32,
+    pull: Pull,
+    /// When it was sent, in real time.
+    sent: Duration,
+}
+
+/// The next thing that happens at a pull's sender.
+#[derive(Debug)]
+pub enum PullEvent {
+    /// The pause before the next pull from this gate is over.
+    Due(u32),
+    /// The sender gets the answer, or gives up.
+    Ends(Box<(Pending, Option<Changes>)>),
+}
+
+impl<L: Links> Network<L> {
+    /// Returns the host with an issuer, if it answers a call now.
+    pub fn reach(&self, from: usize, issuer: u32) -> Option<usize> {
+        let to = self.hosts.iter().position(|it| it.issuer == issuer)?;
+        (self.hosts[to].answers() && !self.cuts.contains(&(from, to))).then_some(to)
+    }
+
+    /// Returns the host that answers a user who shows a token at a gate. Questions take no time.
+    pub fn route(&mut self, from: usize, token: &Token) -> usize {
+        let target = self.search(from, token);
+        let Some(to) = target.gate.and_then(|gate| self.reach(from, gate)) else {
+            return from;
+        };
+        let onward = (!target.is_final).then(|| self.search(to, token).gate);
+        let onward = onward.flatten().and_then(|gate| self.reach(to, gate));
+        onward.unwrap_or(to)
+    }
+
+    fn search(&mut self, at: usize, token: &Token) -> Target {
+        let (now, host) = (self.clock(at), &mut self.hosts[at]);
+        let mut route = host.gate.route(now, token, host.issuer);
+        loop {
+            let search = match route {
+                Route::Found(target) => return target,
+                Route::Ask(search) => search,
+            };
+            let gate = &self.hosts[at].gate;
+            let agrees = |to: usize| self.hosts[to].gate.agrees(self.clock(to), search.query);
+            let peers = gate.peers().filter(|(_, peer)| peer.is_reachable());
+            let mut peers = peers.map(|(issuer, _)| issuer);
+            let agreed = peers.find(|&issuer| self.reach(at, issuer).is_some_and(agrees));
+            route = gate.search_on(search, agreed);
+        }
+    }
+
+    /// Begins to pull from the gates that are new in a host's directory.
+    pub(super) fn begin_pulls(&mut self, at: usize) {
+        let host = &mut self.hosts[at];
+        let peers = host.gate.peers().map(|(issuer, _)| issuer);
+        for issuer in Vec::from_iter(peers.filter(|&issuer| host.pulled.insert(issuer))) {
+            self.schedule(self.now, at, Event::Pull(PullEvent::Due(issuer)));
+        }
+    }
+
+    pub(super) fn move_pull(&mut self, at: usize, event: PullEvent) {
+        let (now, host) = (self.clock(at), &mut self.hosts[at]);
+        match event {
+            PullEvent::Due(to) => {
+                let is_listed = host.gate.peers().any(|(issuer, _)| issuer == to);
+                let Some(pull) = host.gate.pull(now, to).filter(|_| is_listed) else {
+                    host.pulled.remove(&to);
+                    return;
+                };
+                let (from, sent) = ((at, host.process), self.now);
+                self.send_pull(Pending {
+                    from,
+                    to,
+                    pull,
+                    sent,
+                });
+            }
+            PullEvent::Ends(ended) => {
+                let (pending, changes) = *ended;
+                let times = (host.clock(pending.sent), now);
+                host.gate
+                    .pulled(times, pending.to, &pending.pull, changes.as_ref());
+                let next = self.now + pause_after(changes.as_ref());
+                self.schedule(next, at, Event::Pull(PullEvent::Due(pending.to)));
+            }
+        }
+    }
+
+    /// Lets a host answer a pull, if it still can. Returns whether it has.
+    pub(super) fn answer_pull(&mut self, at: usize, pending: Pending) -> bool {
+        if self.reach(pending.from.0, pending.to) != Some(at) {
+            self.end_pull(None, pending, None);
+            return false;
+        }
+        let now = self.clock(at);
+        let changes = self.hosts[at].gate.answer_pull(now, &pending.pull);
+        let comes = self.links.peer_delay().map(|delay| self.now + delay);
+        self.end_pull(comes, pending, changes);
+        self.wake(at, self.now);
+        true
+    }
+
+    fn send_pull(&mut self, pending: Pending) {
+        let is_there = |host: &super::Host| host.is_up() && host.issuer == pending.to;
+        let Some(to) = self.hosts.iter().position(is_there) else {
+            // The machine refuses the connection.
+            return self.end_pull(Some(self.now), pending, None);
+        };
+        match self.links.peer_delay() {
+            Some(delay) => self.schedule(self.now + delay, to, Event::Pulled(pending.into())),
+            None => self.end_pull(None, pending, None),
+        }
+    }
+
+    /// Lets the sender have an answer at a time, unless it has given up by then.
+    fn end_pull(&mut self, at: Option<Duration>, pending: Pending, changes: Option<Changes>) {
+        let (until, (host, process)) = (pending.sent + PULL_TIMEOUT, pending.from);
+        let (at, changes) = match at.filter(|&at| at < until) {
+            Some(at) => (at, changes),
+            None => (until, None),
+        };
+        self.insert(
+            at,
+            (
+                host,
+                process,
+                Event::Pull(PullEvent::Ends((pending, changes).into())),
+            ),
+        );
+    }
+}

@@ -1,0 +1,84 @@
+//! Messages between two gates, several times a second. Gates of different releases meet, so unknown
+//! fields are ignored and missing ones have defaults.
+
+use serde::{Deserialize, Serialize};
+
+/// Most seats or ids in one list of a message. The queue is locked while it handles them.
+pub const MAX_ROWS: usize = 4_096;
+
+/// Asks a gate for the changes of its seats, and tells it about its users.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Pull {
+    /// The sender.
+    pub(super) from: u32,
+    /// The last changes that the sender's copy contains.
+    pub(super) applied: Option<Version>,
+    /// Issuers whose seats the sender honours.
+    pub(super) honours: Vec<u32>,
+    /// Seated users who made a request.
+    pub(super) active: Vec<u64>,
+    /// Seated users who logged out while their gate was out of reach.
+    pub(super) left: Vec<u64>,
+    /// Users in `left` whose seat is the recipient's.
+    pub(super) ended: Vec<u64>,
+    /// Users whom the sender took over while the recipient was out of reach.
+    pub(super) taken: Vec<u64>,
+    /// After a restart: asks for the sender's own seats, from this id on.
+    pub(super) own_from: Option<u64>,
+}
+
+/// Identifies one answer of a gate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Version {
+    /// Random number of the process.
+    pub run: u64,
+    /// Number of the answer, from 1.
+    pub number: u64,
+}
+
+/// The answer to a [`Pull`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Changes {
+    pub(super) version: Version,
+    /// Whether the copy starts empty again.
+    pub(super) resets: bool,
+    /// How long the whole copy is valid from the sending of the pull, in milliseconds.
+    pub(super) valid_ms: u64,
+    pub(super) seats: Vec<Row>,
+    pub(super) ended: Vec<u64>,
+    /// Whether the copy has every seat now.
+    pub(super) is_complete: bool,
+    /// Issuers that have stopped, and whose seats the recipient must honour no longer.
+    pub(super) revoked: Vec<u32>,
+    /// Whether the gate is about to stop.
+    pub(super) is_retiring: bool,
+    /// The gate's queue, about once a second.
+    pub(super) waiting: Option<Vec<Curve>>,
+    /// The recipient's own seats, if it asked for them.
+    pub(super) own: Vec<Row>,
+}
+
+impl Changes {
+    /// Whether the next pull should follow at once, because a slot or a user waits for it.
+    pub fn is_urgent(&self) -> bool {
+        !self.ended.is_empty() || !self.own.is_empty() || self.seats.len() >= MAX_ROWS
+    }
+}
+
+/// A seat. Seconds are those of cluster time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Row {
+    pub id: u64,
+    pub class: u8,
+    /// The user's arrival second.
+    pub second: u32,
+    pub start_s: u32,
+    pub ends_s: Option<u32>,
+    /// Time until the session ends at the earliest if the user stays idle, in milliseconds.
+    pub valid_ms: Option<u32>,
+}
+
+/// For some arrival seconds of a class: how many of the waiting users arrived before each.
+pub type Curve = Vec<(u32, u64)>;

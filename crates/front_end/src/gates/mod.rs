@@ -1,0 +1,276 @@
+//! Several gates in a region, each of which serves any user. This module has no I/O.
+//!
+//! A user belongs to one gate, their *issuer*, and has a slot of its lease. Every other gate pulls
+//! a copy of the issuer's seats, and honours them without a call. Three rules keep the budget:
+//!
+//! 1. A copy expires no later than the issuer's lease, and a seat in it no later than its session.
+//! 2. The issuer reuses a slot only when no copy has its seat any more (`queue::readers`).
+//! 3. If the issuer stops, its slots go to an heir, which reuses none of them while a copy of the
+//!    old seats may be valid. A gate that restarts is its own heir (`takeover`).
+
+mod copies;
+mod exchange;
+mod keyed_users;
+mod messages;
+mod peers;
+mod requests;
+mod search;
+mod stopping;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quota::limits::DRIFT_PPM;
+use quota::{Directory, GateReport, Grant, LeaseId, ListedGate};
+use serde::{Deserialize, Serialize};
+
+use crate::queue::{Queue, ms};
+use copies::Copies;
+use peers::{Peer, Unlisted};
+use stopping::Stopping;
+
+pub use exchange::{PULL_TIMEOUT, pause_after};
+pub use messages::{Changes, Pull};
+pub use requests::{Shown, Visit};
+pub use search::{Owner, Query, Route, Search, Target};
+pub use stopping::StopStep;
+
+/// A front-end's queue, and its view of the other gates of its region. Until it
+/// [becomes a gate](Gate::become_gate), it knows of none.
+#[derive(Debug)]
+pub struct Gate {
+    /// The users of this gate.
+    pub queue: Queue,
+    /// Address at which other gates reach this one.
+    address: Option<String>,
+    issuer: u32,
+    /// Random number of this process.
+    run: u64,
+    /// Answers to readers so far.
+    answers: u64,
+    /// The last directory, and the lease whose renewal it answered.
+    known: Option<(LeaseId, Directory)>,
+    /// Time of that renewal.
+    listed_at: Duration,
+    drift_ppm: u32,
+    peers: BTreeMap<u32, Peer>,
+    unlisted: Unlisted,
+    copies: Copies,
+    /// Slots that may carry seats in other gates' copies, and until when.
+    cover: (u64, Duration),
+    stopping: Option<Stopping>,
+    is_retiring: bool,
+    is_gone: bool,
+    /// Whether the next report should go out early.
+    is_urgent: bool,
+}
+
+/// The part of [`Gate`] that the next process takes over.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SavedGates {
+    known: Option<(LeaseId, Directory)>,
+    readers: Vec<u32>,
+    drift_ppm: u32,
+}
+
+impl Gate {
+    /// Wraps a queue.
+    pub fn new(queue: Queue) -> Self {
+        Self {
+            queue,
+            address: None,
+            issuer: 0,
+            run: 0,
+            answers: 0,
+            known: None,
+            listed_at: Duration::ZERO,
+            drift_ppm: 0,
+            peers: BTreeMap::new(),
+            unlisted: Unlisted::default(),
+            copies: Copies::default(),
+            cover: (0, Duration::ZERO),
+            stopping: None,
+            is_retiring: false,
+            is_gone: false,
+            is_urgent: false,
+        }
+    }
+
+    /// Slots that count as in use without a user.
+    pub fn held(&self) -> u64 {
+        self.queue.readers.held()
+    }
+
+    /// Whether the slot of an ended session is held back.
+    pub fn holds(&self, id: u64) -> bool {
+        self.queue.readers.holds(id)
+    }
+
+    /// Whether the gate passes its users on, because it stops.
+    pub fn is_retiring(&self) -> bool {
+        self.is_retiring
+    }
+
+    /// Whether the gate has stopped acting for other gates.
+    pub fn is_gone(&self) -> bool {
+        self.is_gone
+    }
+
+    /// Whether the next report should go out early.
+    pub fn should_report_early(&self) -> bool {
+        self.queue.should_report_early() || self.is_urgent || self.awaits_return()
+    }
+
+    /// Whether a node has answered a renewal from this time or later. If not, one goes out early.
+    pub fn confirm_since(&mut self, since: Duration) -> bool {
+        self.is_urgent |= self.listed_at < since;
+        self.listed_at >= since
+    }
+
+    /// Whether a gate that retires has yet to return its lease. This one may be its heir.
+    pub fn awaits_return(&self) -> bool {
+        let mut peers = self.peers.values();
+        peers.any(|peer| peer.is_retiring && !peer.has_stopped && !peer.is_silent)
+    }
+
+    /// Returns the gates that are running.
+    pub fn peers(&self) -> impl Iterator<Item = (u32, &Peer)> {
+        let running = self.peers.iter().filter(|(_, peer)| !peer.has_stopped);
+        running.map(|(&issuer, peer)| (issuer, peer))
+    }
+
+    /// Returns what the next renewal adds, if the front-end is a gate.
+    pub fn report(&self) -> Option<GateReport> {
+        let inherit = self.known.iter().flat_map(|(own, all)| left_to(*own, all));
+        let mut readers: Vec<u32> = self.queue.readers.all.keys().copied().collect();
+        // The cluster notices only after seconds that a gate has stopped.
+        let rank = |peer: &Peer| (!peer.is_serving(), peer.slots);
+        readers.sort_by_key(|issuer| self.peers.get(issuer).map_or((true, u64::MAX), rank));
+        Some(GateReport {
+            address: self.address.clone()?,
+            readers,
+            inherit: inherit.map(|gate| gate.lease).collect(),
+        })
+    }
+
+    /// Returns the part that the next process takes over.
+    pub fn saved(&self) -> SavedGates {
+        SavedGates {
+            known: self.known.clone(),
+            readers: self.queue.readers.all.keys().copied().collect(),
+            drift_ppm: self.drift_ppm,
+        }
+    }
+
+    /// Sets the slots that may carry shared seats, and the time before which all of them count.
+    pub fn set_cover(&mut self, slots: u64, until: Duration) {
+        self.cover = (slots, until);
+    }
+
+    /// Brings the peers up to date, and returns the issuers that have stopped since `before`.
+    fn list(&mut self, now: Duration, own: LeaseId, directory: Directory) -> Vec<u32> {
+        let entry = directory.gates.iter().find(|gate| gate.lease == own);
+        self.issuer = entry.map_or(self.issuer, |gate| gate.issuer);
+        for (issuer, reader) in &mut self.queue.readers.all {
+            reader.is_registered = entry.is_some_and(|gate| gate.readers.contains(issuer));
+        }
+        let mut before = std::mem::take(&mut self.peers);
+        let mut stopped: Vec<u32> = before.keys().copied().collect();
+        // Of two leases of one gate, the newer one counts.
+        for gate in directory.gates.iter().rev() {
+            if gate.issuer == self.issuer || self.peers.contains_key(&gate.issuer) {
+                continue;
+            }
+            let mut peer = before.remove(&gate.issuer).unwrap_or(Peer {
+                listed: now,
+                ..Peer::default()
+            });
+            peer.address.clone_from(&gate.address);
+            peer.slots = gate.slots;
+            (peer.is_silent, peer.has_stopped) = (gate.is_silent, gate.heir.is_some());
+            if peer.is_silent && !peer.is_reachable() {
+                peer.waiting.clear();
+            }
+            self.peers.insert(gate.issuer, peer);
+        }
+        stopped.retain(|issuer| self.peers.get(issuer).is_none_or(|peer| peer.has_stopped));
+        self.queue.claims.is_among_gates = !directory.has_others;
+        // A cluster that has lost its data doesn't list gates that are still running.
+        let last = self.known.replace((own, directory));
+        if last.is_none_or(|(lease, _)| lease != own) {
+            stopped.clear();
+        }
+        stopped
+    }
+
+    /// Shortens a time so that it has passed on any clock before it has on this gate's.
+    fn less_drift(&self, time_ms: u64) -> u64 {
+        let drift_ms = time_ms
+            .saturating_mul(self.drift_ppm.into())
+            .div_ceil(1_000_000);
+        time_ms.saturating_sub(drift_ms)
+    }
+}
+
+/// Returns the leases of stopped gates whose heir this lease is.
+fn left_to(own: LeaseId, directory: &Directory) -> impl Iterator<Item = &ListedGate> {
+    let gates = directory.gates.iter();
+    gates.filter(move |gate| gate.heir == Some(own))
+}
+
+/// Adds the slots that were left to a lease to its grant. The cluster keeps them for as long.
+pub fn add_inherited(grant: &mut Grant, directory: &Directory) {
+    for gate in left_to(grant.lease, directory) {
+        grant.slots = grant.slots.saturating_add(gate.slots);
+        grant.target = grant.target.saturating_add(gate.slots);
+    }
+}
+
+impl Gate {
+    /// Makes this front-end a gate, which other gates reach at an address.
+    pub fn become_gate(&mut self, address: String) {
+        (self.address, self.run) = (Some(address), self.queue.random.u64(1..));
+    }
+
+    /// Takes the directory of an answer, before its grant. `None` if the cluster has none.
+    pub fn listed(&mut self, now: Duration, grant: &Grant, directory: Option<Directory>) {
+        (
+            self.queue.readers.now,
+            self.queue.claims.is_among_gates,
+            self.is_urgent,
+        ) = (now, false, false);
+        let Some(directory) = directory else {
+            return;
+        };
+        (self.listed_at, self.drift_ppm) = (
+            self.queue.reports.sent,
+            grant.drift_ppm.min(*DRIFT_PPM.end()),
+        );
+        let taken = self.report().unwrap_or_default().inherit;
+        let new = left_to(grant.lease, &directory).filter(|gate| !taken.contains(&gate.lease));
+        let new: Vec<ListedGate> = new.cloned().collect();
+        let mut stopped = self.list(now, grant.lease, directory);
+        let unlisted = self.queue.readers.all.iter().filter(|(issuer, reader)| {
+            !self.peers.contains_key(issuer) && reader.expires_ms <= ms(now)
+        });
+        stopped.extend(unlisted.map(|(&issuer, _)| issuer));
+        for issuer in stopped {
+            self.unlisted.since(issuer, Duration::ZERO);
+            let free = self.queue.readers.remove(now, issuer);
+            self.queue.slots.seats.release_many(free);
+        }
+        for gate in &new {
+            self.inherit(now, gate);
+        }
+        let (copies, peers) = (&mut self.copies.0, &self.peers);
+        copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);
+    }
+
+    /// Stops acting for other gates, and lets the copies of this one's seats stay as they are.
+    pub fn leave_region(&mut self) {
+        self.is_gone = self.address.is_some();
+        self.copies = Copies::default();
+    }
+}

@@ -1,0 +1,104 @@
+//! Answers a user who shows a token, whichever front-end has issued it.
+
+use std::time::Duration;
+
+use quota::KEPT_BY_CLAIMER;
+
+use super::Gate;
+use crate::queue::slab::State;
+use crate::queue::{ForeignToken, UserState};
+use crate::tokens::Token;
+
+/// The kind of a user's request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Visit {
+    /// The user is there, and has this class now if it is known.
+    Poll(Option<u8>),
+    /// A page polls while its user is away.
+    Peek,
+}
+
+/// The answer to a user, and the content of their next token.
+#[derive(Debug, Clone, Copy)]
+pub struct Shown {
+    /// The user's state.
+    pub state: UserState,
+    /// The front-end that has the user.
+    pub issuer: u32,
+    /// The user's class and arrival second, if they have a place or a session.
+    pub arrival: Option<(u8, u32)>,
+}
+
+impl Gate {
+    /// Answers a user who shows a verified token. `own` is this front-end's issuer.
+    pub fn show(&mut self, now: Duration, token: &Token, own: u32, visit: Visit) -> Shown {
+        let id = token.id;
+        if let Some((user, session)) = self.honour(now, id, visit != Visit::Peek) {
+            return Shown {
+                state: UserState::Seated(session),
+                issuer: user.issuer,
+                arrival: Some((user.class, user.second)),
+            };
+        }
+        self.queue.rejoin(now, token);
+        let is_own = token.issuer == own && !self.gave_up(id);
+        let state = if is_own && self.queue.may_be_resumed(id, token.issued_s) {
+            self.claim(now, foreign(token, KEPT_BY_CLAIMER))
+        } else if !is_own && self.queue.arrival(id).is_none() {
+            self.claim(now, foreign(token, token.issuer))
+        } else if let Visit::Poll(class) = visit {
+            if let Some(class) = class {
+                self.queue.set_class(now, id, class);
+            }
+            self.queue.poll(now, id)
+        } else {
+            self.queue.peek(now, id)
+        };
+        self.describe(id, own, state)
+    }
+
+    /// Completes the queue's answer to a user: their place is one in the whole region's queue.
+    pub fn describe(&self, id: u64, own: u32, mut state: UserState) -> Shown {
+        let user = self.queue.users.find(id).map(|at| &self.queue.users[at]);
+        if let (UserState::Waiting(place), Some(user)) = (&mut state, user)
+            && user.state != State::Called
+        {
+            let elsewhere = self.ahead(user.class, user.second);
+            place.ahead = place.ahead.saturating_add(elsewhere);
+        }
+        Shown {
+            state,
+            issuer: own,
+            arrival: user.map(|user| (user.class, user.second)),
+        }
+    }
+
+    /// Like [`Queue::claim`](crate::queue::Queue::claim). Among gates, it needs no cluster.
+    pub fn claim(&mut self, now: Duration, token: ForeignToken) -> UserState {
+        let is_new = self.queue.users.find(token.id).is_none() && self.queue.second(now).is_some();
+        let state = is_new.then(|| self.claim_as_gate(now, token)).flatten();
+        state.unwrap_or_else(|| self.queue.claim(now, token))
+    }
+
+    /// Ends a session or a place, here or at another gate. Returns whether there was one.
+    pub fn leave(&mut self, now: Duration, id: u64) -> bool {
+        let was_elsewhere = self.leave_copies(now, id);
+        self.queue.leave(now, id) || was_elsewhere
+    }
+
+    /// Whether another front-end may have taken over this user lately.
+    pub(super) fn gave_up(&self, id: u64) -> bool {
+        self.queue.gave_up(id) || self.is_retiring && self.queue.users.find(id).is_none()
+    }
+}
+
+/// Converts a token for the queue, which claims it from `issuer`.
+fn foreign(token: &Token, issuer: u32) -> ForeignToken {
+    ForeignToken {
+        id: token.id,
+        issuer,
+        class: token.class,
+        second: token.second,
+        start_s: token.seat.map(|seat| seat.start_s),
+    }
+}

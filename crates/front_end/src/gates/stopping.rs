@@ -1,0 +1,99 @@
+//! The steps by which a gate stops: it hands its users and slots over, or keeps its lease.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Gate;
+use crate::queue::ForeignToken;
+use crate::queue::slab::State;
+
+/// Longest time for the decision to hand over, and for the handing over itself.
+const STEP_WITHIN: Duration = Duration::from_secs(5);
+/// The other gates stop sending new users here with their next pull.
+const NOTICED_WITHIN: Duration = Duration::from_millis(200);
+
+/// The next step of a gate that stops.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StopStep {
+    /// Go on serving, and ask again in a moment.
+    Wait,
+    /// Pass these waiting users to these gates, and ask again.
+    PassOn(BTreeMap<u32, Vec<ForeignToken>>),
+    /// Finish the requests in progress, and return the lease.
+    Return,
+    /// Finish the requests in progress, and leave the lease in its file for the next process.
+    KeepLease,
+}
+
+/// The progress of a stop.
+#[derive(Debug, Clone, Copy)]
+pub struct Stopping {
+    /// When the current step began.
+    since: Duration,
+}
+
+impl Gate {
+    /// Returns the next step of a stop, which the first call begins. `is_connected` says that the
+    /// cluster answered the last request.
+    pub fn stop(&mut self, now: Duration, has_lease_file: bool, is_connected: bool) -> StopStep {
+        let Stopping { since } = *self.stopping.get_or_insert(Stopping { since: now });
+        let is_late = now >= since + STEP_WITHIN;
+        if self.is_retiring {
+            let is_done = now >= since + NOTICED_WITHIN && self.is_copied();
+            return match is_done || is_late {
+                true => StopStep::Return,
+                false => StopStep::Wait,
+            };
+        }
+        // Only the cluster can move slots, and a lease that may have moved can't be resumed. The
+        // lease's status notices an outage only after seconds.
+        let is_alone = self.peers().next().is_none();
+        let may_move = !has_lease_file || !is_alone && self.confirm_since(since);
+        if (self.is_inheriting() || !may_move && !is_alone) && is_connected && !is_late {
+            return StopStep::Wait;
+        }
+        if !may_move || !self.has_heir() {
+            return match has_lease_file {
+                true => StopStep::KeepLease,
+                false => StopStep::Return,
+            };
+        }
+        self.stopping = Some(Stopping { since: now });
+        let mut by_gate = BTreeMap::<_, Vec<_>>::new();
+        for user in self.retire() {
+            if let Some(home) = self.home(user.id) {
+                by_gate.entry(home).or_default().push(user);
+            }
+        }
+        StopStep::PassOn(by_gate)
+    }
+
+    /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
+    pub fn is_inheriting(&self) -> bool {
+        self.awaits_return() || self.report().is_some_and(|it| !it.inherit.is_empty())
+    }
+
+    /// Whether a gate that answers can inherit this one's sessions.
+    pub fn has_heir(&self) -> bool {
+        self.readers().next().is_some()
+    }
+
+    /// Whether the gates that answer have all seats of this one.
+    pub fn is_copied(&self) -> bool {
+        self.readers().all(|has_all| has_all)
+    }
+
+    /// Stops taking users, and gives up those without a session. Returns them for other gates.
+    pub fn retire(&mut self) -> Vec<ForeignToken> {
+        self.is_retiring = true;
+        self.queue.stop();
+        let users = self.queue.users.indices().map(|at| self.queue.users[at]);
+        let waiting = users.filter(|user| user.state != State::Seated && !user.is_loan);
+        let waiting = waiting.map(|user| ForeignToken::of(&user, self.issuer));
+        let waiting: Vec<_> = waiting.collect();
+        for user in &waiting {
+            self.queue.hand_over(user.id);
+        }
+        waiting
+    }
+}

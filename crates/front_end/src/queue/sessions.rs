@@ -1,0 +1,267 @@
+//! Starts and ends sessions by the pool's session rules.
+
+use std::time::Duration;
+
+use quota::QueueGrant;
+
+use super::slab::{Entry, NONE, State};
+use super::{EndReason, Event, Queue};
+
+/// No answer of the same cluster makes its time advance by this much at once.
+const JUMP: Duration = Duration::from_secs(10);
+
+/// Least time before an idle end at which users are warned, in seconds.
+const IDLE_WARNING_S: u32 = 60;
+
+impl Queue {
+    /// Seats a user who has a slot. If the session began at another front-end, it continues.
+    pub(super) fn start_session(&mut self, at: u32, now_s: u32) {
+        let entry = &mut self.users[at];
+        entry.state = State::Seated;
+        if entry.start == NONE {
+            entry.start = now_s;
+            if !entry.is_loan {
+                self.reports.tally.count_admitted(entry.class);
+            }
+        }
+        let start = entry.start;
+        if self.readers.unhold(entry.id) {
+            self.slots.seats.release();
+        }
+        self.users.add_session(at, start);
+        if start < self.limits.noticed_until {
+            self.apply_when_waiting(at, now_s);
+        }
+        self.set_session_deadline(at);
+    }
+
+    /// Handles a user whose deadline has come: ends the session, drops a user who no longer polls, or sets the next
+    /// deadline.
+    pub(super) fn check_deadline(&mut self, at: u32, now_s: u32) {
+        let entry = self.users[at];
+        if entry.state == State::Seated {
+            let why = if entry.ends <= now_s {
+                EndReason::Waiting
+            } else if self.limits.ends(&self.users[at]) <= now_s {
+                EndReason::Limit
+            } else if self.limits.idle_end(&self.users[at]) <= now_s {
+                EndReason::Idle
+            } else {
+                return self.set_session_deadline(at);
+            };
+            self.timed_out.note_session(&entry, now_s);
+            return self.end(at, why);
+        }
+        let timeout_s = self.settings.poll_timeout_s.unwrap_or(NONE);
+        let is_there = entry.seen.saturating_add(timeout_s) > now_s;
+        if entry.state == State::Called {
+            // The page polls, but its user is away. They get one more chance, because they are first in line again.
+            if is_there && !entry.has_missed {
+                self.users[at].has_missed = true;
+                self.slots.seats.release();
+                return self.enqueue(at, entry.seen);
+            }
+        } else if is_there {
+            return self.set_poll_deadline(at, entry.seen);
+        }
+        if !is_there {
+            self.timed_out.note_ticket(&entry, now_s);
+        }
+        let user = self.users.user(at);
+        self.count_leaving(at);
+        self.remove(at);
+        self.events.push(Event::Abandoned(user));
+    }
+
+    /// Takes over the session rules of a grant. They apply to open sessions too.
+    pub(super) fn set_session_rules(&mut self, grant: &QueueGrant) {
+        if self.limits.others_wait && !grant.others_wait {
+            self.limits.noticed_until = 0;
+        }
+        self.limits.others_wait = grant.others_wait;
+        if self.limits.rules == grant.session {
+            return;
+        }
+        self.limits.rules = grant.session;
+        self.limits.noticed_until = 0;
+        let seated: Vec<u32> = self.users.sessions_within(..).collect();
+        for at in seated {
+            self.set_session_deadline(at);
+        }
+    }
+
+    /// While others wait, gives notice to each user whose session is about to reach the shorter limit.
+    pub(super) fn give_notice(&mut self, now_s: u32) {
+        let Some(limit) = self
+            .limits
+            .rules
+            .when_waiting_s
+            .filter(|_| self.limits.others_wait)
+        else {
+            return;
+        };
+        let Some(last) = now_s
+            .saturating_add(self.limits.rules.warning_s)
+            .checked_sub(limit)
+        else {
+            return;
+        };
+        if last < self.limits.noticed_until {
+            return;
+        }
+        let due: Vec<u32> = self
+            .users
+            .sessions_within(self.limits.noticed_until..=last)
+            .collect();
+        for at in due {
+            self.apply_when_waiting(at, now_s);
+        }
+        self.limits.noticed_until = last.saturating_add(1);
+    }
+
+    /// Applies the shorter limit to the newest sessions, until it applies to `sessions` of them.
+    pub(super) fn shorten(&mut self, now_s: u32, sessions: u64) {
+        if self.limits.rules.when_waiting_s.is_none() || self.limits.shortened >= sessions {
+            return;
+        }
+        let most = usize::try_from(sessions).unwrap_or(usize::MAX);
+        let newest: Vec<u32> = self.users.newest_sessions().take(most).collect();
+        for at in newest {
+            if !self.users[at].shortened {
+                self.users[at].shortened = true;
+                self.limits.shortened += 1;
+                self.apply_when_waiting(at, now_s);
+            }
+        }
+    }
+
+    pub(super) fn forget_shortened(&mut self, at: u32) {
+        let entry = &self.users[at];
+        if entry.shortened {
+            self.limits.shortened -= 1;
+        }
+    }
+
+    /// Learns cluster time from an answer. If the cluster has lost its data, its next time can be far ahead of the last one.
+    /// Users have not been idle for that long, and their sessions have not lasted longer.
+    pub(super) fn learn_time(&mut self, now: Duration, cluster_ms: u64) {
+        let before = self.clock.time(now);
+        self.clock.learn(self.reports.sent, now, cluster_ms);
+        let after = self.clock.time(now).unwrap_or_default();
+        let ahead = before.map_or(Duration::ZERO, |before| after.saturating_sub(before));
+        if ahead < JUMP {
+            return;
+        }
+        let ahead_s = u32::try_from(ahead.as_secs()).unwrap_or(u32::MAX);
+        let later = |second: u32| match second {
+            NONE => NONE,
+            second => second.saturating_add(ahead_s).min(NONE - 1),
+        };
+        for at in self.users.indices().collect::<Vec<_>>() {
+            let Entry {
+                due, start, state, ..
+            } = self.users[at];
+            if state == State::Seated {
+                self.users.remove_session(at, start);
+            }
+            let user = &mut self.users[at];
+            (user.seen, user.start, user.ends) = (later(user.seen), later(start), later(user.ends));
+            if state == State::Seated {
+                self.users.add_session(at, later(start));
+            }
+            self.users.set_deadline(at, later(due));
+        }
+        self.limits.noticed_until = later(self.limits.noticed_until);
+    }
+
+    /// Ends this many sessions that no lease covers: first those of called users who have not entered yet, then the
+    /// newest.
+    pub fn end_newest(&mut self, sessions: u64) {
+        let most = usize::try_from(sessions).unwrap_or(usize::MAX);
+        if most == 0 {
+            return;
+        }
+        let called = self
+            .users
+            .indices()
+            .filter(|&at| self.users[at].state == State::Called);
+        let newest: Vec<u32> = called
+            .chain(self.users.newest_sessions())
+            .take(most)
+            .collect();
+        for at in newest {
+            self.end(at, EndReason::Uncovered);
+        }
+    }
+
+    /// Makes a session end at `when_waiting_s`, but not before `min_s` and not without notice. An end that the user has
+    /// already been told does not change.
+    fn apply_when_waiting(&mut self, at: u32, now_s: u32) {
+        let Some(limit) = self.limits.rules.when_waiting_s else {
+            return;
+        };
+        let entry = &mut self.users[at];
+        let ends = entry
+            .start
+            .saturating_add(limit.max(self.limits.rules.min_s))
+            .max(now_s.saturating_add(self.limits.rules.warning_s));
+        if entry.ends != NONE
+            || ends
+                >= entry
+                    .start
+                    .saturating_add(self.limits.rules.max_s.unwrap_or(NONE))
+        {
+            return;
+        }
+        entry.ends = ends;
+        self.set_session_deadline(at);
+        self.events.push(Event::Notice(self.users.user(at), ends));
+    }
+
+    fn end(&mut self, at: u32, why: EndReason) {
+        let user = self.users.user(at);
+        self.count_leaving(at);
+        self.remove(at);
+        self.events.push(Event::Ended(user, why));
+    }
+
+    /// Returns the seconds until a session ends if its user stays idle, and whether to warn them.
+    #[doc(hidden)]
+    pub fn idle_left(&self, now: Duration, id: u64) -> Option<(u32, bool)> {
+        let at = self.users.find(id).filter(|_| self.is_seated(id))?;
+        let warning_s = self.limits.rules.warning_s.max(IDLE_WARNING_S);
+        let warning_s = warning_s.min(self.limits.rules.idle_s? / 2);
+        let left_s = self
+            .limits
+            .idle_end(&self.users[at])
+            .saturating_sub(self.clock.second(now)?);
+        Some((left_s, left_s <= warning_s))
+    }
+
+    /// Whether a user is in.
+    #[doc(hidden)]
+    pub fn is_seated(&self, id: u64) -> bool {
+        self.users
+            .find(id)
+            .is_some_and(|at| self.users[at].state == State::Seated)
+    }
+
+    fn set_session_deadline(&mut self, at: u32) {
+        self.users
+            .set_deadline(at, self.limits.session_end(&self.users[at]));
+        self.readers.note_change(self.users[at].id);
+    }
+
+    /// Lets other gates know of a seated user's request, a few times within the idle limit.
+    pub(super) fn share_activity(&mut self, at: u32, now_s: u32) {
+        let user = &self.users[at];
+        if let Some(idle_s) = self.limits.rules.idle_s
+            && user.state == State::Seated
+        {
+            let step_s = (idle_s / 8).clamp(1, 60);
+            if user.seen / step_s != now_s / step_s {
+                self.readers.note_change(user.id);
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Predicts how long a user waits, and measures how good the predictions are.
+
+use std::sync::Arc;
+
+use quota::{RegionForecast, Wait};
+
+use super::arrival_rate::ArrivalRate;
+use super::slab::{BySecond, Entry};
+use super::{Place, Queue};
+
+/// A forecast doesn't know of the arrivals of its last seconds: their reports are on their way.
+const UNREPORTED_S: u32 = 1;
+/// The first figure that a user reads counts as their prediction if it comes this soon, in seconds.
+const ON_ARRIVAL_S: u32 = 15;
+
+/// The knowledge from which a queue predicts waits.
+#[derive(Debug, Default)]
+pub struct Waits {
+    /// When the region's waiting users can expect to enter.
+    pub forecast: Arc<RegionForecast>,
+    /// Second in which the users ahead of each second were last counted.
+    counted_s: Option<u32>,
+    pub accuracy: Accuracy,
+    pub arrivals: ArrivalRate,
+}
+
+impl Waits {
+    fn expected_wait(&self, user: &Entry, waiting: &BySecond<0>, now_s: u32) -> Option<Wait> {
+        let Entry { class, second, .. } = *user;
+        // A forecast from before a surge would promise its users the wait of a quiet moment.
+        let unknown_s = self.forecast.made_s.saturating_sub(UNREPORTED_S);
+        if second >= unknown_s && self.arrivals.surged_s() >= Some(unknown_s) {
+            return None;
+        }
+        let before = |second| waiting.ahead(second);
+        self.forecast.wait_in_queue(class, second, now_s, &before)
+    }
+}
+
+impl Queue {
+    /// Returns a user's place in the queue.
+    pub(super) fn place(&mut self, at: u32, now_s: u32) -> Place {
+        let Entry { class, second, .. } = self.users[at];
+        let class = usize::from(class);
+        if self.waits.counted_s.replace(now_s) != Some(now_s) {
+            self.users.waiting.iter_mut().for_each(BySecond::count);
+        }
+        let waiting = &self.users.waiting[class];
+        let ahead = waiting.ahead(second);
+        let wait = self.waits.expected_wait(&self.users[at], waiting, now_s);
+        if let Some(waited_s @ ..=ON_ARRIVAL_S) = now_s.checked_sub(second) {
+            self.users[at].set_prediction(waited_s, wait);
+        }
+        Place {
+            class: self.users[at].class,
+            ahead,
+            wait,
+            enter_within_s: None,
+        }
+    }
+
+    /// The second of cluster time in which the known forecast was made, 0 for none.
+    pub fn forecast_s(&self) -> u32 {
+        self.waits.forecast.made_s
+    }
+}
+
+/// Accuracy of the waits predicted on arrival, or within seconds of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Accuracy {
+    /// Users who got a prediction and have been called since.
+    pub predicted: u64,
+    /// How many of them waited no longer than the predicted median.
+    pub within_p50: u64,
+    /// How many of them waited no longer than the predicted 90th percentile.
+    pub within_p90: u64,
+    /// Users by the ratio of their wait to the predicted median, in steps of a quarter: below 0.25, below 0.5 and so
+    /// on. The last one counts ratios of 4 and more.
+    pub quarters: [u64; 17],
+}
+
+impl Accuracy {
+    /// Counts a user who is called now.
+    pub(super) fn count(&mut self, entry: &Entry, now_s: u32) {
+        let [p50, p90] = entry.predicted_s.map(u32::from);
+        if p50 == 0 {
+            return;
+        }
+        let waited = now_s.saturating_sub(entry.second);
+        self.predicted += 1;
+        self.within_p50 += u64::from(waited <= p50);
+        self.within_p90 += u64::from(waited <= p90);
+        let quarter = u64::from(waited) * 4 / u64::from(p50);
+        self.quarters[usize::try_from(quarter).unwrap_or(16).min(16)] += 1;
+    }
+}

@@ -1,0 +1,82 @@
+//! The cluster of the simulation of gates, and the luck of its messages.
+
+use std::time::Duration;
+
+use quota::{Change, LogEntry, Outcome, Proposal, Refusal, Rules, SetPool, State};
+
+use crate::fake_network::{Host, Links};
+use crate::queue::ms;
+use crate::region_tests::{budget, configure};
+
+pub struct Cluster {
+    pub state: State,
+    pub capacity: u64,
+    /// Messages are late, and lost, each with a probability of 1 / `trouble`; 0 for never.
+    pub trouble: u32,
+}
+
+impl Cluster {
+    pub fn new(capacity: u64, ttl_ms: u64, rules: Rules) -> Self {
+        let mut this = Self {
+            state: State::newest(),
+            capacity,
+            trouble: 0,
+        };
+        this.configure(Duration::ZERO, budget(capacity, rules));
+        this.set_lease(Duration::ZERO, ttl_ms, None);
+        this
+    }
+
+    pub fn set_lease(&mut self, now: Duration, ttl_ms: u64, drift_ppm: Option<u32>) {
+        let pool = SetPool {
+            name: "ent".into(),
+            capacity: self.capacity,
+            ttl_ms: Some(ttl_ms),
+            drift_ppm,
+        };
+        self.configure(now, vec![Change::SetPool(pool)]);
+    }
+
+    pub fn configure(&mut self, now: Duration, changes: Vec<Change>) {
+        let command = configure(&fastrand::u64(..).to_string(), changes);
+        self.apply(now, command.into()).unwrap();
+    }
+
+    pub fn apply(&mut self, now: Duration, proposal: Proposal) -> Outcome {
+        let entry = LogEntry::new(ms(now), vec![proposal]);
+        self.state.apply_entry(&entry).remove(0)
+    }
+
+    fn delay(&self) -> Option<Duration> {
+        let is_unlucky = || self.trouble > 0 && fastrand::u32(..self.trouble) == 0;
+        let most_ms = if is_unlucky() { 600 } else { 3 };
+        (!is_unlucky()).then(|| Duration::from_millis(fastrand::u64(1..most_ms)))
+    }
+}
+
+impl Links for Cluster {
+    fn state(&self) -> &State {
+        &self.state
+    }
+
+    fn request_delay(&mut self, _: &Proposal) -> Option<Duration> {
+        self.delay()
+    }
+
+    fn carry_out(&mut self, now: Duration, _: &Host, proposal: &Proposal) -> Option<Outcome> {
+        let outcome = self.apply(now, proposal.clone());
+        assert!(
+            !matches!(outcome, Err(Refusal::Invalid { .. })),
+            "{outcome:?}"
+        );
+        Some(outcome)
+    }
+
+    fn answer_delay(&mut self, _: &Outcome) -> Option<Duration> {
+        self.delay()
+    }
+
+    fn peer_delay(&mut self) -> Option<Duration> {
+        self.delay()
+    }
+}

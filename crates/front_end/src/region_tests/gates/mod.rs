@@ -1,0 +1,232 @@
+//! The simulation of gates: real queues, keepers and rules on the fake network, with clocks that
+//! drift and messages that come late or never.
+//!
+//! After every step, the distinct users whom any gate would let through must fit into the pool.
+
+mod cluster;
+mod random;
+mod stories;
+
+use std::time::Duration;
+
+use quota::{Command, RemoveHolder, Rules};
+
+use super::FrontEnd;
+use crate::fake_network::{Host, Names, Network};
+use crate::gates::{Gate, Shown, Visit};
+use crate::lease::Keeper;
+use crate::queue::{self, Arrival, Queue, UserState};
+use crate::tokens::{SeatTerm, Token};
+use cluster::Cluster;
+
+const STEP_MS: u64 = 100;
+
+struct Gates {
+    net: Network<Cluster>,
+    /// The token of every user who has ever come, including users who have left.
+    tokens: Vec<Token>,
+    faults: Vec<String>,
+}
+
+impl Gates {
+    fn new(capacity: u64, ttl_ms: u64, rules: Rules) -> Self {
+        let cluster = Cluster::new(capacity, ttl_ms, rules);
+        let mut this = Self {
+            net: Network::new(cluster, Duration::from_millis(700)),
+            tokens: Vec::new(),
+            faults: Vec::new(),
+        };
+        for _ in 0..3 {
+            this.add();
+            this.run(300);
+        }
+        this.run(4_000);
+        this
+    }
+
+    fn new_process(&self, at: usize) -> (Gate, Keeper) {
+        let settings = queue::Settings {
+            spare: 2,
+            poll_timeout_s: Some(30),
+        };
+        let mut gate = Gate::new(Queue::new(settings, fastrand::u64(..)));
+        gate.become_gate(format!("http://gate-{at}"));
+        (gate, Keeper::new(FrontEnd::SETTINGS, self.now_ms() + 1))
+    }
+
+    fn add(&mut self) {
+        let at = self.net.hosts.len();
+        let (gate, keeper) = self.new_process(at);
+        let mut host = Host::new(
+            Names::new("ent", "normandie", &format!("gate-{at}")),
+            gate,
+            keeper,
+        );
+        (host.fast_ppm, host.has_file) = ([0, 9_000, 4_000][at % 3], true);
+        self.net.hosts.push(host);
+        self.net.start(at, self.net.now());
+    }
+
+    /// Starts another process for a gate, with its lease file.
+    fn restart(&mut self, at: usize) {
+        let (gate, keeper) = self.new_process(at);
+        self.net.restart(at, gate, keeper);
+    }
+
+    /// Tells the cluster that a killed gate has stopped for good.
+    fn declare_stopped(&mut self, at: usize) {
+        self.net.hosts[at].lose_file();
+        let remove = Command::RemoveHolder(RemoveHolder {
+            request_id: format!("remove-{at}-{}", self.now_ms()),
+            holder: self.net.hosts[at].names.holder.clone(),
+            pool: None,
+            is_stopped: true,
+        });
+        // Its lease may have expired.
+        let _ = self.net.links.apply(self.net.now(), remove.into());
+    }
+
+    fn now_ms(&self) -> u64 {
+        queue::ms(self.net.now())
+    }
+
+    fn serving(&self) -> Vec<usize> {
+        let all = 0..self.net.hosts.len();
+        all.filter(|&at| self.net.hosts[at].answers()).collect()
+    }
+
+    fn run(&mut self, ms: u64) {
+        for _ in 0..ms / STEP_MS {
+            let until = self.net.now() + Duration::from_millis(STEP_MS);
+            while let Some(at) = self.net.step(until) {
+                self.net.hosts[at].gate.queue.events().for_each(drop);
+            }
+            let users = self.let_in() as u64;
+            assert!(
+                users <= self.net.links.capacity,
+                "over budget: {}",
+                self.describe()
+            );
+        }
+    }
+
+    fn describe(&self) -> String {
+        let mut lines = self.faults.clone();
+        lines.push(format!("{} ms:", self.now_ms()));
+        for (at, host) in self.net.hosts.iter().enumerate().filter(|it| it.1.is_up()) {
+            let (now, gate) = (self.net.clock(at), &host.gate);
+            let users = (0..self.tokens.len()).filter(|&it| gate.is_let_in(now, self.id(it)));
+            let (own, others): (Vec<_>, Vec<_>) =
+                users.partition(|&it| gate.queue.is_seated(self.id(it)));
+            let (slots, held) = (gate.queue.saved().slots, gate.held());
+            lines.push(format!(
+                "gate {at}: {slots} slots, {held} held, {own:?}, copies {others:?}"
+            ));
+        }
+        lines.join("\n")
+    }
+
+    /// Counts the users whom some gate would let through now, a frozen one if it woke up.
+    fn let_in(&mut self) -> usize {
+        let now = self.net.now();
+        let mut hosts = Vec::from_iter(self.net.hosts.iter_mut().filter(|it| it.is_up()));
+        for host in &mut hosts {
+            let now = host.clock(now);
+            host.gate.queue.check();
+            host.gate.queue.expire_lease(now);
+        }
+        let is_in = |id| hosts.iter().any(|it| it.gate.is_let_in(it.clock(now), id));
+        self.tokens.iter().filter(|token| is_in(token.id)).count()
+    }
+
+    /// Lets a new user arrive at a gate.
+    fn arrive(&mut self, at: usize) {
+        let (now, host) = (self.net.clock(at), &mut self.net.hosts[at]);
+        let (Arrival::Seated(user) | Arrival::Waiting(user, _)) = host.gate.queue.arrive(now, 0)
+        else {
+            return;
+        };
+        let state = host.gate.queue.peek(now, user.id);
+        let shown = host.gate.describe(user.id, host.issuer(), state);
+        self.tokens.extend(self.token(at, user.id, shown));
+        self.net.wake(at, self.net.now());
+    }
+
+    /// Returns the token that comes with an answer.
+    fn token(&self, at: usize, id: u64, shown: Shown) -> Option<Token> {
+        let seat = match shown.state {
+            UserState::Seated(session) => Some(session.start_s),
+            UserState::Waiting(_) => None,
+            UserState::Checking | UserState::Gone => return None,
+        };
+        let (class, second) = shown.arrival?;
+        Some(Token {
+            issuer: shown.issuer,
+            class,
+            second,
+            issued_s: self.net.hosts[at].gate.queue.second(self.net.clock(at))?,
+            id,
+            seat: seat.map(|start_s| SeatTerm {
+                start_s,
+                max_s: None,
+            }),
+        })
+    }
+
+    /// Lets a user make a request at a gate, and returns their state.
+    fn request(&mut self, from: usize, user: usize) -> UserState {
+        let token = self.tokens[user];
+        let at = match self.net.hosts[from]
+            .gate
+            .is_let_in(self.net.clock(from), token.id)
+        {
+            true => from,
+            false => self.net.route(from, &token),
+        };
+        let (now, host) = (self.net.clock(at), &mut self.net.hosts[at]);
+        let shown = host
+            .gate
+            .show(now, &token, host.issuer(), Visit::Poll(None));
+        self.tokens[user] = self.token(at, token.id, shown).unwrap_or(token);
+        self.net.wake(at, self.net.now());
+        shown.state
+    }
+
+    fn id(&self, user: usize) -> u64 {
+        self.tokens[user].id
+    }
+
+    fn is_in(&mut self, at: usize, user: usize) -> bool {
+        matches!(self.request(at, user), UserState::Seated(_))
+    }
+
+    /// Logs a user out. They keep a copy of their token.
+    fn leave(&mut self, from: usize, user: usize) {
+        let token = self.tokens[user];
+        let at = self.net.route(from, &token);
+        let now = self.net.clock(at);
+        self.net.hosts[at].gate.leave(now, token.id);
+    }
+
+    /// Lets some users make a request every second, at each gate in turn. Returns how many were in
+    /// each time.
+    fn visit(&mut self, users: std::ops::Range<usize>, seconds: usize) -> Vec<usize> {
+        let second = |second| {
+            self.run(1_000);
+            let gates = self.serving();
+            let is_in = |&user: &usize| self.is_in(gates[(user + second) % gates.len()], user);
+            users.clone().filter(is_in).count()
+        };
+        (0..seconds).map(second).collect()
+    }
+
+    /// Sets whether a gate and the others can call each other.
+    fn set_cut(&mut self, at: usize, is_cut: bool) {
+        for pair in (0..self.net.hosts.len()).flat_map(|to| [(at, to), (to, at)]) {
+            match is_cut {
+                true => self.net.cuts.insert(pair),
+                false => self.net.cuts.remove(&pair),
+            };
+        }
+    }
+}
