@@ -1,5 +1,5 @@
-//! Sends 12 million users through one queue in an hour of simulated time. `cargo bench -p front_end` prints the nanoseconds
-//! that each operation takes.
+//! Sends 12 million users through one queue in an hour of simulated time.
+//! `cargo bench -p front_end` prints the nanoseconds that each operation takes.
 #![allow(missing_docs)]
 
 use std::collections::VecDeque;

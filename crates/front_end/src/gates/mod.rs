@@ -236,18 +236,13 @@ impl Gate {
 
     /// Takes the directory of an answer, before its grant. `None` if the cluster has none.
     pub fn listed(&mut self, now: Duration, grant: &Grant, directory: Option<Directory>) {
-        (
-            self.queue.readers.now,
-            self.queue.claims.is_among_gates,
-            self.is_urgent,
-        ) = (now, false, false);
+        (self.queue.readers.now, self.is_urgent) = (now, false);
+        self.queue.claims.is_among_gates = false;
         let Some(directory) = directory else {
             return;
         };
-        (self.listed_at, self.drift_ppm) = (
-            self.queue.reports.sent,
-            grant.drift_ppm.min(*DRIFT_PPM.end()),
-        );
+        self.listed_at = self.queue.reports.sent;
+        self.drift_ppm = grant.drift_ppm.min(*DRIFT_PPM.end());
         let taken = self.report().unwrap_or_default().inherit;
         let new = left_to(grant.lease, &directory).filter(|gate| !taken.contains(&gate.lease));
         let new: Vec<ListedGate> = new.cloned().collect();

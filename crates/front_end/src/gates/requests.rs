@@ -12,7 +12,7 @@ use crate::tokens::Token;
 /// The kind of a user's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visit {
-    /// The user is there, and has this class now if it is known.
+    /// The user is there, and moves to this class if there is one.
     Poll(Option<u8>),
     /// A page polls while its user is away.
     Peek,

@@ -246,7 +246,7 @@ impl Gate {
         }
     }
 
-    /// Goes on as the gate that an earlier process was. Call this after [`Queue::resume`](crate::queue::Queue::resume).
+    /// Goes on as the gate that an earlier process was. Call this after the queue has resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates) {
         let Some((lease, directory)) = saved.known else {
             return;

@@ -330,7 +330,7 @@ impl RegionQueue {
     }
 
     /// Takes back the turns of seconds in which users have yet to arrive, because a front-end is
-    /// behind the others. Those users would enter at once, and in no order.
+    /// behind the others. Its arrivals would enter at once, and in no order.
     pub fn take_back_future_turns(&mut self, now: ClusterTime) {
         let complete_s = self.complete_before_s().unwrap_or(u32::MAX);
         let limit_s = complete_s.max(now.second().saturating_add(1));
