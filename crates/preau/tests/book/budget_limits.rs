@@ -81,6 +81,7 @@ pub fn table_of_limits() -> String {
         "Time between the entries of two arrival seconds, in ms" STEP_MS;
         "Longest time between the first and the last entry of one decision, in ms" SPREAD_MS;
         "How long a region must have all the slots it asks for before users walk in again, in ms" CALM_MS;
+        "Arrival seconds among which a closed region or class draws lots" LOTTERY_S;
         "Name of a pool, region, holder, class or calendar entry, in bytes" MAX_NAME_BYTES;
         "Name of a time zone, in bytes" MAX_ZONE_BYTES;
         "Reason for a mode, in bytes" MAX_REASON_BYTES;
