@@ -109,13 +109,6 @@ impl Host {
         self.file = None;
     }
 
-    /// Lets the lease in the file count as expired, as after a restart of the machine.
-    pub fn reboot(&mut self) {
-        if let Some(file) = &mut self.file {
-            file.lease = None;
-        }
-    }
-
     pub(super) fn save(&mut self, now: Duration) {
         let (seq, lease) = self.keeper.saved();
         self.file = (self.has_file && !self.gate.is_gone()).then(|| LeaseFile {

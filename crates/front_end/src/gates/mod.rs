@@ -108,11 +108,6 @@ impl Gate {
         self.queue.readers.holds(id)
     }
 
-    /// Whether the gate passes its users on, because it stops.
-    pub fn is_retiring(&self) -> bool {
-        self.is_retiring
-    }
-
     /// Whether the gate has stopped acting for other gates.
     pub fn is_gone(&self) -> bool {
         self.is_gone
