@@ -94,9 +94,16 @@ impl Home {
     /// Creates a cluster from the nodes, which must run, unless they are one already. Returns once it has a leader.
     pub async fn form(&self) -> Result<(), Failure> {
         let addresses = self.addresses();
-        let first = Cluster::new(&addresses[..1], self.options.clone(), FORM_TIMEOUT)
-            .map_err(|e| Failure::usage(e.to_string()))?;
+        let node = |nth| {
+            Cluster::new(&addresses[nth..=nth], self.options.clone(), FORM_TIMEOUT)
+                .map_err(|e| Failure::usage(e.to_string()))
+        };
+        let first = node(0)?;
         if first.status().await?.cluster_id.is_empty() {
+            // The first node tries the others only once, and they may start more slowly.
+            for nth in 1..NODES {
+                node(nth)?.status().await?;
+            }
             let members = self.nodes().map(|(node_id, address)| v1::MemberAddress {
                 node_id,
                 address: address.to_string(),
