@@ -5,6 +5,8 @@
 //! or paused answers no one.
 
 mod records;
+#[cfg(test)]
+mod tests;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,6 +118,9 @@ struct Inner {
     tickets: BTreeMap<u64, Ticket>,
     /// Waiting users: (ticket, front-end) and the user's number in the history.
     waits: BTreeMap<(u64, u64), u64>,
+    /// The class in which a front-end has or claims a ticket, by (ticket, front-end). After an
+    /// outage two front-ends can have one ticket, and a change of class reaches only one of them.
+    classes: BTreeMap<(u64, u64), u8>,
     /// (ticket, front-end) for each front-end that has a user, waiting or seated.
     present: BTreeSet<(u64, u64)>,
     /// Those of `present` that had the user when a front-end that was cut off took the ticket at
@@ -203,6 +208,7 @@ impl Crowd {
             users: BTreeMap::new(),
             tickets: BTreeMap::new(),
             waits: BTreeMap::new(),
+            classes: BTreeMap::new(),
             present: BTreeSet::new(),
             unconfirmed: BTreeSet::new(),
             seats: BTreeMap::new(),
@@ -286,6 +292,7 @@ impl Crowd {
             inner.waits_no_more(ticket, front_end, false);
         }
         inner.seats.retain(|_, at| *at != front_end);
+        inner.classes.retain(|(_, at), _| *at != front_end);
         inner.present.retain(|(_, at)| *at != front_end);
         inner.unconfirmed.retain(|(_, at)| *at != front_end);
         inner.front_ends.entry(front_end).or_default().until_ns = 0;

@@ -1,7 +1,6 @@
 //! Records who waits and who has a seat, and reports what the checkers can't see in the history.
 
 use check::history::{Record, Served, Waits};
-use client::FrontEnd;
 use client::tokens::{Scope, TokenError};
 
 use super::{ARRIVALS_NS, CLASSES, IN_TOUCH_NS, Inner, PARENTS, POOL, Ticket, User, region};
@@ -10,9 +9,8 @@ use crate::system_calls;
 
 impl Inner {
     /// Replaces the user's token with the one from the last answer.
-    pub(super) fn store_token(&mut self, user: &mut User, token: String, queue: &FrontEnd) -> u64 {
+    pub(super) fn store_token(&mut self, user: &mut User, token: String, now_s: u32) -> u64 {
         let scope = Scope::new(POOL, region(user.front_end));
-        let now_s = queue.status().second;
         let read = match scope.read(&self.keys, &token, now_s) {
             Ok(read) => read,
             Err(why) => {
@@ -37,12 +35,12 @@ impl Inner {
             );
             self.trace.failed(what);
         }
-        if known.class != read.class {
+        let class = read.class;
+        self.tickets.insert(id, Ticket { class, ..known });
+        let before = self.classes.insert((id, user.front_end), class);
+        if before.is_some_and(|before| before != class) {
             // From now on, the user waits in another queue.
             self.waits_no_more(id, user.front_end, false);
-            self.tickets
-                .entry(id)
-                .and_modify(|it| it.class = read.class);
         }
         // A place by lot can be two minutes ahead, which is after the end of the run.
         let last_ns = self.healed_ns.map(|healed_ns| healed_ns + ARRIVALS_NS);
@@ -52,6 +50,16 @@ impl Inner {
         self.present.insert((id, user.front_end));
         user.ticket = Some((id, token));
         id
+    }
+
+    /// Notes that a front-end claims the user's ticket. The claim keeps the class that the user
+    /// showed first.
+    pub(super) fn note_claim(&mut self, user: &User) {
+        if let Some((id, _)) = user.ticket
+            && let Some(&Ticket { class, .. }) = self.tickets.get(&id)
+        {
+            self.classes.entry((id, user.front_end)).or_insert(class);
+        }
     }
 
     pub(super) fn check_refusal(&mut self, ticket: u64, front_end: u64, why: TokenError) {
@@ -82,6 +90,7 @@ impl Inner {
         if self.waits.contains_key(&(ticket, front_end)) || self.is_closed(ticket) {
             return;
         }
+        let class = *self.classes.entry((ticket, front_end)).or_insert(class);
         self.waited += 1;
         self.waits.insert((ticket, front_end), self.waited);
         self.trace.record(Record::Waits(Waits {
@@ -164,6 +173,7 @@ impl Inner {
 
     pub(super) fn record_departure(&mut self, ticket: u64, front_end: u64) {
         self.waits_no_more(ticket, front_end, false);
+        self.classes.remove(&(ticket, front_end));
         self.present.remove(&(ticket, front_end));
         self.unconfirmed.remove(&(ticket, front_end));
         if self.seats.get(&ticket) == Some(&front_end) {

@@ -93,9 +93,12 @@ impl Inner {
         };
         user.refused = false;
         match turn {
-            QueueAnswer::Checking => user.next_poll_ns = now_ns + 1_000 * MS,
+            QueueAnswer::Checking => {
+                self.note_claim(user);
+                user.next_poll_ns = now_ns + 1_000 * MS;
+            }
             QueueAnswer::Waiting { ticket, place } => {
-                let id = self.store_token(user, ticket, queue);
+                let id = self.store_token(user, ticket, queue.status().second);
                 if let Some(leaves_ns) = user.leaves_ns.take() {
                     // The front-end with the user's seat is gone. The user queues here for the rest of the
                     // session.
@@ -121,7 +124,7 @@ impl Inner {
                 }
             }
             QueueAnswer::Seated { seat, .. } => {
-                let id = self.store_token(user, seat, queue);
+                let id = self.store_token(user, seat, queue.status().second);
                 let walked_in = user.leaves_ns.is_none() && !self.is_known(id, user.front_end);
                 if walked_in {
                     self.waits(id, user.front_end);
