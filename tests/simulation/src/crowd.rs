@@ -308,11 +308,7 @@ impl Crowd {
             Event::Called(_) => inner.record_seat(ticket, front_end),
             Event::Adopted(_) => {
                 inner.trace.count("ticket taken over");
-                inner.present.insert((ticket, front_end));
-                if !inner.is_in_touch(front_end) {
-                    let all = inner.present.range((ticket, 0)..=(ticket, u64::MAX));
-                    inner.unconfirmed.extend(all);
-                }
+                inner.record_takeover(ticket, front_end);
                 inner.waits(ticket, front_end);
             }
             Event::Moved(_) => inner.record_departure(ticket, front_end),

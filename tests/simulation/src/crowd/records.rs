@@ -47,9 +47,22 @@ impl Inner {
         if second > now_s && last_ns.is_some_and(|last_ns| system_calls::now_ns() > last_ns) {
             user.gives_up_ns = 0;
         }
-        self.present.insert((id, user.front_end));
+        let is_new_here = self.present.insert((id, user.front_end));
+        if is_new_here && user.ticket.is_some() {
+            // The queue's event comes after this answer, or never if the front-end crashes first.
+            self.record_takeover(id, user.front_end);
+        }
         user.ticket = Some((id, token));
         id
+    }
+
+    /// Records that a front-end has taken over a ticket. If it is cut off, it has made no claim.
+    pub(super) fn record_takeover(&mut self, ticket: u64, front_end: u64) {
+        self.present.insert((ticket, front_end));
+        if !self.is_in_touch(front_end) {
+            let all = self.present.range((ticket, 0)..=(ticket, u64::MAX));
+            self.unconfirmed.extend(all);
+        }
     }
 
     /// Notes that a front-end claims the user's ticket. The claim keeps the class that the user

@@ -98,3 +98,30 @@ fn a_claimed_ticket_is_recorded_in_the_class_of_the_claim() {
     story.event(1, Event::Adopted);
     assert_eq!(story.class_at(1).unwrap(), "everyone");
 }
+
+/// Moves the user through front-end 1, which crashes before its event, to front-end 2. Returns the
+/// failures after front-ends 0 and 2 have both called the user.
+fn failures_after_a_crash(is_cut_off: bool) -> Vec<String> {
+    let mut story = Story::new();
+    if is_cut_off {
+        story.crowd.may_use(1, 0);
+    }
+    story.answer(1, EVERYONE);
+    story.crowd.front_end_died(1);
+    story.event(2, Event::Adopted);
+    story.event(0, Event::Called);
+    story.event(2, Event::Called);
+    let (.., failures) = story.crowd.lock().trace.finish();
+    failures
+}
+
+#[test]
+fn a_takeover_without_a_claim_is_recorded_although_its_event_is_lost() {
+    assert_eq!(failures_after_a_crash(true), [""; 0]);
+}
+
+#[test]
+fn a_takeover_by_a_front_end_in_touch_allows_no_second_seat() {
+    let failure = "ticket 7 has seats at two front-ends, 2 and 0";
+    assert_eq!(failures_after_a_crash(false), [failure]);
+}
