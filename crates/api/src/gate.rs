@@ -1,6 +1,6 @@
-//! Converts the directory of a region's gates.
+//! Converts the directory of a region's gates, and their fences.
 
-use quota::{Directory, LeaseId, ListedGate};
+use quota::{Directory, Fence, LeaseId, ListedFence, ListedGate};
 
 use crate::v1;
 
@@ -39,5 +39,49 @@ impl From<v1::GateDirectory> for Directory {
             gates: gates.collect(),
             has_others: directory.has_others,
         }
+    }
+}
+
+impl From<Fence> for v1::Fence {
+    fn from(fence: Fence) -> Self {
+        Self {
+            witnesses: fence.witnesses,
+            needed: fence.needed,
+            vouches: fence.vouches,
+            unreached: fence.unreached,
+            joining: fence.is_joining,
+            stopped_epochs: fence.stopped_epochs,
+            left: fence.left,
+        }
+    }
+}
+
+impl From<v1::Fence> for Fence {
+    fn from(message: v1::Fence) -> Self {
+        let mut fence = Self::default();
+        (fence.witnesses, fence.needed) = (message.witnesses, message.needed);
+        (fence.vouches, fence.unreached) = (message.vouches, message.unreached);
+        (fence.is_joining, fence.stopped_epochs) = (message.joining, message.stopped_epochs);
+        fence.left = message.left;
+        fence
+    }
+}
+
+impl From<ListedFence> for v1::ListedFence {
+    fn from(listed: ListedFence) -> Self {
+        Self {
+            lease_id: listed.lease.0,
+            quiet_ms: listed.quiet_ms,
+            fence: listed.fence.map(Into::into),
+        }
+    }
+}
+
+impl From<v1::ListedFence> for ListedFence {
+    fn from(message: v1::ListedFence) -> Self {
+        let mut listed = Self::default();
+        (listed.lease, listed.quiet_ms) = (LeaseId(message.lease_id), message.quiet_ms);
+        listed.fence = message.fence.map(Into::into);
+        listed
     }
 }

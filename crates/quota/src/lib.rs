@@ -80,6 +80,7 @@ pub use messages::command::{
     Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewGate, Restore, Return,
     RunCalendarEntry, Take,
 };
+pub use messages::fence::{Fence, ListedFence, RenewFenced};
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
 pub use messages::gate::{Directory, GateReport, ListedGate};
 pub use messages::operation::Operation;

@@ -120,6 +120,10 @@ pub const DEFAULT_SLOW_MS: u32 = 2_000;
 pub const STALE_MS: u64 = 3_000;
 /// If a front-end has not reported for this long, in milliseconds of cluster time, others can take over its users.
 pub const SILENT_MS: u64 = 10_000;
+/// How long a gate may serve on one answer of the cluster or of a witness, in milliseconds.
+pub const PROMISE_MS: u64 = 10_000;
+/// Most logouts that a gate passes on through the cluster, after it was cut from the others.
+pub const MAX_FENCE_LOGOUTS: usize = 4_096;
 /// Most leases of gates in a region that act for each other. Further gates use claims.
 pub const MAX_GATES: usize = 64;
 /// Most claims, released and refused tokens in one report, together.

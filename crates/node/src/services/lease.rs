@@ -6,8 +6,8 @@ use api::v1::lease_service_client::LeaseServiceClient as Client;
 use api::v1::lease_service_server::LeaseService;
 use api::{status, v1};
 use quota::{
-    Command, GateReport, LeaseId, QueueGrant, Refusal, RegionForecast, RenewGate, Reply, Rules,
-    State,
+    Command, Fence, GateReport, LeaseId, Operation, QueueGrant, Refusal, RegionForecast,
+    RenewFenced, RenewGate, Reply, Rules, State,
 };
 use tonic::{Request, Response, Status};
 
@@ -102,12 +102,15 @@ impl LeaseService for Leases {
     }
 }
 
+/// A gate's addition to a renewal.
+type GatePart = (GateReport, Option<Fence>);
+
 impl Context {
     pub(super) async fn renew(
         &self,
         caller: &Caller,
         message: v1::RenewRequest,
-        gate: Option<GateReport>,
+        gate: Option<GatePart>,
     ) -> Result<v1::RenewResponse, Status> {
         let renewed = match &message.queue {
             Some(queue) => {
@@ -135,7 +138,7 @@ impl Context {
         &self,
         caller: &Caller,
         mut message: v1::RenewRequest,
-        gate: Option<GateReport>,
+        gate: Option<GatePart>,
         known: u64,
     ) -> Result<v1::RenewResponse, Status> {
         let lease = LeaseId(message.lease_id);
@@ -200,13 +203,17 @@ impl Context {
 
 fn read(
     message: v1::RenewRequest,
-    gate: Option<GateReport>,
+    gate: Option<GatePart>,
     rules: &Rules,
-) -> Result<Command, Status> {
+) -> Result<Operation, Status> {
     let renew = api::renew(message, rules).map_err(|refusal| status::refused(&refusal))?;
-    Ok(match gate {
-        Some(gate) => Command::RenewGate(Box::new(RenewGate { renew, gate })),
-        None => Command::Renew(renew),
+    let Some((gate, fence)) = gate else {
+        return Ok(Command::Renew(renew).into());
+    };
+    let renewal = RenewGate { renew, gate };
+    Ok(match fence {
+        Some(fence) => Operation::RenewFenced(Box::new(RenewFenced::new(renewal, fence))),
+        None => Command::RenewGate(Box::new(renewal)).into(),
     })
 }
 

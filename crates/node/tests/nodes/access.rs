@@ -93,6 +93,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let renew = v1::RenewRequest { lease_id, seq: 2, kept: 0, wanted: 1, queue: None };
     let gate = v1::RenewGateRequest { renew: Some(renew.clone()), ..Default::default() };
     let gate = v1::RenewGateRequest { address: "http://gate:80".into(), ..gate };
+    let mut fenced = v1::RenewFencedRequest::default();
+    fenced.renewal = Some(gate.clone());
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
@@ -107,6 +109,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Restarts.take_over(restart("bretagne")), "RestartService/TakeOver", "-------"),
         row!(Leases.renew(renew), "LeaseService/Renew", "--x----"),
         row!(Gates.renew_gate(gate), "GateService/RenewGate", "--x----"),
+        row!(Gates.renew_fenced(fenced), "GateService/RenewFenced", "--x----"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.inspect(stale), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.r#return(v1::ReturnRequest { lease_id, seq: 3 }), "LeaseService/Return", "--x----"),

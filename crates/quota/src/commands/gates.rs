@@ -70,7 +70,7 @@ impl State {
         })
     }
 
-    fn inherit(&mut self, heir: LeaseIndex, from: LeaseIndex) {
+    pub(super) fn inherit(&mut self, heir: LeaseIndex, from: LeaseIndex) {
         let slots = self.leases[from].slots;
         self.outlast(heir, from);
         self.end_lease(from);

@@ -4,6 +4,7 @@ mod admit;
 mod answer;
 mod claim_tokens;
 pub(crate) mod configure;
+mod fence;
 mod gates;
 mod permissions;
 mod reclaim;
@@ -82,6 +83,7 @@ impl State {
         match operation {
             Operation::Command(command) => self.run(author, command),
             Operation::EditBudget(edit) => self.edit_budget(author, edit, checksum(operation)),
+            Operation::RenewFenced(renew) => self.renew_fenced(renew),
         }
     }
 
@@ -137,6 +139,7 @@ impl Operation {
         match self {
             Self::Command(command) => command.check(),
             Self::EditBudget(_) => dry_run(|state, author| state.run_operation(author, self)),
+            Self::RenewFenced(it) => it.fence.check().and_then(|()| it.renewal.gate.check()),
         }
     }
 }

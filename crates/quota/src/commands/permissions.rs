@@ -3,7 +3,7 @@
 //! | command | who |
 //! | --- | --- |
 //! | `Take`, `TakeOver` | a front-end of the region |
-//! | `Renew`, `RenewGate` | the owner of the lease, if it is still a front-end of the region |
+//! | `Renew`, `RenewGate`, `RenewFenced` | the lease's owner, if still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
 //! | `Configure`, `EditBudget` | an operator who may make each change, see `allows_change` |
@@ -103,6 +103,9 @@ impl State {
             Operation::Command(command) => self.allows(by, command),
             _ if by == CallerId::CLUSTER => Ok(()),
             Operation::EditBudget(edit) => self.allows_edits(caller()?, edit),
+            Operation::RenewFenced(it) => {
+                self.allows_renewal(by, caller()?, it.renewal.renew.lease)
+            }
         }
     }
 

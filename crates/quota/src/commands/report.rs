@@ -59,7 +59,7 @@ impl State {
         let was_stale = known.complete_before_s.is_none();
         known.waiting.clone_from(&queue.waiting);
         known.complete_before_s = complete_before_s;
-        known.reported_at = now;
+        (known.reported_at, known.fence) = (now, None);
         let is_alone = region.leases.with_queue <= 1;
         pool.count_overtaken(lease.region);
         let terms = pool.regions[lease.region].queue.terms();

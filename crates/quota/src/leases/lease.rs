@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::holders::HolderId;
 use crate::limits::{SILENT_MS, STALE_MS, TTL_MS};
+use crate::messages::fence::Fence;
 use crate::messages::queue_report::Bucket;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Admission, ClaimState, Grant};
@@ -52,6 +53,7 @@ pub(crate) struct LeaseQueue {
     pub reported_at: ClusterTime,
     pub answer: QueueAnswer,
     pub gate: Option<Box<LeaseGate>>,
+    pub fence: Option<Box<Fence>>,
 }
 
 /// The cluster's record of a front-end that is a gate.
@@ -200,6 +202,11 @@ impl Lease {
     /// See [`Lease::gate`].
     pub fn gate_mut(&mut self) -> Option<&mut LeaseGate> {
         self.queue.as_mut()?.gate.as_deref_mut()
+    }
+
+    /// The terms on which its gate stops by itself.
+    pub fn fence(&self) -> Option<&Fence> {
+        self.queue.as_ref()?.fence.as_deref()
     }
 
     /// Whether a lease with a queue gets no reports any more, for now or for good.

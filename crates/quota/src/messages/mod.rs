@@ -7,6 +7,7 @@ pub(crate) mod call;
 pub(crate) mod check;
 pub(crate) mod command;
 mod extended;
+pub(crate) mod fence;
 pub(crate) mod forecast;
 pub(crate) mod gate;
 pub(crate) mod operation;

@@ -5,10 +5,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::messages::command::Command;
 use crate::messages::extended::{self, Extended, Variant};
+use crate::messages::fence::RenewFenced;
 use crate::messages::settings::edit::EditBudget;
 
 /// The tag of [`Command::Configure`], so that nodes of every release read the released changes.
 const EDIT_BUDGET: u32 = 4;
+const RENEW_FENCED: u32 = 13;
 
 /// One request to the state machine. New kinds go here, because [`Command`] is exhaustive.
 ///
@@ -20,6 +22,8 @@ pub enum Operation {
     Command(Command),
     /// Change pools, regions and the access list. [`Command::Configure`] converts into this.
     EditBudget(EditBudget),
+    /// Renew the lease of a gate that stops by itself when it is cut off from everything.
+    RenewFenced(Box<RenewFenced>),
 }
 
 impl From<Command> for Operation {
@@ -44,6 +48,9 @@ impl Serialize for Operation {
             Self::EditBudget(edit) => {
                 serializer.serialize_newtype_variant("Operation", EDIT_BUDGET, "EditBudget", edit)
             }
+            Self::RenewFenced(it) => {
+                serializer.serialize_newtype_variant("Operation", RENEW_FENCED, "RenewFenced", it)
+            }
         }
     }
 }
@@ -52,6 +59,7 @@ impl Extended for Operation {
     fn read<'de, A: VariantAccess<'de>>(variant: Variant<A>) -> Result<Self, A::Error> {
         match variant.tag {
             EDIT_BUDGET => variant.value().map(Self::EditBudget),
+            RENEW_FENCED => variant.value().map(Self::RenewFenced),
             _ => variant.released().map(Self::Command),
         }
     }

@@ -9,6 +9,7 @@
 //! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates; take-overs |
 //! | | calendar entries with dates; overrides |
 //! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
+//! | | fences of gates |
 
 use crate::messages::command::Command;
 use crate::messages::operation::Operation;
@@ -52,6 +53,7 @@ impl Operation {
     pub fn version(&self) -> u8 {
         match self {
             Self::Command(command) => command.version(),
+            Self::RenewFenced(_) => 3,
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),

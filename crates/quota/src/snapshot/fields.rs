@@ -9,6 +9,7 @@ use crate::commands::configure::draft::drafted;
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_SLOTS;
+use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
@@ -38,6 +39,10 @@ pub(super) enum Field {
     Overrides {
         pool: String,
         overrides: Vec<(Key, Override)>,
+    },
+    Fence {
+        lease: LeaseId,
+        fence: Fence,
     },
 }
 
@@ -72,11 +77,12 @@ impl State {
                     class,
                     users: queue.assured,
                 }));
-                let gates = self.gates_of(region).into_iter();
-                fields.extend(gates.map(|(index, gate)| Field::Gate {
-                    lease: self.leases[index].id,
-                    gate: gate.clone(),
-                }));
+                for (index, gate) in self.gates_of(region) {
+                    let (lease, gate) = (self.leases[index].id, gate.clone());
+                    fields.push(Field::Gate { lease, gate });
+                    let fence = self.leases[index].fence().cloned();
+                    fields.extend(fence.map(|fence| Field::Fence { lease, fence }));
+                }
                 fields.extend(region.turns.iter().map(|(&index, &turn)| Field::Turn {
                     lease: self.leases[index].id,
                     turn,
@@ -132,6 +138,11 @@ impl State {
                 let lease = &mut self.leases[index];
                 (gate.heir.is_none() || lease.phase == Phase::Closing).then_some(())?;
                 lease.queue.as_mut()?.gate = Some(Box::new(gate.clone()));
+            }
+            Field::Fence { lease, fence } => {
+                fence.check().ok().filter(|()| self.version() >= 3)?;
+                let index = self.leases.find(*lease).ok()?;
+                self.leases[index].queue.as_mut()?.fence = Some(Box::new(fence.clone()));
             }
             Field::Turn { lease, turn } => {
                 let (index, now_s) = (self.leases.find(*lease).ok()?, self.now.second());

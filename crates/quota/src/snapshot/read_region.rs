@@ -130,6 +130,7 @@ impl State {
             reported_at: from.reported_at,
             answer: from.answer.into_owned(),
             gate: None,
+            fence: None,
         }));
         if is_fresh {
             self.stale_queues.add(index, stale_at);

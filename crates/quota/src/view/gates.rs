@@ -1,6 +1,7 @@
 //! The gates of a region, as each of them learns them with its renewals.
 
 use crate::index::LeaseId;
+use crate::messages::fence::ListedFence;
 use crate::messages::gate::{Directory, ListedGate};
 use crate::messages::queue_report::issuer;
 use crate::state::State;
@@ -27,5 +28,26 @@ impl State {
         let gates: Vec<_> = gates.collect();
         let has_others = gates.len() < region.issuers.len();
         Some(Directory { gates, has_others })
+    }
+
+    /// Returns the fence of each gate in [`State::directory`]. It is empty if the lease has none.
+    pub fn fences(&self, lease: LeaseId) -> Vec<ListedFence> {
+        let index = self.leases.find(lease).ok();
+        let Some(index) = index.filter(|&index| self.leases[index].fence().is_some()) else {
+            return Vec::new();
+        };
+        let gates = self.gates_of(self.region_of(index)).into_iter();
+        let fences = gates.map(|(index, _)| {
+            let lease = &self.leases[index];
+            ListedFence {
+                lease: lease.id,
+                quiet_ms: self
+                    .now
+                    .0
+                    .saturating_sub(lease.expect_queue().reported_at.0),
+                fence: lease.fence().cloned(),
+            }
+        });
+        fences.collect()
     }
 }

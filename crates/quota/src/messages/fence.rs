@@ -1,0 +1,77 @@
+//! Fences: the terms on which a gate stops by itself, so that the cluster can declare it stopped.
+
+use serde::{Deserialize, Serialize};
+
+use crate::index::LeaseId;
+use crate::limits::{MAX_FENCE_LOGOUTS, MAX_GATES};
+use crate::messages::check;
+use crate::messages::command::RenewGate;
+use crate::messages::refusal::Refusal;
+
+/// A gate's terms. It lets users through only while it has a promise from the cluster, or from
+/// `needed` of its witnesses. Gates are named by their [issuer](crate::issuer).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Fence {
+    /// The gates whose promises count for this one.
+    pub witnesses: Vec<u32>,
+    /// With 0, the gate goes on until its lease expires, and is never declared stopped.
+    pub needed: u32,
+    /// The gates that have a promise of this one, or may get one.
+    pub vouches: Vec<u32>,
+    /// The gates that this one has failed to reach for some seconds.
+    pub unreached: Vec<u32>,
+    /// Whether the gate has yet to reach the others, and takes no users.
+    pub is_joining: bool,
+    /// Earlier epochs of the same process. They use neither their slots nor their reserve any more.
+    pub stopped_epochs: Vec<u64>,
+    /// Users who logged out in those epochs. Other gates may have missed it.
+    pub left: Vec<u64>,
+}
+
+/// Renews the lease of a gate, and replaces its fence. Any other renewal removes the fence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RenewFenced {
+    /// The renewal.
+    pub renewal: RenewGate,
+    /// The gate's terms from now on.
+    pub fence: Fence,
+}
+
+/// The cluster's addition to one [`ListedGate`](crate::ListedGate).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ListedFence {
+    /// The gate's lease.
+    pub lease: LeaseId,
+    /// Time since its last renewal, in milliseconds of cluster time.
+    pub quiet_ms: u64,
+    /// Its terms, if that renewal had some.
+    pub fence: Option<Fence>,
+}
+
+impl RenewFenced {
+    /// Combines a renewal and a fence.
+    pub fn new(renewal: RenewGate, fence: Fence) -> Self {
+        Self { renewal, fence }
+    }
+}
+
+impl Fence {
+    /// Refuses invalid values.
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        let lengths = [
+            ("fence.witnesses", self.witnesses.len()),
+            ("fence.vouches", self.vouches.len()),
+            ("fence.unreached", self.unreached.len()),
+            ("fence.stopped_epochs", self.stopped_epochs.len()),
+        ];
+        for (field, length) in lengths {
+            check::number(field, length, &(0..=MAX_GATES))?;
+        }
+        check::number("fence.left", self.left.len(), &(0..=MAX_FENCE_LOGOUTS))?;
+        check::number("fence.needed", self.needed, &(0..=MAX_GATES as u32))
+    }
+}
