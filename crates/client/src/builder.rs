@@ -11,13 +11,13 @@ use tls::TlsError;
 
 use crate::error::ConnectError;
 use crate::holder::{Holder, Seats};
-use crate::lease::{LeaseFile, Names, POLL_EVERY, SharedAdmitter, Task};
+use crate::lease::{LeaseFile, POLL_EVERY, SharedAdmitter, Task};
 use crate::nodes::{AddressError, Nodes, Options};
 use crate::queue;
 use crate::queue_front_end::FrontEnd;
 use crate::shared_queue::SharedQueue;
 use crate::tokens::Scope;
-use front_end::lease::{Keeper, Settings};
+use front_end::lease::{Keeper, Names, Settings};
 use front_end::seats::SeatCounter;
 
 /// Default for [`Builder::spare`].
@@ -40,6 +40,7 @@ pub struct Builder {
     poll_timeout: Option<Duration>,
     lease_file: Option<LeaseFile>,
     gate_address: Option<String>,
+    is_fenced: bool,
     takes_over: bool,
 }
 
@@ -72,6 +73,7 @@ impl Holder {
             poll_timeout: None,
             lease_file: None,
             gate_address: None,
+            is_fenced: false,
             takes_over: false,
         }
     }
@@ -200,6 +202,15 @@ impl Builder {
         self
     }
 
+    /// Makes a gate stop by itself when it is cut off from everything, so that the cluster can
+    /// declare it stopped. Its program must take no users while it has an obstacle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fenced(mut self, is_fenced: bool) -> Self {
+        self.is_fenced = is_fenced;
+        self
+    }
+
     /// Takes the first lease for a front-end with a queue.
     ///
     /// # Errors
@@ -216,11 +227,16 @@ impl Builder {
         let (keys, timeout, takes_over) =
             (self.keys.clone(), self.connect_timeout, self.takes_over);
         let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
+        let is_fenced = self.is_fenced;
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
         if let Some(address) = gate_address {
-            queue.lock().gate.become_gate(address);
+            let gate = &mut queue.lock().gate;
+            gate.become_gate(address);
+            if is_fenced {
+                gate.use_fence();
+            }
         }
         let run = lease_file.as_ref().and_then(LeaseFile::run);
         if let Some(run) = run.filter(|run| run.is_of(&names)) {
@@ -228,7 +244,8 @@ impl Builder {
             let now = run.saved.own;
             keeper = keeper.resume(run.epoch, run.seq, run.lease, now);
             queue.resume(now, run.saved.cluster, run.queue, run.rules);
-            queue.lock().gate.resume_gate(now, run.gates);
+            let lease_end = run.lease.map(|lease| lease.deadline);
+            queue.lock().gate.resume_gate(now, run.gates, lease_end);
         }
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));

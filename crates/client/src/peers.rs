@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use front_end::gates::{Query, Route, Search, StopStep};
+use front_end::gates::{Obstacle, Query, Route, Search, StopStep};
 
 use crate::clock;
 use crate::queue::ForeignToken;
@@ -83,6 +83,24 @@ impl<'a> Peers<'a> {
             &pending.pull,
             changes,
         );
+    }
+
+    /// Notes that a gate could not open the pull that has just failed.
+    #[doc(hidden)]
+    pub fn refused_by(self, issuer: u32) {
+        self.0.lock().gate.refused_by(issuer);
+    }
+
+    /// Returns the reason why this gate isn't ready for users, if there is one.
+    #[doc(hidden)]
+    pub fn obstacle(self) -> Option<Obstacle> {
+        self.0.lock().gate.obstacle(clock::now())
+    }
+
+    /// Whether this gate is passing its users on, because it stops.
+    #[doc(hidden)]
+    pub fn is_retiring(self) -> bool {
+        self.0.lock().gate.is_retiring()
     }
 
     /// Answers the pull of another gate; `None` once this one has stopped.

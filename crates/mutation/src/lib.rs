@@ -147,6 +147,26 @@ pub const ALL: &[Bug] = &[
         "inherit-unchecked",
         "an heir reuses slots before the other gates have dropped the old seats",
     ),
+    bug(
+        "promise-without-drift",
+        "a gate counts a promise without a margin for clocks that drift",
+    ),
+    bug(
+        "promise-from-answer",
+        "a gate counts a promise from the answer instead of the request",
+    ),
+    bug(
+        "promise-while-accusing",
+        "a witness gives a promise after a report that no longer vouches for the gate",
+    ),
+    bug(
+        "absent-witness-accuses",
+        "the cluster takes the promises of a witness that has stopped for ended",
+    ),
+    bug(
+        "unknown-witness",
+        "a gate counts the promises of witnesses that the cluster doesn't know",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

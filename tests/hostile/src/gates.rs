@@ -94,6 +94,7 @@ fn start() -> Network<Cluster> {
     for (at, name) in NAMES.into_iter().enumerate() {
         let mut gate = Gate::new(Queue::new(Settings::default(), at as u64));
         gate.become_gate(format!("http://{name}"));
+        gate.use_fence();
         let settings = lease::Settings {
             spare: 0,
             renew_every: None,

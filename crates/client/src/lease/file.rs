@@ -12,12 +12,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-use super::wire::Names;
 use crate::clock;
 use crate::queue::SavedQueue;
 use crate::shared_queue::KnownRules;
 use front_end::gates::SavedGates;
-use front_end::lease::SavedLease;
+use front_end::lease::{Names, SavedLease};
 
 /// First word of the file.
 const FORMAT: &str = "preau-lease-1";
@@ -170,7 +169,8 @@ impl LeaseFile {
         let inner = &mut *self.lock();
         let reserve = inner.run.as_ref().map_or(0, |before| before.queue.reserve);
         // A power failure ends the use of the lease, but not of the reserve.
-        let must_last = reserve != run.queue.reserve;
+        let is_bound = inner.run.iter().any(|it| run.gates.must_outlast(&it.gates));
+        let must_last = reserve != run.queue.reserve || is_bound;
         if let Err(error) = write(&inner.file, &run, must_last) {
             tracing::warn!(%error, "can't write the lease file; a restart would end all sessions");
             // An old content could name slots that others have by now.

@@ -13,4 +13,4 @@ pub use file::{LeaseFile, LeaseFileError};
 pub use known::Known;
 pub use queue_reports::{request, response};
 pub use task::{POLL_EVERY, Running, SharedAdmitter, Task};
-pub use wire::{Names, granted, refused};
+pub use wire::{granted, refused};

@@ -10,15 +10,16 @@ use tokio::task::JoinHandle;
 
 use super::file::{LeaseFile, Moment, Run};
 use super::known::Known;
-use super::wire::{self, Names, Outcome};
+use super::wire::{self, Outcome};
 use crate::clock;
 use crate::error::ConnectError;
 use crate::nodes::Nodes;
 use crate::shared_queue::SharedQueue;
+use front_end::gates::SavedGates;
 use front_end::lease::Admitter;
 use front_end::lease::Keeper;
 use front_end::lease::Status;
-use front_end::lease::{Refused, Request, Tag};
+use front_end::lease::{Names, Refused, Request, Tag};
 use front_end::seats::SeatCounter;
 
 /// How often the keeper checks demand and deadlines.
@@ -41,6 +42,11 @@ impl SharedAdmitter {
             Self::Seats(seats) => f(Admitter::Seats(seats)),
             Self::Queue(queue) => f(Admitter::Queue(&mut queue.lock().gate)),
         }
+    }
+
+    /// Whether another gate waits for the lease file to be written.
+    fn is_unsaved(&self) -> bool {
+        matches!(self, Self::Queue(queue) if queue.lock().gate.is_unsaved())
     }
 
     fn known(&self) -> Known {
@@ -183,6 +189,9 @@ impl Task {
             {
                 call = Some(Box::pin(self.call(tag, request)));
             }
+            if self.admitter.is_unsaved() {
+                self.save();
+            }
             self.publish();
         }
         self.admitter.with(|mut admitter| admitter.end());
@@ -215,10 +224,18 @@ impl Task {
 
     /// Saves what the next process needs to go on.
     fn save(&self) {
-        let (Some(file), SharedAdmitter::Queue(queue)) = (&self.lease_file, &self.admitter) else {
+        let SharedAdmitter::Queue(queue) = &self.admitter else {
             return;
         };
-        let (queue, gates, rules, cluster) = {
+        let gates = queue.lock().gate.saved();
+        if let Some(file) = &self.lease_file {
+            self.write(file, queue, gates.clone());
+        }
+        queue.lock().gate.note_saved(&gates);
+    }
+
+    fn write(&self, file: &LeaseFile, queue: &SharedQueue, gates: SavedGates) {
+        let (queue, rules, cluster) = {
             let inner = queue.lock();
             if inner.gate.is_gone() {
                 // An heir may have the slots by the time that the next process starts.
@@ -230,13 +247,7 @@ impl Task {
                 .queue
                 .cluster_time(clock::now())
                 .unwrap_or_default();
-            let gates = inner.gate.saved();
-            (
-                inner.gate.queue.saved(),
-                gates,
-                inner.rules.clone(),
-                cluster,
-            )
+            (inner.gate.queue.saved(), inner.rules.clone(), cluster)
         };
         let (seq, lease) = self.keeper.saved();
         file.save(Run {

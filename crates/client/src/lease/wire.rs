@@ -7,22 +7,14 @@ use api::v1;
 use api::v1::gate_service_client::GateServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
 use api::v1::restart_service_client::RestartServiceClient;
-use quota::{Directory, GateReport, Grant, LeaseId};
-use tonic::{Code, Status};
+use quota::{Fence, GateReport, Grant, LeaseId};
+use tonic::{Code, Response, Status};
 
 use super::known::Known;
 use super::queue_reports;
 use crate::nodes::{self, Nodes};
 use crate::shared_queue::KnownRules;
-use front_end::lease::{Answer, Refused, Request};
-
-/// Names that identify a holder.
-#[derive(Debug, Clone)]
-pub struct Names {
-    pub pool: String,
-    pub region: String,
-    pub holder: String,
-}
+use front_end::lease::{Answer, Names, Refused, Request};
 
 /// Outcome of a request.
 pub enum Outcome {
@@ -108,14 +100,18 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let (response, directory) = renew(channel, request, gate.as_deref()).await?;
+            let (renewed, fences) = renew(channel, request, gate.as_deref()).await?;
+            let (response, directory) = (renewed.renew.unwrap_or_default(), renewed.directory);
+            let fences = fences.into_iter().map(Into::into).collect();
             nodes.follow(&response.nodes);
             let grant = granted(response.grant)?;
             match response.queue {
                 Some(queue) => {
                     let (grant, changed) = queue_reports::response(grant, queue, &known.rules);
                     let answer = match gate {
-                        Some(_) => Answer::GateGrant(Box::new(grant), directory),
+                        Some(_) => {
+                            Answer::GateGrant(grant.into(), directory.map(Into::into), fences)
+                        }
                         None => Answer::QueueGrant(Box::new(grant)),
                     };
                     return Ok((answer, changed));
@@ -144,41 +140,50 @@ async fn take(
     if takes_over {
         let lease = Some(request.clone());
         let mut client = RestartServiceClient::new(channel.clone());
-        match client.take_over(v1::TakeOverRequest { lease }).await {
-            Err(status) if status.code() == Code::Unimplemented => {}
-            answer => return Ok(answer?.into_inner().grant),
+        if let Some(answer) = if_known(client.take_over(v1::TakeOverRequest { lease }).await)? {
+            return Ok(answer.grant);
         }
     }
     let response = LeaseServiceClient::new(channel).lease(request).await?;
     Ok(response.into_inner().grant)
 }
 
-/// Renews a lease, as a gate if the front-end is one and the node knows of gates.
+/// Renews a lease by the newest call that the front-end needs and the node knows.
 async fn renew(
     channel: Connection,
     request: v1::RenewRequest,
-    gate: Option<&GateReport>,
-) -> Result<(v1::RenewResponse, Option<Directory>), Status> {
-    if let Some(gate) = gate {
-        let request = v1::RenewGateRequest {
+    gate: Option<&(GateReport, Option<Fence>)>,
+) -> Result<(v1::RenewGateResponse, Vec<v1::ListedFence>), Status> {
+    if let Some((gate, fence)) = gate {
+        let mut client = GateServiceClient::new(channel.clone());
+        let renewal = v1::RenewGateRequest {
             renew: Some(request.clone()),
             address: gate.address.clone(),
             readers: gate.readers.clone(),
             inherit: gate.inherit.iter().map(|lease| lease.0).collect(),
         };
-        match GateServiceClient::new(channel.clone())
-            .renew_gate(request)
-            .await
-        {
-            Err(status) if status.code() == Code::Unimplemented => {}
-            answer => {
-                let v1::RenewGateResponse { renew, directory } = answer?.into_inner();
-                return Ok((renew.unwrap_or_default(), directory.map(Into::into)));
+        if let Some(fence) = fence {
+            let mut request = v1::RenewFencedRequest::default();
+            (request.renewal, request.fence) = (Some(renewal.clone()), Some(fence.clone().into()));
+            if let Some(answer) = if_known(client.renew_fenced(request).await)? {
+                return Ok((answer.renewal.unwrap_or_default(), answer.fences));
             }
+        }
+        if let Some(answer) = if_known(client.renew_gate(renewal).await)? {
+            return Ok((answer, Vec::new()));
         }
     }
     let response = LeaseServiceClient::new(channel).renew(request).await?;
-    Ok((response.into_inner(), None))
+    let (renew, directory) = (Some(response.into_inner()), None);
+    Ok((v1::RenewGateResponse { renew, directory }, Vec::new()))
+}
+
+/// Returns `None` if the node is of a release that lacks the call.
+fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Option<T>, Status> {
+    match answer {
+        Err(status) if status.code() == Code::Unimplemented => Ok(None),
+        answer => Ok(Some(answer?.into_inner())),
+    }
 }
 
 /// Converts the grant of an answer.

@@ -119,6 +119,9 @@ impl Host {
             gates: self.gate.saved(),
             saved: (now, self.gate.queue.cluster_time(now).unwrap_or_default()),
         });
+        if self.gate.is_unsaved() {
+            self.gate.note_saved(&self.gate.saved());
+        }
     }
 
     /// Replaces the process by a new one, which goes on from the lease file if there is one.
@@ -136,7 +139,7 @@ impl Host {
                     ..file.queue
                 },
             );
-            gate.resume_gate(now, file.gates);
+            gate.resume_gate(now, file.gates, lease.map(|lease| lease.deadline));
         }
         (self.gate, self.keeper) = (gate, keeper);
     }

@@ -18,7 +18,9 @@ use host::Life;
 use pulls::{Pending, PullEvent};
 
 pub use host::Host;
-pub use operations::{Names, outcome_of};
+pub use operations::outcome_of;
+
+pub use crate::lease::Names;
 
 /// Shortest time between two polls of a keeper, and the time between two steps of a stop.
 const POLL_AFTER: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(50));

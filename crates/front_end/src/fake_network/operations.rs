@@ -1,31 +1,12 @@
 //! Converts a keeper's requests and their outcomes, as the client and a node do together.
 
-use quota::{Command, Operation, Outcome, Refusal, Renew, RenewGate, Reply, Return, State, Take};
+use quota::{
+    Command, Operation, Outcome, Refusal, Renew, RenewFenced, RenewGate, Reply, Return, State, Take,
+};
 
-use crate::lease::{Answer, Refused, Request};
-
-/// Names that identify a holder.
-#[derive(Debug, Clone)]
-pub struct Names {
-    /// The pool.
-    pub pool: String,
-    /// The region.
-    pub region: String,
-    /// The holder.
-    pub holder: String,
-}
+use crate::lease::{Answer, Names, Refused, Request};
 
 impl Names {
-    /// Copies the names.
-    pub fn new(pool: &str, region: &str, holder: &str) -> Self {
-        let [pool, region, holder] = [pool, region, holder].map(str::to_owned);
-        Self {
-            pool,
-            region,
-            holder,
-        }
-    }
-
     /// Returns the operation that a node proposes for a request.
     pub fn operation(&self, request: Request) -> Operation {
         let command = match request {
@@ -59,8 +40,12 @@ impl Names {
                     wanted,
                     queue,
                 };
-                match gate {
-                    Some(gate) => Command::RenewGate(Box::new(RenewGate { renew, gate: *gate })),
+                match gate.map(|gate| *gate) {
+                    Some((gate, Some(fence))) => {
+                        let renew = RenewFenced::new(RenewGate { renew, gate }, fence);
+                        return Operation::RenewFenced(renew.into());
+                    }
+                    Some((gate, None)) => Command::RenewGate(Box::new(RenewGate { renew, gate })),
                     None => Command::Renew(renew),
                 }
             }
@@ -84,8 +69,8 @@ pub fn outcome_of(
         Reply::QueueGrant(granted) => Ok(match operation {
             Operation::Command(Command::Renew(_)) => Answer::QueueGrant(granted),
             _ => {
-                let directory = state.directory(granted.grant.lease);
-                Answer::GateGrant(granted, directory)
+                let lease = granted.grant.lease;
+                Answer::GateGrant(granted, state.directory(lease), state.fences(lease))
             }
         }),
         Reply::Returned(_) => Ok(Answer::Returned),

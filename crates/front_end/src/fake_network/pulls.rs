@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Event, Links, Network};
-use crate::gates::{Changes, PULL_TIMEOUT, Pull, Route, Target, pause_after};
+use crate::gates::{Changes, PULL_TIMEOUT, Pull, Route, Shown, Target, Visit, pause_after};
 use crate::tokens::Token;
 
 /// A pull on its way.
@@ -42,6 +42,19 @@ impl<L: Links> Network<L> {
         let onward = (!target.is_final).then(|| self.search(to, token).gate);
         let onward = onward.flatten().and_then(|gate| self.reach(to, gate));
         onward.unwrap_or(to)
+    }
+
+    /// Lets a user show a token at a gate. Returns the host that answers, and its answer.
+    pub fn show(&mut self, from: usize, token: &Token) -> (usize, Shown) {
+        let at = match self.hosts[from].gate.is_let_in(self.clock(from), token.id) {
+            true => from,
+            false => self.route(from, token),
+        };
+        let (now, host) = (self.clock(at), &mut self.hosts[at]);
+        (
+            at,
+            host.gate.show(now, token, host.issuer, Visit::Poll(None)),
+        )
     }
 
     fn search(&mut self, at: usize, token: &Token) -> Target {
@@ -106,6 +119,9 @@ impl<L: Links> Network<L> {
         }
         let now = self.clock(at);
         let changes = self.hosts[at].gate.answer_pull(now, &pending.pull);
+        if self.hosts[at].gate.is_unsaved() {
+            self.hosts[at].save(now);
+        }
         let comes = self.links.peer_delay().map(|delay| self.now + delay);
         self.end_pull(comes, pending, changes);
         self.wake(at, self.now);

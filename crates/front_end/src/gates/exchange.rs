@@ -6,6 +6,7 @@ use std::time::Duration;
 use quota::limits::MAX_GATES;
 
 use super::Gate;
+use super::fence::WARNING;
 use super::messages::{Changes, Curve, MAX_ROWS, Pull, Row, Version};
 use super::peers::Peer;
 use crate::queue::ms;
@@ -33,6 +34,7 @@ impl Gate {
     /// Makes the next pull from another gate.
     pub fn pull(&mut self, now: Duration, issuer: u32) -> Option<Pull> {
         self.give_back_unseated(now, issuer);
+        let ask = self.ask_for_promise(now);
         let peer = self.peers.get(&issuer).filter(|_| !self.is_gone)?;
         // Long lists would be lost on a gate that is out of reach.
         let most = if peer.has_failed { 0 } else { MAX_ROWS };
@@ -46,7 +48,15 @@ impl Gate {
             ended: first(&peer.ended),
             taken: first(&peer.taken),
             own_from: peer.own_from,
+            ask,
         })
+    }
+
+    /// Notes that a gate could not open the pull that has just failed.
+    pub fn refused_by(&mut self, issuer: u32) {
+        if let Some(peer) = self.peers.get_mut(&issuer) {
+            peer.refuses = true;
+        }
     }
 
     /// Takes the answer to the pull that this gate made at `sent`; `None` if there was none.
@@ -57,15 +67,23 @@ impl Gate {
         pull: &Pull,
         changes: Option<&Changes>,
     ) {
-        let peer = self.peers.get_mut(&issuer);
+        // The pull may be from an earlier epoch.
+        let peer = self
+            .peers
+            .get_mut(&issuer)
+            .filter(|_| pull.from == self.issuer);
         let Some(peer) = peer.filter(|peer| !peer.has_stopped && !self.is_gone) else {
             return;
         };
-        peer.has_failed = changes.is_none();
+        // A process that was frozen may find an answer whose sender has an heir by now.
+        let changes = changes.filter(|_| now < sent + WARNING - PAUSE.0);
+        (peer.has_failed, peer.refuses) = (changes.is_none(), false);
         let Some(changes) = changes else {
             return;
         };
         (peer.reached, peer.is_retiring) = (Some(now), changes.is_retiring);
+        (peer.is_joining, peer.is_stopping) = (changes.is_joining, changes.is_stopping);
+        peer.pulled = Some(sent);
         for (ids, told) in [
             (&mut peer.active, &pull.active),
             (&mut peer.left, &pull.left),
@@ -82,6 +100,10 @@ impl Gate {
         if pull.own_from.is_some() {
             peer.own_from = changes.own.last().and_then(|row| row.id.checked_add(1));
         }
+        if let Some(promise) = pull.ask.zip(changes.promise) {
+            self.hold_promise((sent, now), issuer, promise);
+        }
+        self.try_to_join(now);
         for &stopped in &changes.revoked {
             self.copies.revoke(stopped);
         }
@@ -118,13 +140,19 @@ impl Gate {
             .map(|from| self.copies.page(now, pull.from, from));
         let mut changes = Changes {
             is_retiring: self.is_retiring,
+            is_joining: self.joining.is_some(),
+            is_stopping: self.stopping.is_some(),
             own: own.unwrap_or_default(),
+            promise: pull
+                .ask
+                .and_then(|ask| self.give_promise(now, pull.from, ask)),
             ..Changes::default()
         };
         let peer = self.peers.get(&pull.from);
         self.is_urgent |= peer.is_none();
         // After a restart, the sender's copy must last until this gate has fetched it.
         let is_served = peer.is_some_and(|peer| !peer.has_stopped && peer.own_from.is_none());
+        let is_served = is_served && !self.is_lapsing(now);
         let reader = self.queue.readers.all.get(&pull.from);
         if !is_served || reader.is_none() && self.queue.readers.all.len() >= MAX_GATES {
             return Some(changes);
@@ -140,6 +168,10 @@ impl Gate {
         self.answers += 1;
         reader.number = self.answers;
         self.fill(now, &mut reader, &mut changes);
+        changes.has_new_seats = changes
+            .seats
+            .iter()
+            .any(|it| self.new_seats.contains_key(&it.id));
         self.queue.readers.all.insert(pull.from, reader);
         let free = self.queue.readers.release(now, ended);
         self.queue.slots.seats.release_many(free);
@@ -192,7 +224,7 @@ impl Gate {
             reader.changed.extend(seats.into_iter().chain(ended));
             return Vec::new();
         }
-        reader.is_reset = true;
+        (reader.is_reset, reader.applied_ms) = (true, ms(now));
         for id in &ended {
             reader.has.remove(id);
         }
@@ -281,11 +313,17 @@ impl Gate {
     }
 
     /// Returns the registered readers that answer, each with whether it has all seats.
-    pub(super) fn readers(&self) -> impl Iterator<Item = bool> {
-        let is_serving = |issuer| self.peers.get(issuer).is_some_and(|it| it.is_serving());
-        let readers = self.queue.readers.all.iter();
-        let readers = readers.filter(move |(issuer, it)| it.is_registered && is_serving(issuer));
-        readers.map(|(_, it)| it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty())
+    pub(super) fn readers(&self) -> impl Iterator<Item = (&Peer, bool)> {
+        self.queue.readers.all.iter().filter_map(|(issuer, it)| {
+            let peer = self
+                .peers
+                .get(issuer)
+                .filter(|peer| peer.is_serving() && it.is_registered)?;
+            Some((
+                peer,
+                it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty(),
+            ))
+        })
     }
 }
 

@@ -49,7 +49,12 @@ impl Gate {
             .session_end(&self.queue.users[at])
             .saturating_sub(now_s)
             .saturating_sub(1);
-        Duration::from_secs(left_s.into()).min(self.queue.slots.deadline.saturating_sub(now))
+        // An heir continues only the sessions that its copy has.
+        let end = match self.is_copied_by_all(id) {
+            true => self.queue.slots.deadline,
+            false => self.queue.slots.deadline.min(self.queue.lapse.start),
+        };
+        Duration::from_secs(left_s.into()).min(end.saturating_sub(now))
     }
 
     /// Adds the user with a key, unless they are here already. Returns their id.

@@ -26,6 +26,25 @@ pub struct Pull {
     pub(super) taken: Vec<u64>,
     /// After a restart: asks for the sender's own seats, from this id on.
     pub(super) own_from: Option<u64>,
+    /// Set if the sender has a fence.
+    pub(super) ask: Option<Ask>,
+}
+
+/// Asks a witness for a promise.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ask {
+    /// The sender has given up the pledges of all earlier rounds.
+    pub round: u64,
+    pub wants_pledge: bool,
+}
+
+/// A witness's word that it vouches for the recipient for the length of a promise.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Promise {
+    /// Whether it does so until the recipient's next round.
+    pub is_pledge: bool,
 }
 
 /// Identifies one answer of a gate.
@@ -58,12 +77,20 @@ pub struct Changes {
     pub(super) waiting: Option<Vec<Curve>>,
     /// The recipient's own seats, if it asked for them.
     pub(super) own: Vec<Row>,
+    pub(super) promise: Option<Promise>,
+    /// Whether the gate has yet to meet the others, and takes no users.
+    pub(super) is_joining: bool,
+    /// Whether the gate has begun to stop, and so is no heir.
+    pub(super) is_stopping: bool,
+    /// Whether a user waits until the recipient has acknowledged their seat.
+    pub(super) has_new_seats: bool,
 }
 
 impl Changes {
     /// Whether the next pull should follow at once, because a slot or a user waits for it.
     pub fn is_urgent(&self) -> bool {
-        !self.ended.is_empty() || !self.own.is_empty() || self.seats.len() >= MAX_ROWS
+        let has_more = !self.own.is_empty() || self.seats.len() >= MAX_ROWS;
+        !self.ended.is_empty() || self.has_new_seats || has_more
     }
 }
 

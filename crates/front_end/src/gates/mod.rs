@@ -7,12 +7,20 @@
 //! 2. The issuer reuses a slot only when no copy has its seat any more (`queue::readers`).
 //! 3. If the issuer stops, its slots go to an heir, which reuses none of them while a copy of the
 //!    old seats may be valid. A gate that restarts is its own heir (`takeover`).
+//!
+//! A gate that is cut off from everything stops by itself, so that the cluster can give it an heir
+//! without an operator (`fence`, `promises`). One that is cut from the others gives way
+//! (`joining`).
 
 mod copies;
 mod exchange;
+mod fence;
+mod joining;
 mod keyed_users;
 mod messages;
+mod new_seats;
 mod peers;
+mod promises;
 mod requests;
 mod search;
 mod stopping;
@@ -27,10 +35,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::queue::{Queue, ms};
 use copies::Copies;
+use joining::{Earlier, Joining, Logouts};
+use new_seats::NewSeats;
 use peers::{Peer, Unlisted};
-use stopping::Stopping;
+use promises::Promises;
 
 pub use exchange::{PULL_TIMEOUT, pause_after};
+pub use fence::Obstacle;
 pub use messages::{Changes, Pull};
 pub use requests::{Shown, Visit};
 pub use search::{Owner, Query, Route, Search, Target};
@@ -59,7 +70,17 @@ pub struct Gate {
     copies: Copies,
     /// Slots that may carry seats in other gates' copies, and until when.
     cover: (u64, Duration),
-    stopping: Option<Stopping>,
+    new_seats: NewSeats,
+    /// Whether the gate stops by itself when it is cut off from everything.
+    is_fenced: bool,
+    promises: Promises,
+    joining: Option<Joining>,
+    /// Cluster time since which this gate is the one to step aside, in milliseconds.
+    chosen_since_ms: Option<u64>,
+    logouts: Logouts,
+    earlier: Earlier,
+    /// When the current step of a stop began.
+    stopping: Option<Duration>,
     is_retiring: bool,
     is_gone: bool,
     /// Whether the next report should go out early.
@@ -73,6 +94,15 @@ pub struct SavedGates {
     known: Option<(LeaseId, Directory)>,
     readers: Vec<u32>,
     drift_ppm: u32,
+    promises: Promises,
+    is_joining: bool,
+}
+
+impl SavedGates {
+    /// Whether this must outlast a power failure, because other gates rely on what has changed.
+    pub fn must_outlast(&self, before: &Self) -> bool {
+        !self.promises.binds_like(&before.promises)
+    }
 }
 
 impl Gate {
@@ -91,6 +121,13 @@ impl Gate {
             unlisted: Unlisted::default(),
             copies: Copies::default(),
             cover: (0, Duration::ZERO),
+            new_seats: NewSeats::new(),
+            is_fenced: false,
+            promises: Promises::default(),
+            joining: None,
+            chosen_since_ms: None,
+            logouts: Logouts::default(),
+            earlier: Earlier::default(),
             stopping: None,
             is_retiring: false,
             is_gone: false,
@@ -141,7 +178,7 @@ impl Gate {
         let inherit = self.known.iter().flat_map(|(own, all)| left_to(*own, all));
         let mut readers: Vec<u32> = self.queue.readers.all.keys().copied().collect();
         // The cluster notices only after seconds that a gate has stopped.
-        let rank = |peer: &Peer| (!peer.is_serving(), peer.slots);
+        let rank = |peer: &Peer| (!peer.is_serving() || peer.is_stopping, peer.slots);
         readers.sort_by_key(|issuer| self.peers.get(issuer).map_or((true, u64::MAX), rank));
         Some(GateReport {
             address: self.address.clone()?,
@@ -156,7 +193,19 @@ impl Gate {
             known: self.known.clone(),
             readers: self.queue.readers.all.keys().copied().collect(),
             drift_ppm: self.drift_ppm,
+            promises: self.promises.clone(),
+            is_joining: self.joining.is_some(),
         }
+    }
+
+    /// Whether another gate waits for the lease file to be written.
+    pub fn is_unsaved(&self) -> bool {
+        self.is_fenced && self.promises.is_unsaved()
+    }
+
+    /// Notes that the lease file has this, or that no next process can resume without it.
+    pub fn note_saved(&mut self, saved: &SavedGates) {
+        self.promises.note_saved(&saved.promises);
     }
 
     /// Sets the slots that may carry shared seats, and the time before which all of them count.
@@ -183,7 +232,8 @@ impl Gate {
                 ..Peer::default()
             });
             peer.address.clone_from(&gate.address);
-            peer.slots = gate.slots;
+            (peer.lease, peer.slots) = (gate.lease, gate.slots);
+            peer.has_readers = gate.readers.iter().any(|&reader| reader != self.issuer);
             (peer.is_silent, peer.has_stopped) = (gate.is_silent, gate.heir.is_some());
             if peer.is_silent && !peer.is_reachable() {
                 peer.waiting.clear();
@@ -248,12 +298,14 @@ impl Gate {
         stopped.extend(unlisted.map(|(&issuer, _)| issuer));
         for issuer in stopped {
             self.unlisted.since(issuer, Duration::ZERO);
+            self.promises.forget(issuer);
             let free = self.queue.readers.remove(now, issuer);
             self.queue.slots.seats.release_many(free);
         }
         for gate in &new {
             self.inherit(now, gate);
         }
+        self.forget_new_seats(now);
         let (copies, peers) = (&mut self.copies.0, &self.peers);
         copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quota::limits::SILENT_MS;
+use quota::{Fence, LeaseId};
 
 use super::Gate;
 use super::messages::Curve;
@@ -16,17 +17,29 @@ const MAX_UNLISTED: usize = 1_024;
 #[derive(Debug, Default)]
 pub struct Peer {
     pub address: String,
+    pub lease: LeaseId,
     pub slots: u64,
+    /// Whether gates other than this one have reached it.
+    pub has_readers: bool,
+    /// Its terms, and whether its renewals arrive. Only a gate with a fence learns these.
+    pub fence: Option<Fence>,
+    pub is_reporting: bool,
     /// Whether the cluster gets no reports from it.
     pub is_silent: bool,
     /// Whether it has left its lease to an heir.
     pub has_stopped: bool,
     pub is_retiring: bool,
+    pub is_stopping: bool,
+    pub is_joining: bool,
+    /// When the last pull that it answered went out.
+    pub pulled: Option<Duration>,
     /// When this gate first heard of it, and when it last answered a pull.
     pub listed: Duration,
     pub reached: Option<Duration>,
     /// Whether the last pull has failed.
     pub has_failed: bool,
+    /// Whether it could not open that pull, as happens with other keys.
+    pub refuses: bool,
     /// Ids for the next pull.
     pub active: BTreeSet<u64>,
     pub left: BTreeSet<u64>,
@@ -58,7 +71,7 @@ impl Peer {
 
     /// Whether it takes new users.
     pub fn is_serving(&self) -> bool {
-        self.is_reachable() && !self.is_retiring
+        self.is_reachable() && !self.is_retiring && !self.is_joining
     }
 }
 

@@ -33,7 +33,13 @@ impl Gate {
     /// Answers a user who shows a verified token. `own` is this front-end's issuer.
     pub fn show(&mut self, now: Duration, token: &Token, own: u32, visit: Visit) -> Shown {
         let id = token.id;
+        if self.queue.is_lapsed(now) {
+            return self.describe(id, own, UserState::Checking);
+        }
         if let Some((user, session)) = self.honour(now, id, visit != Visit::Peek) {
+            if token.seat.is_none() && self.may_be_withheld(now, session.start_s) {
+                return self.describe(id, own, UserState::Checking);
+            }
             return Shown {
                 state: UserState::Seated(session),
                 issuer: user.issuer,
@@ -50,11 +56,22 @@ impl Gate {
             if let Some(class) = class {
                 self.queue.set_class(now, id, class);
             }
+            if self.is_fenced && token.seat.is_none() && self.queue.is_called(id) {
+                self.new_seats.insert(id, now);
+            }
             self.queue.poll(now, id)
         } else {
             self.queue.peek(now, id)
         };
-        self.describe(id, own, state)
+        match state {
+            UserState::Seated(_) if self.is_withheld(now, id) => {
+                self.describe(id, own, UserState::Checking)
+            }
+            state => {
+                self.new_seats.remove(&id);
+                self.describe(id, own, state)
+            }
+        }
     }
 
     /// Completes the queue's answer to a user: their place is one in the whole region's queue.
@@ -82,6 +99,9 @@ impl Gate {
 
     /// Ends a session or a place, here or at another gate. Returns whether there was one.
     pub fn leave(&mut self, now: Duration, id: u64) -> bool {
+        if self.is_fenced && self.is_let_in(now, id) {
+            self.logouts.note(now, id);
+        }
         let was_elsewhere = self.leave_copies(now, id);
         self.queue.leave(now, id) || was_elsewhere
     }

@@ -25,18 +25,11 @@ pub enum StopStep {
     KeepLease,
 }
 
-/// The progress of a stop.
-#[derive(Debug, Clone, Copy)]
-pub struct Stopping {
-    /// When the current step began.
-    since: Duration,
-}
-
 impl Gate {
     /// Returns the next step of a stop, which the first call begins. `is_connected` says that the
     /// cluster answered the last request.
     pub fn stop(&mut self, now: Duration, has_lease_file: bool, is_connected: bool) -> StopStep {
-        let Stopping { since } = *self.stopping.get_or_insert(Stopping { since: now });
+        let since = *self.stopping.get_or_insert(now);
         let is_late = now >= since + STEP_WITHIN;
         if self.is_retiring {
             let is_done = now >= since + NOTICED_WITHIN && self.is_copied();
@@ -52,13 +45,20 @@ impl Gate {
         if (self.is_inheriting() || !may_move && !is_alone) && is_connected && !is_late {
             return StopStep::Wait;
         }
-        if !may_move || !self.has_heir() {
+        // An heir must have been running after this stop began. So if all gates stop together, the
+        // last one to begin keeps its lease.
+        let heirs = || self.readers().map(|it| it.0).filter(|it| !it.is_stopping);
+        let has_heir = heirs().any(|peer| peer.pulled >= Some(since));
+        if may_move && !has_heir && heirs().next().is_some() && !is_late {
+            return StopStep::Wait;
+        }
+        if !may_move || !has_heir {
             return match has_lease_file {
                 true => StopStep::KeepLease,
                 false => StopStep::Return,
             };
         }
-        self.stopping = Some(Stopping { since: now });
+        self.stopping = Some(now);
         let mut by_gate = BTreeMap::<_, Vec<_>>::new();
         for user in self.retire() {
             if let Some(home) = self.home(user.id) {
@@ -66,6 +66,11 @@ impl Gate {
             }
         }
         StopStep::PassOn(by_gate)
+    }
+
+    /// Whether this gate is passing its users on.
+    pub fn is_retiring(&self) -> bool {
+        self.is_retiring
     }
 
     /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
@@ -80,7 +85,7 @@ impl Gate {
 
     /// Whether the gates that answer have all seats of this one.
     pub fn is_copied(&self) -> bool {
-        self.readers().all(|has_all| has_all)
+        self.readers().all(|(_, has_all)| has_all)
     }
 
     /// Stops taking users, and gives up those without a session. Returns them for other gates.

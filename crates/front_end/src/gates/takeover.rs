@@ -26,7 +26,8 @@ impl Gate {
 
     /// Whether a user is in, here or at a gate whose seats this one honours.
     pub fn is_let_in(&self, now: Duration, id: u64) -> bool {
-        self.queue.is_seated(id) || self.copies.honoured(now, id).is_some()
+        let has_seat = self.queue.is_seated(id) || self.copies.honoured(now, id).is_some();
+        has_seat && !self.queue.is_lapsed(now)
     }
 
     /// Returns the seats of other gates that this one honours, and that have such an id.
@@ -58,7 +59,7 @@ impl Gate {
             .queue
             .clock
             .second(now)
-            .filter(|_| !self.queue.is_seated(id))?;
+            .filter(|_| !self.queue.is_seated(id) && !self.queue.is_lapsed(now))?;
         if is_activity {
             self.pass_on_activity(now, id, issuer);
         }
@@ -170,7 +171,11 @@ impl Gate {
             peer.taken.insert(token.id);
         }
         // The last process may have inherited the seat from a gate that is no longer listed.
-        let is_own_seat = !self.peers.contains_key(&token.issuer) && token.start_s.is_some();
+        let has_stopped = self
+            .peers
+            .get(&token.issuer)
+            .is_none_or(|it| it.has_stopped);
+        let is_own_seat = has_stopped && token.start_s.is_some();
         if is_own_seat {
             self.queue.resumed.note_returned(token.id);
             self.queue.seat_returned_now(now);
@@ -205,10 +210,22 @@ impl Gate {
         let left_ms = left_ms + (left_ms - self.less_drift(left_ms));
         let until = now + Duration::from_millis(left_ms);
         self.doubt(now, &from.readers, until);
-        self.queue.readers.unexplained += self.queue.slots.seats.add(from.slots);
         self.is_urgent = true;
-        let copy = self.copies.0.remove(&from.issuer).unwrap_or_default();
-        for row in copy.rows(now, 0) {
+        let copy = self.copies.0.remove(&from.issuer);
+        // A gate that has restarted may have no copy. The users then bring their seats themselves.
+        let is_known = copy.as_ref().is_some_and(|copy| copy.is_complete);
+        if is_known || !self.queue.await_seats(now, from.slots) {
+            self.queue.readers.unexplained += self.queue.slots.seats.add(from.slots);
+        }
+        // The slots may also carry seats that the gate inherited while it was cut from this one.
+        let mut orphans = self.copies.issuers(now);
+        orphans.retain(|issuer| !self.peers.contains_key(issuer));
+        let orphans = Vec::from_iter(orphans.iter().filter_map(|it| self.copies.0.remove(it)));
+        for row in copy
+            .iter()
+            .chain(&orphans)
+            .flat_map(|copy| copy.rows(now, 0))
+        {
             self.restore(now, &row);
         }
     }
@@ -247,10 +264,15 @@ impl Gate {
     }
 
     /// Goes on as the gate that an earlier process was. Call this after the queue has resumed.
-    pub fn resume_gate(&mut self, now: Duration, saved: SavedGates) {
+    /// `lease_end` is the deadline of the lease, if that is resumed.
+    pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
+        self.promises = saved.promises.resumed(now, lease_end.is_some());
+        self.set_lease_end(lease_end.unwrap_or_default());
+        self.update_lapse();
         let Some((lease, directory)) = saved.known else {
             return;
         };
+        self.joining.take_if(|_| !saved.is_joining);
         (self.queue.readers.now, self.drift_ppm) = (now, saved.drift_ppm);
         for &issuer in &saved.readers {
             self.queue.readers.all.entry(issuer).or_default();

@@ -8,5 +8,5 @@ mod status;
 
 pub use admitter::Admitter;
 pub use keeper::{Keeper, SavedLease, Settings, usable};
-pub use requests::{Answer, Refused, Request, Tag};
+pub use requests::{Answer, Names, Refused, Request, Tag};
 pub use status::Status;

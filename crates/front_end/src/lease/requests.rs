@@ -1,6 +1,29 @@
 //! The keeper's requests to the cluster, and the answers.
 
-use quota::{Directory, GateReport, Grant, LeaseId, QueueGrant, QueueReport};
+use quota::{Directory, Fence, GateReport, Grant, LeaseId, ListedFence, QueueGrant, QueueReport};
+
+/// Names that identify a holder.
+#[derive(Debug, Clone)]
+pub struct Names {
+    /// The pool.
+    pub pool: String,
+    /// The region.
+    pub region: String,
+    /// The holder.
+    pub holder: String,
+}
+
+impl Names {
+    /// Copies the names.
+    pub fn new(pool: &str, region: &str, holder: &str) -> Self {
+        let [pool, region, holder] = [pool, region, holder].map(str::to_owned);
+        Self {
+            pool,
+            region,
+            holder,
+        }
+    }
+}
 
 /// A request. The pool, region and holder never change and are added when it is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +52,7 @@ pub enum Request {
         /// The front-end's queue, if it has one.
         queue: Option<Box<QueueReport>>,
         /// The front-end's addition, if it is a gate.
-        gate: Option<Box<GateReport>>,
+        gate: Option<Box<(GateReport, Option<Fence>)>>,
     },
     /// Gives the lease back.
     Return {
@@ -54,8 +77,9 @@ pub enum Answer {
     Grant(Grant),
     /// To [`Request::Renew`] with a queue.
     QueueGrant(Box<QueueGrant>),
-    /// To [`Request::Renew`] of a gate. A cluster of an older version has no directory.
-    GateGrant(Box<QueueGrant>, Option<Directory>),
+    /// To [`Request::Renew`] of a gate. A cluster of an older version has no directory, or no
+    /// fences.
+    GateGrant(Box<QueueGrant>, Option<Directory>, Vec<ListedFence>),
     /// To [`Request::Return`].
     Returned,
 }

@@ -98,7 +98,7 @@ impl Queue {
     pub fn poll_loan(&mut self, now: Duration, id: u64) -> UserState {
         self.expire_lease(now);
         match (self.users.find(id), self.clock.second(now)) {
-            (Some(at), Some(now_s)) => self.poll_at(at, now_s),
+            (Some(at), Some(now_s)) if !self.is_lapsed(now) => self.poll_at(at, now_s),
             _ => UserState::Gone,
         }
     }

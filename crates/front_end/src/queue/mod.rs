@@ -34,6 +34,7 @@ mod timed_out;
 mod users;
 mod wait;
 
+use std::ops::Range;
 use std::time::Duration;
 
 use quota::limits::LOTTERY_S;
@@ -93,6 +94,10 @@ pub struct Queue {
     events: Vec<Event>,
     /// Whether the front-end is closing and admits no users.
     pub(crate) stopping: bool,
+    /// Whether its gate has yet to meet the others, and so needs no spare slots.
+    pub(crate) is_joining: bool,
+    /// The time in which its gate has slots but no promise, and so lets no user through.
+    pub(crate) lapse: Range<Duration>,
 }
 
 impl Queue {
@@ -116,7 +121,20 @@ impl Queue {
             timed_out: Default::default(),
             events: Vec::new(),
             stopping: false,
+            is_joining: false,
+            lapse: Duration::MAX..Duration::ZERO,
         }
+    }
+
+    pub(crate) fn is_lapsed(&self, now: Duration) -> bool {
+        self.lapse.contains(&now)
+    }
+
+    /// Whether a user has a slot, and takes the seat with the next poll.
+    pub(crate) fn is_called(&self, id: u64) -> bool {
+        self.users
+            .find(id)
+            .is_some_and(|at| self.users[at].state == State::Called)
     }
 
     /// Sets the priority of each class of the pool's rules, in order. Classes never change their position, and new ones
@@ -132,7 +150,7 @@ impl Queue {
 
     /// Adds a user with this id, or with a random one.
     pub(crate) fn arrive_as(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
-        let Some(now_s) = self.clock.second(now) else {
+        let Some(now_s) = self.clock.second(now).filter(|_| !self.is_lapsed(now)) else {
             return Arrival::Refused(NoEntry::NotReady);
         };
         if usize::from(class) >= self.users.waiting.len() {
@@ -180,6 +198,9 @@ impl Queue {
         let (Some(at), Some(now_s)) = (self.users.find(id), self.clock.second(now)) else {
             return self.claims.user_state(id);
         };
+        if self.is_lapsed(now) {
+            return UserState::Checking;
+        }
         self.confirm_loan(at, now_s);
         self.poll_at(at, now_s)
     }
@@ -211,6 +232,7 @@ impl Queue {
             return self.claims.user_state(id);
         };
         match self.users[at].state {
+            _ if self.is_lapsed(now) => UserState::Checking,
             State::Waiting | State::Admitted => {
                 self.users[at].seen = now_s;
                 UserState::Waiting(self.place(at, now_s))

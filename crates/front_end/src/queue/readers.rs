@@ -43,6 +43,8 @@ pub struct Reader {
     /// Number of the last answer or 0, and its seats and ends until they are acknowledged.
     pub number: u64,
     pub sent: (Vec<u64>, Vec<u64>),
+    /// When it last acknowledged an answer.
+    pub applied_ms: u64,
     /// When it last got the queue.
     pub told_waiting_ms: u64,
 }
@@ -54,6 +56,12 @@ impl Reader {
             (self.has, self.changed, self.sent) = Default::default();
             (self.is_tracked, self.is_reset, self.number) = (false, false, 0);
         }
+    }
+
+    /// Whether the reader has acknowledged the newest state of a seat.
+    pub fn has_applied(&self, id: u64) -> bool {
+        let is_pending = self.changed.contains(&id) || self.sent.0.binary_search(&id).is_ok();
+        self.has.contains_key(&id) && !is_pending
     }
 
     /// Notes that the reader may honour a seat until a time.

@@ -28,7 +28,8 @@ impl Queue {
         self.reports.sent = now;
         self.loans.reported_s = self.clock.second(now).unwrap_or(0);
         self.loans.is_urgent = false;
-        let spare = if self.stopping { 0 } else { self.spare() };
+        let takes_users = !self.stopping && !self.is_joining;
+        let spare = if takes_users { self.spare() } else { 0 };
         let (seated, awaited) = (self.slots.seats.usage().in_use, self.resumed.awaited());
         let used = seated + awaited;
         let idle = match (self.calls.opens(), self.calls.is_open) {
@@ -262,7 +263,8 @@ impl Queue {
     /// urgent.
     pub fn should_report_early(&self) -> bool {
         let free = self.slots.free();
-        let short = self.calls.is_open && (self.eligible() > 0 || free < self.spare() / 2);
+        let lacks_spare = free < self.spare() / 2 && !self.is_joining;
+        let short = self.calls.is_open && (self.eligible() > 0 || lacks_spare);
         let is_lent = self.calls.is_open && self.loans.count > 0 && self.loans.count >= free;
         short || is_lent || self.loans.is_urgent || self.claims.should_report_early()
     }

@@ -173,6 +173,18 @@ impl Queue {
         }
     }
 
+    /// Keeps inherited slots for users who show a seat, if this process has resumed a lease.
+    /// Returns whether it has.
+    pub(crate) fn await_seats(&mut self, now: Duration, slots: u64) -> bool {
+        let Some(now_s) = self.clock.second(now).filter(|_| self.resumed.resumed) else {
+            return false;
+        };
+        let idle = self.limits.rules.idle_s.unwrap_or(NONE);
+        self.resumed.until_s = now_s.saturating_add(idle.min(BACK_WITHIN_S));
+        self.resumed.awaited = self.resumed.awaited.saturating_add(slots);
+        true
+    }
+
     /// Updates the number of kept slots after a grant.
     pub(super) fn update_awaited(&mut self, now_s: u32) {
         self.start_resumed(now_s);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::seats::SeatCounter;
 
-/// The slots of a queue. Where a method takes `awaited`, that many are kept for users from before a
-/// restart.
+/// The slots of a queue. The argument `awaited` counts the slots that are kept for users from
+/// before a restart.
 #[derive(Debug, Default)]
 pub struct Slots {
     pub seats: SeatCounter,

@@ -1,11 +1,9 @@
 //! The users of a killed gate, who go on at the region's other gates.
 
-use front_end::gates::Visit;
 use front_end::queue::{ForeignToken, UserState};
 use front_end::tokens::{SeatTerm, Token};
 
 use super::Preau;
-use super::coordinator::time_of;
 use crate::run::{Run, Stage};
 use crate::users::retry_ms;
 
@@ -25,7 +23,6 @@ pub fn token(user: ForeignToken) -> Token {
 impl Preau {
     /// Lets each user of a killed gate make a request, until a running gate has them.
     pub(super) fn serve_orphans(&mut self, run: &mut Run<'_>) {
-        let now = time_of(run.now);
         let is_lost = |&(&user, _): &(&u32, &Token)| {
             let at = usize::from(self.front_end_of[user as usize]);
             self.network.hosts.get(at).is_none_or(|host| {
@@ -35,15 +32,7 @@ impl Preau {
         };
         let lost = self.orphans.iter().filter(is_lost);
         for (user, token) in Vec::from_iter(lost.map(|(&user, &token)| (user, token))) {
-            let from = self.choose(run, user);
-            let at = match self.network.hosts[from].gate.is_let_in(now, token.id) {
-                true => from,
-                false => self.network.route(from, &token),
-            };
-            let host = &mut self.network.hosts[at];
-            let shown = host
-                .gate
-                .show(now, &token, host.issuer(), Visit::Poll(None));
+            let (at, shown) = self.network.show(self.choose(run, user), &token);
             self.changed(run, at);
             if run.stage(user) == Stage::Seated && !matches!(shown.state, UserState::Seated(_)) {
                 self.leave(run, user);

@@ -113,6 +113,7 @@ impl Preau {
                 if gates.is_some() {
                     host.gate
                         .become_gate(format!("http://gate-{}", host.issuer()));
+                    host.gate.use_fence();
                 }
                 network.hosts.push(host);
             }

@@ -126,7 +126,43 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "\nover budget",
         },
     ),
+    (
+        "promise-without-drift",
+        fence("region_tests::gates::fences::gate_has_stopped_when_a_fast_witness_accuses_it"),
+    ),
+    (
+        "promise-from-answer",
+        fence(
+            "region_tests::gates::fences::gate_has_stopped_when_it_is_declared_after_slow_answers",
+        ),
+    ),
+    (
+        "promise-while-accusing",
+        fence(
+            "region_tests::gates::fences::witness_gives_no_promise_after_an_unanswered_accusation",
+        ),
+    ),
+    (
+        "absent-witness-accuses",
+        fence("region_tests::gates::fences::promise_of_a_witness_that_has_stopped_still_counts"),
+    ),
+    (
+        "unknown-witness",
+        fence(
+            "region_tests::gates::fences::\
+             promise_of_a_gate_that_is_no_witness_any_more_does_not_count",
+        ),
+    ),
 ];
+
+const fn fence(name: &'static str) -> Finder {
+    let (program, text) = (FRONT_END, "\ndeclared gate");
+    Finder::Test {
+        program,
+        name,
+        text,
+    }
+}
 
 const fn seed(first: u64, text: &'static str) -> Finder {
     every(1, first, text)

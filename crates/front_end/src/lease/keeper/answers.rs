@@ -5,7 +5,7 @@ use std::time::Duration;
 use quota::{Grant, QueueGrant};
 
 use super::{Keeper, Lease, Pending, Phase};
-use crate::gates::add_inherited;
+use crate::gates::{Gate, add_inherited};
 use crate::lease::admitter::Admitter;
 use crate::lease::requests::{Answer, Refused, Request, Tag};
 use crate::seats::MAX_SEATS;
@@ -31,12 +31,15 @@ impl Keeper {
             Answer::QueueGrant(queue) => {
                 self.granted(now, &pending, queue.grant, Some(&*queue), &mut admitter);
             }
-            Answer::GateGrant(mut granted, directory) => {
+            Answer::GateGrant(mut granted, directory, fences) => {
                 if let Some(directory) = &directory {
                     add_inherited(&mut granted.grant, directory);
                 }
                 if let Admitter::Queue(gate) = &mut admitter {
                     gate.listed(now, &granted.grant, directory);
+                    if gate.fences_listed(now, granted.now_ms, &fences) {
+                        return self.start_anew(now, gate);
+                    }
                 }
                 self.granted(now, &pending, granted.grant, Some(&*granted), &mut admitter);
                 self.cover(now, &mut admitter);
@@ -63,6 +66,16 @@ impl Keeper {
             return;
         };
         self.next_report = now;
+        if let Admitter::Queue(gate) = &mut admitter
+            && self.phase == Phase::Serving
+            && gate.may_be_declared(now)
+            // The cluster forgets an ended lease after a while. With a promise, the gate can't have
+            // been declared, so the cluster has lost its data.
+            && (matches!(refused, Refused::Closing | Refused::Ended)
+                || refused == Refused::Unknown && gate.queue.is_lapsed(now))
+        {
+            return self.start_anew(now, gate);
+        }
         let usable = self.lease.is_some_and(|lease| now < lease.deadline);
         match refused {
             Refused::Unknown if usable || admitter.reserve() > 0 => {
@@ -116,6 +129,13 @@ impl Keeper {
             pending.retry_at = now + pause;
             self.unreachable = true;
         }
+    }
+
+    /// Leaves a gate's users and slots to its heir, and takes a lease in the next epoch.
+    fn start_anew(&mut self, now: Duration, gate: &mut Gate) {
+        gate.start_anew(self.epoch);
+        self.epoch = self.epoch.saturating_add(1);
+        (self.lease, self.closing, self.next_report) = (None, None, now);
     }
 
     /// Takes over a grant. `queue` is the rest of the answer if the request reported a queue.

@@ -329,6 +329,7 @@ impl Keeper {
             let lease = self.lease.map(|lease| (lease.slots, lease.deadline));
             let usable = lease.into_iter().chain(self.closing);
             let usable = usable.filter(|(_, deadline)| now < *deadline);
+            gate.set_lease_end(usable.clone().map(|it| it.1).max().unwrap_or_default());
             let all = usable.reduce(|a, b| (a.0 + b.0, a.1.min(b.1)));
             let (slots, until) = all.unwrap_or_default();
             gate.set_cover(slots, until);
@@ -377,7 +378,7 @@ impl Keeper {
                 self.take(now, kept, kept)
             }
             (Admitter::Queue(gate), Some(lease)) => {
-                let report = gate.queue.report(now);
+                let (report, fence) = (gate.queue.report(now), gate.report_fence(now));
                 // The cluster may give the others away, even if its answer gets lost.
                 self.lease = Some(Lease {
                     slots: lease.slots.min(report.kept),
@@ -389,7 +390,7 @@ impl Keeper {
                     kept: report.kept,
                     wanted: report.wanted,
                     queue: Some(Box::new(report.queue)),
-                    gate: gate.report().map(Box::new),
+                    gate: gate.report().map(|report| Box::new((report, fence))),
                 })
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quota::{Change, LogEntry, Outcome, Proposal, Refusal, Rules, SetPool, State};
+use quota::{Change, LogEntry, Outcome, Proposal, Refusal, Reply, Rules, SetPool, State};
 
 use crate::fake_network::{Host, Links};
 use crate::queue::ms;
@@ -13,6 +13,12 @@ pub struct Cluster {
     pub capacity: u64,
     /// Messages are late, and lost, each with a probability of 1 / `trouble`; 0 for never.
     pub trouble: u32,
+    /// The delay of all answers to gates, if it is fixed.
+    pub answer_ms: Option<u64>,
+    /// Whether all answers get lost from the renewal on that has a gate declared stopped.
+    pub is_mute_after_declaring: bool,
+    /// Whether a request has been carried out since the simulation last looked.
+    pub has_changed: bool,
 }
 
 impl Cluster {
@@ -21,6 +27,9 @@ impl Cluster {
             state: State::newest(),
             capacity,
             trouble: 0,
+            answer_ms: None,
+            is_mute_after_declaring: false,
+            has_changed: false,
         };
         this.configure(Duration::ZERO, budget(capacity, rules));
         this.set_lease(Duration::ZERO, ttl_ms, None);
@@ -69,11 +78,20 @@ impl Links for Cluster {
             !matches!(outcome, Err(Refusal::Invalid { .. })),
             "{outcome:?}"
         );
+        self.has_changed = true;
         Some(outcome)
     }
 
-    fn answer_delay(&mut self, _: &Outcome) -> Option<Duration> {
-        self.delay()
+    fn answer_delay(&mut self, outcome: &Outcome) -> Option<Duration> {
+        if let (Ok(Reply::QueueGrant(granted)), true) = (outcome, self.is_mute_after_declaring) {
+            let directory = self.state.directory(granted.grant.lease)?;
+            directory
+                .gates
+                .iter()
+                .all(|it| it.heir.is_none())
+                .then_some(())?;
+        }
+        self.answer_ms.map(Duration::from_millis).or(self.delay())
     }
 
     fn peer_delay(&mut self) -> Option<Duration> {

@@ -1,19 +1,22 @@
 //! The simulation of gates: real queues, keepers and rules on the fake network, with clocks that
 //! drift and messages that come late or never.
 //!
-//! After every step, the distinct users whom any gate would let through must fit into the pool.
+//! After every step, the pool must have a slot for each user whom some gate would let through. No
+//! gate may serve once the cluster has declared it stopped.
 
 mod cluster;
+mod fences;
 mod random;
 mod stories;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quota::{Command, RemoveHolder, Rules};
+use quota::{Command, LeaseId, RemoveHolder, Rules};
 
 use super::FrontEnd;
 use crate::fake_network::{Host, Names, Network};
-use crate::gates::{Gate, Shown, Visit};
+use crate::gates::{Gate, Shown};
 use crate::lease::Keeper;
 use crate::queue::{self, Arrival, Queue, UserState};
 use crate::tokens::{SeatTerm, Token};
@@ -26,22 +29,35 @@ struct Gates {
     /// The token of every user who has ever come, including users who have left.
     tokens: Vec<Token>,
     faults: Vec<String>,
+    /// Whether each gate has a fence. Further gates repeat the pattern.
+    fenced: Vec<bool>,
+    /// Gates to which the balancer sends no users.
+    avoided: BTreeSet<usize>,
+    /// The leases that the cluster has listed as those of gates.
+    listed: BTreeSet<LeaseId>,
 }
 
 impl Gates {
-    fn new(capacity: u64, ttl_ms: u64, rules: Rules) -> Self {
+    fn empty(capacity: u64, ttl_ms: u64, rules: Rules) -> Self {
         let cluster = Cluster::new(capacity, ttl_ms, rules);
-        let mut this = Self {
+        Self {
             net: Network::new(cluster, Duration::from_millis(700)),
             tokens: Vec::new(),
             faults: Vec::new(),
-        };
-        for _ in 0..3 {
-            this.add();
-            this.run(300);
+            fenced: Vec::new(),
+            avoided: BTreeSet::new(),
+            listed: BTreeSet::new(),
         }
-        this.run(4_000);
-        this
+    }
+
+    /// Starts gates, each with a fence or without.
+    fn start(&mut self, fenced: &[bool]) {
+        self.fenced = fenced.to_vec();
+        for _ in fenced {
+            self.add();
+            self.run(300);
+        }
+        self.run(5_000);
     }
 
     fn new_process(&self, at: usize) -> (Gate, Keeper) {
@@ -51,6 +67,9 @@ impl Gates {
         };
         let mut gate = Gate::new(Queue::new(settings, fastrand::u64(..)));
         gate.become_gate(format!("http://gate-{at}"));
+        if self.fenced[at % self.fenced.len()] {
+            gate.use_fence();
+        }
         (gate, Keeper::new(FrontEnd::SETTINGS, self.now_ms() + 1))
     }
 
@@ -90,9 +109,39 @@ impl Gates {
         queue::ms(self.net.now())
     }
 
+    /// Returns the gates that take users.
     fn serving(&self) -> Vec<usize> {
-        let all = 0..self.net.hosts.len();
-        all.filter(|&at| self.net.hosts[at].answers()).collect()
+        let takes_users = |at: &usize| {
+            let host = &self.net.hosts[*at];
+            let obstacle = host.gate.obstacle(self.net.clock(*at));
+            host.answers() && !obstacle.is_some_and(|it| it.stops_users())
+        };
+        let all = (0..self.net.hosts.len()).filter(|at| !self.avoided.contains(at));
+        all.filter(takes_users).collect()
+    }
+
+    /// Whether the cluster has passed on or ended the lease that a gate takes for its own.
+    fn is_declared(&mut self, at: usize) -> bool {
+        let lease = self.net.hosts[at].keeper.saved().1;
+        let Some(lease) = lease.filter(|it| self.net.clock(at) < it.deadline) else {
+            return false;
+        };
+        let Some(directory) = self.net.links.state.directory(lease.id) else {
+            return self.listed.contains(&lease.id);
+        };
+        self.listed.insert(lease.id);
+        let mut gates = directory.gates.iter();
+        gates.any(|gate| gate.lease == lease.id && gate.heir.is_some())
+    }
+
+    fn check_fences(&mut self) {
+        for at in 0..self.net.hosts.len() {
+            let host = &self.net.hosts[at];
+            let is_lapsed = host.gate.queue.is_lapsed(self.net.clock(at));
+            if host.is_up() && !host.gate.is_gone() && !is_lapsed && self.is_declared(at) {
+                panic!("\ndeclared gate {at} serves: {}", self.describe());
+            }
+        }
     }
 
     fn run(&mut self, ms: u64) {
@@ -100,7 +149,11 @@ impl Gates {
             let until = self.net.now() + Duration::from_millis(STEP_MS);
             while let Some(at) = self.net.step(until) {
                 self.net.hosts[at].gate.queue.events().for_each(drop);
+                if std::mem::take(&mut self.net.links.has_changed) {
+                    self.check_fences();
+                }
             }
+            self.check_fences();
             let users = self.let_in() as u64;
             assert!(
                 users <= self.net.links.capacity,
@@ -120,7 +173,8 @@ impl Gates {
                 users.partition(|&it| gate.queue.is_seated(self.id(it)));
             let (slots, held) = (gate.queue.saved().slots, gate.held());
             lines.push(format!(
-                "gate {at}: {slots} slots, {held} held, {own:?}, copies {others:?}"
+                "gate {at}: {slots} slots, {held} held, {own:?}, copies {others:?}, {:?}",
+                gate.obstacle(now)
             ));
         }
         lines.join("\n")
@@ -176,17 +230,7 @@ impl Gates {
     /// Lets a user make a request at a gate, and returns their state.
     fn request(&mut self, from: usize, user: usize) -> UserState {
         let token = self.tokens[user];
-        let at = match self.net.hosts[from]
-            .gate
-            .is_let_in(self.net.clock(from), token.id)
-        {
-            true => from,
-            false => self.net.route(from, &token),
-        };
-        let (now, host) = (self.net.clock(at), &mut self.net.hosts[at]);
-        let shown = host
-            .gate
-            .show(now, &token, host.issuer(), Visit::Poll(None));
+        let (at, shown) = self.net.show(from, &token);
         self.tokens[user] = self.token(at, token.id, shown).unwrap_or(token);
         self.net.wake(at, self.net.now());
         shown.state

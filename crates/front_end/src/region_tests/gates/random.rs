@@ -14,13 +14,22 @@ const MAX_GATES: usize = 7;
 fn budget_holds_whatever_happens_to_gates() {
     let seeds = std::env::var("PREAU_GATE_SEEDS").map_or(16, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        println!("seed {seed}");
-        fastrand::seed(seed);
-        run(seed % 2 == 1);
+        // Gates without a fence stand for those of release 0.2.0.
+        for fenced in [
+            &[false; 3][..],
+            &[true; 3],
+            &[true, true, false],
+            &[true; 5],
+            &[true; 2],
+        ] {
+            println!("seed {seed}, fences {fenced:?}");
+            fastrand::seed(seed);
+            run(fenced, seed % 2 == 1);
+        }
     }
 }
 
-fn run(has_idle_limit: bool) {
+fn run(fenced: &[bool], has_idle_limit: bool) {
     let session = SessionRules {
         idle_s: has_idle_limit.then_some(12),
         ..SessionRules::default()
@@ -29,7 +38,8 @@ fn run(has_idle_limit: bool) {
         session,
         ..Rules::default()
     };
-    let mut region = Gates::new(CAPACITY, TTL_MS, rules);
+    let mut region = Gates::empty(CAPACITY, TTL_MS, rules);
+    region.start(fenced);
     region.net.links.trouble = fastrand::choice([0, 4, 20]).unwrap();
     for step in 0..500 {
         use_portal(&mut region);
@@ -83,7 +93,7 @@ fn use_portal(region: &mut Gates) {
 fn break_something(region: &mut Gates) {
     let count = region.net.hosts.len();
     let (at, other) = (fastrand::usize(..count), fastrand::usize(..count));
-    let (fault, now_ms) = (fastrand::u32(..14), region.now_ms());
+    let (fault, now_ms) = (fastrand::u32(..15), region.now_ms());
     let said = format!("{now_ms} ms: fault {fault} at gate {at}, {other}");
     region.faults.push(said);
     let host = &mut region.net.hosts[at];
@@ -98,6 +108,10 @@ fn break_something(region: &mut Gates) {
         9 | 10 => region.restart(at),
         11 if !is_up => region.declare_stopped(at),
         12 if answers => region.net.stop(at),
+        13 if !is_up => {
+            host.lose_file();
+            region.restart(at);
+        }
         _ if count < MAX_GATES => region.add(),
         _ => {}
     }

@@ -6,9 +6,14 @@ use quota::{Rules, SessionRules};
 use super::Gates;
 use crate::queue::UserState;
 
-const SLOTS: usize = 6;
+pub const SLOTS: usize = 6;
 
+/// Three gates without fences, as in release 0.2.0.
 fn full(idle_s: Option<u32>) -> Gates {
+    full_of(&[false; 3], idle_s)
+}
+
+pub fn full_of(fenced: &[bool], idle_s: Option<u32>) -> Gates {
     let session = SessionRules {
         idle_s,
         ..SessionRules::default()
@@ -18,9 +23,10 @@ fn full(idle_s: Option<u32>) -> Gates {
         ..Rules::default()
     };
     fastrand::seed(1);
-    let mut region = Gates::new(SLOTS as u64, DEFAULT_TTL_MS, rules);
+    let mut region = Gates::empty(SLOTS as u64, DEFAULT_TTL_MS, rules);
+    region.start(fenced);
     for user in 0..2 * SLOTS {
-        region.arrive(user % 3);
+        region.arrive(user % fenced.len());
         region.visit(0..user + 1, if user + 1 == SLOTS { 10 } else { 1 });
     }
     assert_eq!(region.visit(0..SLOTS, 3), [SLOTS; 3]);
@@ -29,9 +35,9 @@ fn full(idle_s: Option<u32>) -> Gates {
 
 impl Gates {
     /// Lets all users go on, and checks that the first ones stay in and that the others wait.
-    fn check_unchanged(&mut self, seconds: usize) {
+    pub fn check_unchanged(&mut self, seconds: usize) {
         for _ in 0..seconds.div_ceil(4) {
-            assert_eq!(self.visit(0..SLOTS, 3), [SLOTS; 3]);
+            assert_eq!(self.visit(0..SLOTS, 3), [SLOTS; 3], "{}", self.describe());
             assert_eq!(self.visit(SLOTS..2 * SLOTS, 1), [0]);
         }
     }

@@ -1,0 +1,199 @@
+//! Keeps a gate out of service while it can't reach the other gates of its region.
+//!
+//! Two running gates that can't reach each other hold back each other's slots, and no fence ends
+//! that. So one of them steps aside: it leaves its sessions and slots to an heir, and joins again
+//! under a new epoch. A gate that the cluster has declared stopped comes back in the same way.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use quota::limits::{MAX_FENCE_LOGOUTS, MAX_GATES};
+use quota::{ListedFence, ListedGate};
+
+use super::Gate;
+use super::fence::{Obstacle, is_reporting};
+use super::peers::Peer;
+use crate::queue::{Queue, Settings};
+
+/// Time for which a new gate tries to meet gates that don't reach each other either.
+const JOIN_WITHIN: Duration = Duration::from_secs(3);
+/// Time without an answer after which a gate reports another one as unreached.
+const UNREACHED_AFTER: Duration = Duration::from_secs(3);
+/// Cluster time for which a gate must be the one to step aside, in milliseconds. A gate that has
+/// died no longer counts as reporting by then.
+const ASIDE_AFTER_MS: u64 = 3_000;
+/// Time for which answered reports tell of an earlier epoch, so that each gate learns of it.
+const TELL_FOR: Duration = Duration::from_secs(5);
+
+/// A gate that has yet to meet the others.
+#[derive(Debug, Default)]
+pub struct Joining {
+    /// When it got its first directory.
+    since: Option<Duration>,
+    /// Whether it has been among the others before, so that it is meant to reach them.
+    is_back: bool,
+}
+
+/// The last logouts at this gate, with their times.
+#[derive(Debug, Default)]
+pub struct Logouts(VecDeque<(Duration, u64)>);
+
+impl Logouts {
+    pub fn note(&mut self, now: Duration, id: u64) {
+        if self.0.len() >= MAX_FENCE_LOGOUTS {
+            self.0.pop_front();
+        }
+        self.0.push_back((now, id));
+    }
+}
+
+/// The earlier epochs of this process, and the logouts in them that other gates may have missed.
+#[derive(Debug, Default)]
+pub struct Earlier {
+    epochs: Vec<u64>,
+    left: Vec<u64>,
+    told_until: Option<Duration>,
+}
+
+impl Earlier {
+    pub fn report(&mut self, now: Duration) -> (Vec<u64>, Vec<u64>) {
+        if self.told_until.is_some_and(|until| now >= until) {
+            *self = Self::default();
+        }
+        (self.epochs.clone(), self.left.clone())
+    }
+
+    pub fn answered(&mut self, now: Duration) {
+        self.told_until.get_or_insert(now + TELL_FOR);
+    }
+}
+
+impl Gate {
+    /// Returns the gates that this one must meet before it serves, each with whether it has.
+    fn awaited_peers(&self) -> Vec<(&Peer, bool)> {
+        let own = self.known.as_ref().map(|(lease, _)| *lease);
+        let reporting = || {
+            self.peers()
+                .filter(|(_, it)| it.is_reporting && !it.is_retiring)
+        };
+        let serves = |peer: &Peer| peer.fence.as_ref().is_none_or(|fence| !fence.is_joining);
+        // Of gates that start together, the first one sets the keys.
+        let is_early = !reporting().any(|(_, peer)| serves(peer));
+        let awaited = reporting().filter(|(_, it)| serves(it) || is_early && Some(it.lease) < own);
+        let is_met = |issuer, peer: &Peer| {
+            let is_witness = peer.fence.is_none() || self.promises.has_promised(issuer);
+            let is_reader = self.queue.readers.all.contains_key(&issuer);
+            peer.reached.is_some() && peer.is_reachable() && is_reader && is_witness
+        };
+        Vec::from_iter(awaited.map(|(issuer, peer)| (peer, is_met(issuer, peer))))
+    }
+
+    pub(super) fn obstacle_to_joining(&self) -> Obstacle {
+        let awaited = self.awaited_peers();
+        let mut unmet = awaited.iter().filter(|(_, is_met)| !is_met).map(|it| it.0);
+        // At its own address a gate finds itself, and that refuses a message for another gate.
+        let refuses = |it: &&Peer| it.refuses && Some(&it.address) != self.address.as_ref();
+        match unmet.clone().find(refuses) {
+            Some(peer) => Obstacle::OtherKeys(peer.address.clone()),
+            None => Obstacle::Unmet(unmet.next().map(|peer| peer.address.clone())),
+        }
+    }
+
+    /// Begins to serve if this gate has met the others, or if the region's gates never meet and
+    /// move their users by claims.
+    pub(super) fn try_to_join(&mut self, now: Duration) {
+        let Some(joining) = self.joining.as_mut().filter(|_| self.known.is_some()) else {
+            return;
+        };
+        let is_late = now >= *joining.since.get_or_insert(now) + JOIN_WITHIN && !joining.is_back;
+        let is_linked = |(_, peer): (u32, &Peer)| peer.is_reporting && peer.has_readers;
+        let joins = match self.obstacle_to_joining() {
+            Obstacle::Unmet(None) => true,
+            Obstacle::Unmet(Some(_)) => is_late && !self.peers().any(is_linked),
+            _ => false,
+        };
+        if joins {
+            (self.joining, self.queue.is_joining, self.is_urgent) = (None, false, true);
+        }
+    }
+
+    /// Returns the gates that have not answered for a while.
+    pub(super) fn unreached(&self, now: Duration) -> Vec<u32> {
+        let is_overdue = |peer: &Peer| now >= peer.reached.unwrap_or(peer.listed) + UNREACHED_AFTER;
+        let unreached = self
+            .peers()
+            .filter(|(_, it)| it.has_failed && is_overdue(it));
+        unreached.map(|(issuer, _)| issuer).collect()
+    }
+
+    /// Whether this gate has been the one to step aside for long enough.
+    pub(super) fn must_step_aside(&mut self, cluster_ms: u64, fences: &[ListedFence]) -> bool {
+        let is_chosen = self.known.as_ref().is_some_and(|(own, directory)| {
+            choose(&directory.gates, fences).is_some_and(|gate| gate.lease == *own)
+        });
+        let since_ms = self.chosen_since_ms.unwrap_or(cluster_ms);
+        self.chosen_since_ms = (is_chosen && self.stopping.is_none()).then_some(since_ms);
+        self.chosen_since_ms.is_some() && cluster_ms.saturating_sub(since_ms) >= ASIDE_AFTER_MS
+    }
+
+    /// Drops all users, slots and copies of an epoch. The next reports say that it has stopped.
+    pub fn start_anew(&mut self, epoch: u64) {
+        let missed_from = self
+            .peers
+            .values()
+            .map(|it| it.reached.unwrap_or_default())
+            .min();
+        let missed_from = missed_from
+            .unwrap_or_default()
+            .saturating_sub(UNREACHED_AFTER);
+        let missed = self.logouts.0.iter().filter(|(at, _)| *at >= missed_from);
+        let mut epochs = std::mem::take(&mut self.earlier.epochs);
+        epochs.insert(0, epoch);
+        epochs.truncate(MAX_GATES);
+        let earlier = Earlier {
+            epochs,
+            left: missed.map(|&(_, id)| id).collect(),
+            told_until: None,
+        };
+        let mut queue = std::mem::replace(&mut self.queue, Queue::new(Settings::default(), 0));
+        queue.drop_users();
+        queue.readers.all.clear();
+        queue.claims.taken_over = Default::default();
+        queue.lapse = Duration::MAX..Duration::ZERO;
+        let (since, is_back) = (None, true);
+        *self = Self {
+            address: self.address.take(),
+            run: queue.random.u64(1..),
+            is_fenced: self.is_fenced,
+            joining: self.is_fenced.then_some(Joining { since, is_back }),
+            earlier,
+            stopping: self.stopping,
+            is_retiring: self.is_retiring,
+            is_gone: self.is_gone,
+            ..Self::new(queue)
+        };
+    }
+}
+
+/// Returns the gate that should step aside: one that joins, or else the one that is cut from the
+/// most others, or else the youngest. All gates compute the same from a directory.
+fn choose<'a>(gates: &'a [ListedGate], fences: &[ListedFence]) -> Option<&'a ListedGate> {
+    let reporting = gates
+        .iter()
+        .filter(|gate| !gate.is_silent)
+        .filter_map(|gate| {
+            let listed = fences.iter().find(|listed| listed.lease == gate.lease)?;
+            is_reporting(listed).then_some((gate, listed.fence.as_ref()))
+        });
+    let reporting = Vec::from_iter(reporting);
+    let ranks = reporting.iter().filter_map(|&(gate, fence)| {
+        let cuts = reporting.iter().filter(|(other, other_fence)| {
+            let is_cut = fence.is_some_and(|it| it.unreached.contains(&other.issuer))
+                || other_fence.is_some_and(|it| it.unreached.contains(&gate.issuer));
+            is_cut && (gate.readers.contains(&other.issuer) || other.readers.contains(&gate.issuer))
+        });
+        let (cuts, is_joining) = (cuts.count(), fence.is_some_and(|it| it.is_joining));
+        (cuts > 0).then_some(((is_joining, cuts, gate.lease), gate))
+    });
+    ranks.max_by_key(|&(rank, _)| rank).map(|(_, gate)| gate)
+}

@@ -1,0 +1,319 @@
+//! Gates that stop by themselves, in a full region and with the shipped lease.
+
+use std::ops::Range;
+
+use super::Gates;
+use super::stories::{SLOTS, full_of};
+use crate::gates::Obstacle;
+
+fn full(gates: usize) -> Gates {
+    full_of(&vec![true; gates], Some(600))
+}
+
+impl Gates {
+    fn cut_from_all(&mut self, at: usize) {
+        self.set_cut(at, true);
+        self.net.hosts[at].reaches_cluster = false;
+    }
+
+    fn set_outage(&mut self, is_out: bool) {
+        for host in &mut self.net.hosts {
+            host.reaches_cluster = !is_out;
+        }
+    }
+
+    fn obstacle(&self, at: usize) -> Option<Obstacle> {
+        self.net.hosts[at].gate.obstacle(self.net.clock(at))
+    }
+
+    /// Lets users log out, each at the next gate.
+    fn log_out(&mut self, users: Range<usize>) {
+        for user in users {
+            let gates = self.serving();
+            self.leave(gates[user % gates.len()], user);
+        }
+    }
+
+    /// Logs half of the users out, and checks that the others stay in. Returns the seconds after
+    /// which the next in line have all free slots.
+    fn seconds_to_refill(&mut self) -> Option<usize> {
+        let half = SLOTS / 2;
+        self.log_out(0..half);
+        let seconds = (1..=60).find(|_| {
+            assert_eq!(self.visit(half..SLOTS, 1), [half], "{}", self.describe());
+            let gates = self.serving();
+            let waiting = SLOTS..2 * SLOTS;
+            waiting
+                .filter(|&it| self.is_in(gates[it % gates.len()], it))
+                .count()
+                == half
+        });
+        assert_eq!(self.visit(half..SLOTS, 5), [half; 5]);
+        seconds
+    }
+
+    #[track_caller]
+    fn check_refills_within(&mut self, most_s: usize) {
+        let seconds = self.seconds_to_refill();
+        let is_in_time = seconds.is_some_and(|seconds| seconds <= most_s);
+        assert!(is_in_time, "{seconds:?} s\n{}", self.describe());
+    }
+}
+
+#[test]
+fn slots_of_killed_gates_move_within_twenty_seconds() {
+    for (gates, killed) in [(2, 0..1), (2, 1..2), (3, 0..1), (4, 3..4), (5, 1..3)] {
+        let mut region = full(gates);
+        killed.for_each(|at| region.net.kill(at));
+        region.check_refills_within(20);
+    }
+}
+
+#[test]
+fn gate_that_was_frozen_or_cut_off_comes_back_under_a_new_epoch() {
+    // After an hour's freeze, its lease has expired.
+    for (is_frozen, away_s) in [(true, 0), (true, 700), (true, 3_600), (false, 0)] {
+        let mut region = full_of(&[true; 3], None);
+        let before = region.net.hosts[0].issuer();
+        match is_frozen {
+            true => region.net.set_frozen(0, true),
+            false => region.cut_from_all(0),
+        }
+        region.avoided.insert(0);
+        region.check_refills_within(20);
+        assert_eq!(region.obstacle(0), Some(Obstacle::Lapsed));
+        region.log_out(3 * SLOTS / 2..2 * SLOTS);
+        region.run(away_s * 1_000);
+        region.net.set_frozen(0, false);
+        region.net.cuts.clear();
+        region.set_outage(false);
+        region.avoided.clear();
+        region.run(4_000);
+        assert_eq!(region.obstacle(0), None);
+        assert!(away_s > 1_500 || region.net.hosts[0].issuer() != before);
+        assert_eq!(region.visit(0..3 * SLOTS / 2, 3), [SLOTS; 3]);
+    }
+}
+
+#[test]
+fn gate_that_is_replaced_without_its_disk_has_an_heir_under_either_name() {
+    for keeps_name in [true, false] {
+        let mut region = full(3);
+        region.net.kill(0);
+        region.net.hosts[0].lose_file();
+        match keeps_name {
+            true => region.restart(0),
+            false => region.add(),
+        }
+        region.check_refills_within(20);
+        assert_eq!(region.serving().len(), 3);
+    }
+}
+
+#[test]
+fn gate_that_loses_its_peers_steps_aside_until_it_reaches_them() {
+    for (gates, cut) in [(3, 0), (3, 2), (2, 1), (5, 3)] {
+        let mut region = full(gates);
+        region.set_cut(cut, true);
+        region.check_refills_within(20);
+        region.run(30_000);
+        assert!(matches!(region.obstacle(cut), Some(Obstacle::Unmet(_))));
+        assert_eq!(region.serving().len(), gates - 1);
+        region.net.cuts.clear();
+        region.run(5_000);
+        assert_eq!(region.serving().len(), gates);
+    }
+}
+
+#[test]
+fn user_who_enters_while_a_gate_is_cut_from_the_others_is_never_turned_away() {
+    for cut in 0..3 {
+        let mut region = full(3);
+        region.log_out(0..SLOTS);
+        region.run(300);
+        region.set_cut(cut, true);
+        let mut entered = std::collections::BTreeSet::new();
+        for step in 0..40 {
+            region.run(500);
+            let gates = region.serving();
+            for user in SLOTS..2 * SLOTS {
+                let is_in = region.is_in(gates[(user + step) % gates.len()], user);
+                assert!(is_in || !entered.contains(&user), "{}", region.describe());
+                entered.extend(is_in.then_some(user));
+            }
+        }
+        assert_eq!(entered.len(), SLOTS);
+    }
+}
+
+#[test]
+fn gates_that_all_lose_each_other_leave_one_that_has_all_users() {
+    let mut region = full(3);
+    (0..3).for_each(|at| region.set_cut(at, true));
+    region.check_refills_within(30);
+    assert_eq!(region.serving(), [0]);
+}
+
+#[test]
+fn gates_that_never_reach_each_other_all_serve() {
+    let mut region = Gates::empty(6, 60_000, quota::Rules::default());
+    region
+        .net
+        .cuts
+        .extend([(0, 1), (1, 0), (0, 2), (2, 0), (1, 2), (2, 1)]);
+    region.start(&[true; 3]);
+    region.set_outage(true);
+    region.run(30_000);
+    assert_eq!(region.serving(), [0, 1, 2]);
+}
+
+#[test]
+fn no_session_is_lost_in_twenty_minutes_without_the_cluster() {
+    for gates in [1, 2, 3, 5] {
+        let mut region = full(gates);
+        region.set_outage(true);
+        region.check_unchanged(20 * 60);
+        region.set_outage(false);
+        region.check_unchanged(20);
+        assert_eq!(region.serving().len(), gates);
+    }
+}
+
+#[test]
+fn last_of_two_gates_goes_on_without_the_cluster_also_after_a_restart() {
+    for dies_first in [true, false] {
+        let mut region = full(2);
+        if !dies_first {
+            region.set_outage(true);
+            region.check_unchanged(4);
+        }
+        region.net.kill(1);
+        region.check_unchanged(8);
+        region.set_outage(true);
+        region.check_unchanged(60);
+        if !dies_first {
+            // Its own users come back at once only if it has no reader to wait for.
+            region.restart(0);
+            region.run(30_000);
+        }
+        assert_eq!(region.obstacle(0), None);
+    }
+}
+
+#[test]
+fn gate_that_dies_during_an_outage_is_declared_when_the_cluster_returns() {
+    let mut region = full(3);
+    region.set_outage(true);
+    region.check_unchanged(12);
+    region.net.kill(2);
+    region.check_unchanged(60);
+    region.set_outage(false);
+    region.check_refills_within(30);
+}
+
+#[test]
+fn all_users_stay_in_if_all_gates_stop_together() {
+    for (seed, apart_ms) in (0..).zip([0, 100, 200, 300, 400, 700]) {
+        let mut region = full(3);
+        fastrand::seed(seed);
+        for at in 0..3 {
+            region.net.stop(at);
+            region.run(apart_ms);
+        }
+        region.run(12_000);
+        assert!(region.net.hosts.iter().all(|host| !host.is_up()));
+        (0..3).for_each(|at| region.restart(at));
+        region.run(2_000);
+        for user in 0..SLOTS {
+            region.request(region.serving()[0], user);
+        }
+        region.check_unchanged(20);
+    }
+}
+
+#[test]
+fn heir_without_a_copy_keeps_the_slots_for_users_who_bring_their_seats() {
+    let mut region = full(3);
+    (0..3).for_each(|at| region.net.kill(at));
+    (0..2).for_each(|at| region.restart(at));
+    assert_eq!(region.visit(SLOTS..2 * SLOTS, 20), [0; 20]);
+    region.visit(0..SLOTS, 1);
+    region.check_unchanged(20);
+}
+
+#[test]
+fn gate_without_a_fence_is_never_declared_but_can_be_an_heir() {
+    let mut region = full_of(&[false, true, true], Some(600));
+    region.net.kill(1);
+    region.check_refills_within(20);
+
+    let mut region = full_of(&[false, true, true], Some(600));
+    region.cut_from_all(0);
+    assert_eq!(region.seconds_to_refill(), None);
+}
+
+// In the remaining stories, `Gates::run` checks that no gate serves once it is declared.
+
+#[test]
+fn gate_has_stopped_when_a_fast_witness_accuses_it() {
+    for phase in 0..20 {
+        let mut region = full(3);
+        region.run(phase * 100);
+        region.net.hosts[0].reaches_cluster = false;
+        region.run(1_000);
+        region.net.cuts.extend([(0, 2), (2, 0)]);
+        region.run(1_500);
+        region.set_cut(0, true);
+        region.run(13_000);
+        assert!(region.is_declared(0));
+    }
+}
+
+#[test]
+fn gate_has_stopped_when_it_is_declared_after_slow_answers() {
+    for phase in 0..5 {
+        let mut region = full(3);
+        region.net.links.answer_ms = Some(600);
+        region.run(2_000 + phase * 200);
+        region.set_cut(0, true);
+        region.run(2_500);
+        region.cut_from_all(0);
+        region.run(13_000);
+        assert!(region.is_declared(0));
+    }
+}
+
+#[test]
+fn witness_gives_no_promise_after_an_unanswered_accusation() {
+    let mut region = full(2);
+    region.net.links.is_mute_after_declaring = true;
+    region.net.hosts[0].reaches_cluster = false;
+    region.run(1_000);
+    region.set_cut(0, true);
+    region.run(13_000);
+    assert!(region.is_declared(0));
+    region.net.cuts.clear();
+    region.run(5_000);
+}
+
+#[test]
+fn promise_of_a_witness_that_has_stopped_still_counts() {
+    let mut region = full(3);
+    region.net.hosts[0].reaches_cluster = false;
+    region.net.cuts.extend([(0, 2), (2, 0)]);
+    region.run(15_000);
+    region.net.stop(1);
+    region.run(15_000);
+    assert_eq!(region.obstacle(0), None);
+}
+
+#[test]
+fn promise_of_a_gate_that_is_no_witness_any_more_does_not_count() {
+    let mut region = full(3);
+    region.net.hosts[1].reaches_cluster = false;
+    region.run(6_000);
+    region.net.hosts[0].reaches_cluster = false;
+    region.net.cuts.extend([(0, 2), (2, 0)]);
+    region.run(15_000);
+    assert!(region.is_declared(0));
+}
