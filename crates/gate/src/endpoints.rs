@@ -9,6 +9,7 @@ use axum::response::Response;
 use tower::ServiceExt as _;
 
 use crate::proxy::Proxy;
+use crate::request::is_from_balancer;
 use crate::routes::{self, auth};
 use crate::server::Handler;
 use crate::waiting_room::WaitingRoom;
@@ -43,10 +44,18 @@ impl Handler for Endpoints {
         let path = request.uri().path();
         match &self.proxy {
             _ if path == auth::PATH && request.method() == Method::GET => {
-                auth::check(&self.room, &request.into_parts().0).await
+                let parts = request.into_parts().0;
+                let response = auth::check(&self.room, &parts).await;
+                let is_refused = !response.status().is_success();
+                let may_retry = is_refused && is_from_balancer(&parts.headers);
+                self.room.unless_out_of_service(response, may_retry)
             }
             Some(proxy) if !path.starts_with("/preau/") => Box::pin(proxy.pass(request)).await,
-            _ => self.router.answer(request).await,
+            _ => {
+                let may_retry = is_from_balancer(request.headers());
+                let response = self.router.answer(request).await;
+                self.room.unless_out_of_service(response, may_retry)
+            }
         }
     }
 }

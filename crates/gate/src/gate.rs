@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
-use crate::config::{Config, ConfigError, SessionApi};
+use crate::config::{Config, ConfigError, Options, SessionApi};
 use crate::endpoints::Endpoints;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
@@ -92,16 +92,27 @@ impl Gate {
     /// # Errors
     /// If a setting, a file or an address is unusable.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        Self::boxed_start(config).await
+        Self::start_with(config, Options::default()).await
+    }
+
+    /// Like [`Gate::start`], with further settings.
+    ///
+    /// # Errors
+    /// If a setting, a file or an address is unusable.
+    pub async fn start_with(config: Config, options: Options) -> Result<Self, StartError> {
+        Self::boxed_start(config, options).await
     }
 
     /// Compiles the future in this crate. Unboxed, each caller would compile all of its tasks.
     #[inline(never)]
-    fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::open(config))
+    fn boxed_start(
+        config: Config,
+        options: Options,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(config, options))
     }
 
-    async fn open(config: Config) -> Result<Self, StartError> {
+    async fn open(config: Config, options: Options) -> Result<Self, StartError> {
         let Parts {
             node_tls,
             nodes,
@@ -206,7 +217,14 @@ impl Gate {
                 );
                 tasks.spawn(
                     "the lease",
-                    lease::keep(config, nodes, listen, room, lease_file.clone(), stop),
+                    lease::keep(
+                        (config, options),
+                        nodes,
+                        listen,
+                        room,
+                        lease_file.clone(),
+                        stop,
+                    ),
                 );
             }
         }

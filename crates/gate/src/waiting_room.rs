@@ -21,6 +21,7 @@ use crate::request::{
     PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
+use crate::server::HangUp;
 use crate::user_status::{State, UserStatus};
 
 /// Everything that the endpoints share.
@@ -69,6 +70,32 @@ impl WaitingRoom {
     /// Counts and logs an answer, and books the poll that it asks for.
     pub fn record(&self, entry: EntryPoint, answer: &Answer, user: &User) {
         self.record_as(entry, answer.state_name(), answer, user);
+    }
+
+    /// Checks whether a load balancer should send users to this gate.
+    ///
+    /// # Errors
+    /// With the reason why not.
+    pub fn ready(&self) -> Result<(), String> {
+        let why = match self.status_cache.get() {
+            None if self.admission.observer.is_some() => return Ok(()),
+            None => "the coordinator hasn't granted a lease yet",
+            Some(status) if status.queue.lease.superseded => {
+                "another gate with the same name has taken over the lease; give each gate its own \
+                 name"
+            }
+            Some(_) => return self.region.unreadiness().map_or(Ok(()), Err),
+        };
+        Err(why.into())
+    }
+
+    /// Returns an answer of the gate's own. A gate that is out of service hangs up instead if the
+    /// sender `may_retry`: proxies try another gate only after a failed connection.
+    pub fn unless_out_of_service(&self, mut response: Response, may_retry: bool) -> Response {
+        if may_retry && self.region.is_out_of_service() {
+            response.extensions_mut().insert(HangUp);
+        }
+        response
     }
 
     /// Decides about a request to the portal, and records the decision if the request passes.

@@ -99,7 +99,8 @@ impl Lender {
     ) -> Option<QueueAnswer> {
         let id = client::tokens::unverified_id(ticket)?;
         let look = || match front_end.expect_entry(id).then(|| front_end.poll(ticket)) {
-            Some(Ok(QueueAnswer::Waiting { .. })) => Continue(()),
+            // A new seat reads "checking" until the other gates have it.
+            Some(Ok(QueueAnswer::Waiting { .. } | QueueAnswer::Checking)) => Continue(()),
             answer => Break(answer.and_then(Result::ok)),
         };
         hold(&self.held_users, deadline, look).await?

@@ -8,6 +8,7 @@ use client::tokens::{Kind, unverified_id};
 use serde::{Deserialize, Serialize};
 
 use super::{Activity, Admission, Answer, Basis, Decision};
+use crate::config::Action;
 use crate::request::identity::Person;
 use crate::request::{PortalRequest, RequestKind, User};
 
@@ -44,6 +45,11 @@ impl Question<'_> {
             }),
             Self::Decide { .. } | Self::Explain(_) | Self::Enter | Self::Leave => None,
         }
+    }
+
+    /// Whether it is about a request that needs no slot.
+    pub fn is_bypass(&self) -> bool {
+        matches!(self, Self::Decide { wanted, .. } if wanted.action == Some(Action::Bypass))
     }
 }
 

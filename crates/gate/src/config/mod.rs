@@ -103,6 +103,27 @@ pub struct Config {
     pub limits: Limits,
 }
 
+/// Further settings of a gate. New ones go here, because [`Config`] is exhaustive.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Options {
+    /// Whether the gate pauses when it reaches neither the cluster nor other gates. Only then can
+    /// the cluster declare it stopped, without an operator.
+    pub fencing: bool,
+}
+
+impl Options {
+    /// Their keys in the gate's file.
+    pub const KEYS: &[&str] = &["fencing"];
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { fencing: true }
+    }
+}
+
 /// Limits that a gate assumes while it observes.
 #[derive(Debug, Clone, Copy, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]

@@ -12,7 +12,7 @@ use client::{ConnectError, FrontEnd, Holder, LeaseFile, Nodes};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::Config;
+use crate::config::{Config, Options};
 use crate::region::own_url;
 use crate::waiting_room::WaitingRoom;
 
@@ -30,7 +30,7 @@ const READ_CAPACITY_EVERY: Duration = Duration::from_secs(10);
 
 /// Takes a lease, opens the waiting room, and refreshes its status until `stop`.
 pub async fn keep(
-    config: Config,
+    settings: (Config, Options),
     nodes: Nodes,
     listen: SocketAddr,
     room: Arc<WaitingRoom>,
@@ -38,7 +38,7 @@ pub async fn keep(
     stop: CancellationToken,
 ) {
     let listen = room.region.is_shared().then_some(listen);
-    let lease = take(&config, &nodes, listen, lease_file.as_ref());
+    let lease = take(&settings, &nodes, listen, lease_file.as_ref());
     let Some(front_end) = stop.run_until_cancelled(lease).await else {
         return;
     };
@@ -87,13 +87,13 @@ pub async fn watch_capacity(
 
 /// Takes a lease, and retries until the coordinator grants one.
 async fn take(
-    config: &Config,
+    settings: &(Config, Options),
     nodes: &Nodes,
     listen: Option<SocketAddr>,
     lease_file: Option<&LeaseFile>,
 ) -> FrontEnd {
     loop {
-        match connect(config, nodes.clone(), listen, lease_file).await {
+        match connect(settings, nodes.clone(), listen, lease_file).await {
             Ok(front_end) => {
                 tracing::info!(name = front_end.name(), "the gate can admit users");
                 return front_end;
@@ -110,7 +110,7 @@ async fn take(
 }
 
 async fn connect(
-    config: &Config,
+    (config, options): &(Config, Options),
     nodes: Nodes,
     listen: Option<SocketAddr>,
     lease_file: Option<&LeaseFile>,
@@ -119,6 +119,7 @@ async fn connect(
         .pool(&config.pool)
         .region(&config.region)
         .poll_timeout(Duration::from_secs(config.poll_timeout_s.into()))
+        .fenced(options.fencing)
         .connect_timeout(CONNECT_TIMEOUT);
     if let Some(name) = &config.name {
         builder = builder.name(name);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Sleep, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::admission::{Basis, Question};
@@ -80,8 +80,12 @@ pub fn keep_active(request: Admitted, tunnel: CancellationToken) -> DropGuard {
     // The request is at the portal already. It needs no place in the queue, and no late loan.
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
-        let pause = || done.run_until_cancelled(sleep(ACTIVITY_EVERY));
-        while pause().await.is_some() {
+        // An heir may get the slot of a gate that is out of service, long before the next look.
+        let pause = || timeout(ACTIVITY_EVERY, room.region.until_out_of_service());
+        while let Some(woken) = done.run_until_cancelled(pause()).await {
+            if woken.is_ok() && !matches!(basis, Basis::Bypass) {
+                return tunnel.cancel();
+            }
             let others_wait = room
                 .status_cache
                 .get()

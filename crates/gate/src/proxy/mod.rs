@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
-use crate::request::{RequestKind, Target, host, peer};
+use crate::request::{RequestKind, Target, host, is_from_balancer, peer};
 use crate::server::{ObservedBody, discard_body};
 use crate::waiting_room::WaitingRoom;
 use activity::{Admitted, InProgress, keep_active};
@@ -71,7 +71,7 @@ impl Proxy {
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }
-            return response;
+            return room.unless_out_of_service(response, is_from_balancer(headers));
         }
         let Reply { answer, basis, .. } = reply;
         if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {

@@ -23,11 +23,12 @@ use std::time::{Duration, Instant};
 
 use client::FrontEnd;
 use client::queue::ForeignToken;
-use front_end::gates::StopStep;
+use front_end::gates::{Obstacle, StopStep};
 use futures_util::future::join_all;
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Question, Reply};
+use crate::admission::{Admission, Decision, Question, Reply};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -59,7 +60,8 @@ pub struct Region {
     /// Limits the calls that users without a ticket or seat can cause.
     strangers: AddressLimiter,
     is_warm: AtomicBool,
-    is_retiring: AtomicBool,
+    /// Notified again and again while the gate turns all users away.
+    out_of_service: Notify,
     started: Instant,
 }
 
@@ -74,7 +76,7 @@ impl Region {
             transport,
             batches: Batches::default(),
             strangers: AddressLimiter::new(&config.limits.rates),
-            is_retiring: false.into(),
+            out_of_service: Notify::new(),
             started: Instant::now(),
         }
     }
@@ -84,26 +86,59 @@ impl Region {
         self.transport.is_some()
     }
 
-    /// Whether the gate has had the time to copy the seats of the others.
-    pub fn is_warm(&self) -> bool {
-        self.is_warm.load(Relaxed)
+    /// Returns the reason why a load balancer should send no users to this gate, because of the
+    /// other gates.
+    pub fn unreadiness(&self) -> Option<String> {
+        let peers = self.admission.front_end()?.peers();
+        match peers.obstacle() {
+            _ if peers.is_retiring() => Some("the gate is stopping".into()),
+            Some(obstacle) => Some(explain(&obstacle)),
+            None if self.is_warm.load(Relaxed) => None,
+            None => Some("the gate is copying the other gates' seats".into()),
+        }
     }
 
-    /// Whether the gate is passing its users on, because it stops.
-    pub fn is_retiring(&self) -> bool {
-        self.is_retiring.load(Relaxed)
+    /// Whether the gate turns all users away, and another gate should have their requests.
+    pub fn is_out_of_service(&self) -> bool {
+        let front_end = self.admission.front_end().filter(|_| self.is_shared());
+        let obstacle = front_end.and_then(|front_end| front_end.peers().obstacle());
+        obstacle.is_some_and(|obstacle| obstacle.stops_users())
+    }
+
+    /// Waits until the gate turns all users away.
+    pub async fn until_out_of_service(&self) {
+        self.out_of_service.notified().await;
+    }
+
+    /// Waits for a gate that has just started. Returns whether it takes users.
+    pub async fn takes_users(&self) -> bool {
+        loop {
+            let is_out = self.is_out_of_service();
+            let lacks_lease = self.is_shared() && self.admission.front_end().is_none();
+            if !(is_out || lacks_lease) || !self.is_starting() {
+                return !is_out;
+            }
+            sleep(LOOK_EVERY).await;
+        }
     }
 
     /// Answers a question about a user, whichever gate they belong to.
     pub async fn ask(&self, user: &mut User, question: Question<'_>) -> Reply {
-        while !self.is_warm() && self.admission.front_end().is_none() && self.is_starting() {
-            sleep(LOOK_EVERY).await;
+        let unreachable = || Decision::from(self.admission.unreachable()).into();
+        if !question.is_bypass() && !self.takes_users().await {
+            // With other keys, the gate would replace the user's token.
+            return unreachable();
         }
         let front_end = self.admission.front_end().filter(|_| self.is_shared());
-        match front_end.filter(|front_end| !self.needs_no_call(front_end, user, &question)) {
+        let far = front_end.filter(|front_end| !self.needs_no_call(front_end, user, &question));
+        let reply = match far {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
+        };
+        match !reply.answer.is_in() && self.is_out_of_service() {
+            true => unreachable(),
+            false => reply,
         }
     }
 
@@ -130,14 +165,18 @@ impl Region {
             match front_end.peers().stop(has_lease_file, is_connected) {
                 StopStep::Wait => sleep(LOOK_EVERY).await,
                 StopStep::PassOn(by_gate) => self.pass_on_users(front_end, &by_gate).await,
-                StopStep::Return => return true,
+                StopStep::Return => {
+                    if !front_end.peers().is_copied() {
+                        tracing::warn!("the other gates lack some seats, whose users queue first");
+                    }
+                    return true;
+                }
                 StopStep::KeepLease => return false,
             }
         }
     }
 
     async fn pass_on_users(&self, front_end: &FrontEnd, users: &BTreeMap<u32, Vec<ForeignToken>>) {
-        self.is_retiring.store(true, Relaxed);
         let waiting: usize = users.values().map(Vec::len).sum();
         tracing::info!(waiting, "handing users and slots over to the other gates");
         let passed = users.iter().map(async |(&gate, users)| {
@@ -180,6 +219,24 @@ impl Region {
     /// Calls all gates that are within reach, and returns their responses.
     async fn call_all(&self, front_end: &FrontEnd, message: &Message<'_>) -> Vec<(u32, Response)> {
         call_each(front_end, |to| self.call(front_end, to, message)).await
+    }
+}
+
+/// Says what keeps a gate from taking users, and what to do.
+fn explain(obstacle: &Obstacle) -> String {
+    const CUT_OFF: &str = "the gate reaches neither the coordinator nor enough other gates";
+    match obstacle {
+        Obstacle::Lapsed => format!("{CUT_OFF}, and lets no user through; check its network"),
+        Obstacle::Lapsing => format!("{CUT_OFF}, and is about to pause; check its network"),
+        Obstacle::OtherKeys(address) => format!(
+            "the gate at {address} refuses this gate's keys; give all gates of the region the same \
+             `keys` file, and each its own `advertise`"
+        ),
+        Obstacle::Unmet(Some(address)) => format!(
+            "this gate and the one at {address} have yet to reach each other; if that lasts, \
+             check their network, `listen` and `advertise`"
+        ),
+        Obstacle::Unmet(None) | Obstacle::Unconfirmed => "the gate is joining its region".into(),
     }
 }
 

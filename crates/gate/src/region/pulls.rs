@@ -7,21 +7,40 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use client::FrontEnd;
-use front_end::gates::{PULL_TIMEOUT, pause_after};
+use front_end::gates::{Obstacle, PULL_TIMEOUT, pause_after};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::messages::{Message, Response};
-use super::{LOOK_EVERY, Region};
+use super::transport::REFUSED;
+use super::{LOOK_EVERY, Region, explain};
 
 /// Longest time for which a new gate isn't ready, because it lacks the others' seats.
 const WARM_WITHIN: Duration = Duration::from_secs(3);
+
+/// The obstacle of which the log has told last.
+#[derive(Default)]
+struct Logged(Option<Obstacle>);
+
+impl Logged {
+    /// Every gate has an obstacle for a moment when it starts.
+    fn update(&mut self, obstacle: Option<Obstacle>, is_starting: bool) {
+        if obstacle == self.0 || is_starting {
+            return;
+        }
+        match &obstacle {
+            Some(obstacle) => tracing::warn!(why = explain(obstacle), "the gate takes no users"),
+            None => tracing::info!("the gate takes users again"),
+        }
+        self.0 = obstacle;
+    }
+}
 
 impl Region {
     /// Pulls from each gate that the cluster lists. Ends only if one of those tasks panics.
     pub async fn keep_copies(self: Arc<Self>) {
         let (mut tasks, mut pulled) = (JoinSet::new(), BTreeSet::new());
-        let mut leased = None;
+        let (mut leased, mut logged) = (None, Logged::default());
         loop {
             while let Some(ended) = tasks.try_join_next() {
                 let Ok(issuer) = ended else { return };
@@ -36,6 +55,14 @@ impl Region {
                 {
                     tasks.spawn(Arc::clone(&self).pull_from(peer.issuer));
                 }
+                let obstacle = peers.obstacle().filter(Obstacle::stops_users);
+                if obstacle.is_some() {
+                    self.out_of_service.notify_waiters();
+                    // The copies are for the time after it.
+                    leased = None;
+                    self.is_warm.store(false, Relaxed);
+                }
+                logged.update(obstacle, self.is_starting());
                 let is_late = leased.get_or_insert_with(Instant::now).elapsed() >= WARM_WITHIN;
                 self.is_warm
                     .fetch_or(is_late || peers.has_all_copies(), Relaxed);
@@ -70,6 +97,9 @@ impl Region {
             Err(_) => Err(format!("no answer within {PULL_TIMEOUT:?}")),
         };
         peers.pulled(&pending, changes.as_ref().ok());
+        if changes.as_ref().is_err_and(|why| why == REFUSED) {
+            peers.refused_by(issuer);
+        }
         match (&changes, peer.is_reachable) {
             (Err(why), true) if !peer.is_retiring => tracing::warn!(
                 address = peer.address,

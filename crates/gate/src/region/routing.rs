@@ -81,7 +81,9 @@ impl Region {
         let known = known.or(user.key.map(UserKey::number));
         let invited = || user.tokens.iter().find_map(|it| front_end.invited(it).ok());
         let Some(key) = known.or_else(invited).filter(|_| self.may_ask_for(user)) else {
-            return peers.home(fastrand::u64(..)).filter(|_| self.is_retiring());
+            return peers
+                .home(fastrand::u64(..))
+                .filter(|_| peers.is_retiring());
         };
         // The place stays where it is when gates come and go.
         match known.is_some() {

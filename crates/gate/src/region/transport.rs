@@ -22,6 +22,8 @@ use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureS
 
 /// Path at which a gate answers other gates.
 pub const PEER_PATH: &str = "/preau/peer";
+/// The reason for a failed call if the other gate can't open the message.
+pub const REFUSED: &str = "another gate, or other keys, are there";
 /// Header that proves the sender to be a gate before a long message is read.
 const PROOF_HEADER: &str = "x-preau-peer";
 /// Longest message without that proof, and with it, in bytes.
@@ -95,7 +97,7 @@ impl Transport {
             .map_err(|error| error.to_string())?;
         match response.status() {
             StatusCode::OK => {}
-            StatusCode::FORBIDDEN => return Err("another gate, or other keys, are there".into()),
+            StatusCode::FORBIDDEN => return Err(REFUSED.into()),
             status => return Err(format!("it answers {status}")),
         }
         let body = axum::body::to_bytes(Body::new(response.into_body()), LONG_BYTES).await;

@@ -215,6 +215,11 @@ fn is_plain_http(schemes: &str) -> bool {
     first.eq_ignore_ascii_case("http") || first.eq_ignore_ascii_case("ws")
 }
 
+/// Whether a proxy has passed a request on, and so may pass it to another gate.
+pub fn is_from_balancer(headers: &HeaderMap) -> bool {
+    headers.contains_key(X_FORWARDED_FOR)
+}
+
 /// Returns the other end of the connection that a request came by.
 pub fn peer(parts: &Parts) -> Option<SocketAddr> {
     let info = parts.extensions.get::<ConnectInfo<SocketAddr>>();

@@ -41,18 +41,9 @@ impl Process for Monitored {
 
     /// Whether a load balancer should send users to this gate.
     async fn ready(&self) -> Result<(), String> {
-        let why = match self.room.status_cache.get() {
-            _ if self.stop.is_cancelled() || self.room.region.is_retiring() => {
-                "the gate is stopping"
-            }
-            None if self.room.admission.observer.is_some() => return Ok(()),
-            None => "the coordinator hasn't granted a lease yet",
-            Some(status) if status.queue.lease.superseded => {
-                "another gate with the same name has taken over the lease; give each gate its own name"
-            }
-            Some(_) if !self.room.region.is_warm() => "the gate is copying the other gates' seats",
-            Some(_) => return Ok(()),
-        };
-        Err(why.into())
+        match self.stop.is_cancelled() {
+            true => Err("the gate is stopping".into()),
+            false => self.room.ready(),
+        }
     }
 }

@@ -14,9 +14,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Request};
+use axum::extract::{DefaultBodyLimit, Request, State};
+use axum::http::StatusCode;
 use axum::middleware::map_request;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
 
+use crate::responses::no_store;
 use crate::server::with_total_timeout;
 use crate::waiting_room::WaitingRoom;
 
@@ -28,7 +32,8 @@ pub fn router(room: &Arc<WaitingRoom>, body_bytes: usize) -> Router {
     let router = Router::new()
         .merge(browser::router())
         .merge(api::router())
-        .merge(peer::router());
+        .merge(peer::router())
+        .route("/preau/ready", get(ready));
     router
         .layer(DefaultBodyLimit::max(body_bytes))
         .layer(map_request(async |request: Request| {
@@ -37,6 +42,15 @@ pub fn router(room: &Arc<WaitingRoom>, body_bytes: usize) -> Router {
         // HAProxy sends the whole upload of a user who has to wait.
         .merge(auth::router())
         .with_state(Arc::clone(room))
+}
+
+/// The health check for load balancers. Users can reach it, so only `/readyz` gives the reason.
+async fn ready(State(room): State<Arc<WaitingRoom>>) -> Response {
+    let status = match room.ready() {
+        Ok(()) => StatusCode::OK,
+        Err(_) => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    no_store(status.into_response())
 }
 
 #[cfg(test)]

@@ -10,7 +10,6 @@ mod tests;
 mod timeouts;
 mod tls;
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -65,6 +64,11 @@ pub struct ServerLimits {
     /// Proxies whose connections serve many users.
     pub trusted_proxies: TrustedProxies,
 }
+
+/// Among the extensions of a response: the server closes the connection instead of sending it.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the request is left to another gate")]
+pub struct HangUp;
 
 /// Answers the requests of a server.
 pub trait Handler: Send + Sync + 'static {
@@ -176,7 +180,10 @@ impl<H: Handler> Connection<H> {
             let active = self.idle.begin_request();
             async move {
                 let response = handler.answer(request).await;
-                Ok::<_, Infallible>(active.end_after(response))
+                match response.extensions().get::<HangUp>() {
+                    Some(&hang_up) => Err(hang_up),
+                    None => Ok(active.end_after(response)),
+                }
             }
         });
         let stream = TokioIo::new(stream);

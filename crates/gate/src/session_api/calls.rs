@@ -46,7 +46,7 @@ impl Calls {
         request: AcquireRequest,
     ) -> Result<AcquireResponse, Status> {
         let key = key(|| "user".into(), &request.user)?;
-        let Some(front_end) = self.front_end()? else {
+        let Some(front_end) = self.front_end().await? else {
             return Ok(describe(&UserStatus::new(State::Seated), u64::MAX));
         };
         let mut user = User {
@@ -89,7 +89,7 @@ impl Calls {
         let keys = users.iter().enumerate();
         let keys = keys.map(|(at, user)| key(|| format!("users[{at}]"), user));
         let keys = keys.collect::<Result<Vec<_>, _>>()?;
-        let Some(front_end) = self.front_end()? else {
+        let Some(front_end) = self.front_end().await? else {
             return Ok(TouchResponse::default());
         };
         let sessions = self.room.region.touch(front_end, &keys).await;
@@ -113,7 +113,7 @@ impl Calls {
         request: ReleaseRequest,
     ) -> Result<ReleaseResponse, Status> {
         let key = key(|| "user".into(), &request.user)?;
-        if let Some(front_end) = self.front_end()? {
+        if let Some(front_end) = self.front_end().await? {
             self.room.region.release(front_end, key).await;
         }
         tracing::debug!(portal = portal.name, "a user has left");
@@ -121,7 +121,11 @@ impl Calls {
     }
 
     /// Returns the queue; `None` if the gate only observes, and lets all users in.
-    fn front_end(&self) -> Result<Option<&FrontEnd>, Status> {
+    async fn front_end(&self) -> Result<Option<&FrontEnd>, Status> {
+        if !self.room.region.takes_users().await {
+            let why = "the gate is cut from its region; ask another gate, and see its /readyz";
+            return Err(Status::unavailable(why));
+        }
         let admission = &self.room.admission;
         match admission.front_end() {
             None if admission.observer.is_none() => Err(no_lease()),

@@ -1,13 +1,13 @@
 //! Adds the cure to errors in a gate's TOML file.
 
-use gate::Config;
+use gate::{Config, Options};
 
 /// Reads a gate's settings.
 ///
 /// # Errors
 /// The parser's message with the line, and how to mend the usual slips.
-pub fn parse(text: &str) -> Result<Config, String> {
-    input::toml::deserialize(text).map_err(|error| {
+pub fn parse(text: &str) -> Result<(Config, Options), String> {
+    input::toml::deserialize_split(text, Options::KEYS).map_err(|error| {
         match hint(error.lines().next().unwrap_or_default()) {
             Some(hint) => format!("{error}\nhint: {hint}"),
             None => error,
@@ -18,7 +18,8 @@ pub fn parse(text: &str) -> Result<Config, String> {
 fn hint(message: &str) -> Option<&'static str> {
     let is_top_level = |key: &str| {
         let alone = toml::from_str::<Config>(&format!("{key} = 0"));
-        !alone.is_err_and(|error| error.message().starts_with("unknown field"))
+        Options::KEYS.contains(&key)
+            || !alone.is_err_and(|error| error.message().starts_with("unknown field"))
     };
     let unknown = message.split_once("unknown field `");
     let unknown = unknown.and_then(|(_, rest)| rest.split('`').next());
@@ -43,6 +44,7 @@ mod tests {
     fn usual_slips_name_their_cure() {
         for (text, cure) in [
             ("[[rules]]\naction = 'bypass'\nobserve = true", "to the top"),
+            ("[page]\nfencing = false", "to the top"),
             ("[rules]\naction = 'bypass'", "[[rules]]"),
             ("frame_origins = 'https://a'", "Write a list"),
             ("credentials = [{ header = 'A', query = 'b' }]", "its own"),
@@ -51,5 +53,13 @@ mod tests {
             assert!(error.contains(cure), "{error}");
         }
         assert!(!parse("obsrve = true").unwrap_err().contains("to the top"));
+    }
+
+    #[test]
+    fn options_stand_among_the_other_settings() {
+        let (config, options) = parse("fencing = false\npool = 'ent'").unwrap();
+        assert_eq!((config.pool.as_str(), options.fencing), ("ent", false));
+        assert!(parse("").unwrap().1.fencing);
+        assert!(parse("\nfencing = 'no'").unwrap_err().contains("line 2"));
     }
 }

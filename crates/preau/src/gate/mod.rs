@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use admin::failure::Failure;
 use admin::output::print_line;
 use admin::toml_file;
-use gate::{Config, Gate};
+use gate::{Config, Gate, Options};
 
 use crate::log::{Log, LogFormat, parse_filter};
 use crate::open_files;
@@ -107,7 +107,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     if args.openapi {
         return print_line(&gate::document());
     }
-    let config = args.config()?;
+    let (config, options) = args.config()?;
     if args.check {
         Gate::check(&config).map_err(failure)?;
         return print_line("the configuration is valid");
@@ -121,21 +121,21 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     };
     let mut hangups = server::prepare(log)?;
     let mut signals = Signals::new()?;
-    let gate = start(config.clone()).await?;
+    let gate = start(config.clone(), options).await?;
     tokio::spawn(names::check(config));
     notify_ready();
     serve_until_signal(gate, &mut hangups, &mut signals).await
 }
 
 /// Reads a gate's file. Without a path, returns the defaults.
-pub fn read_config(path: Option<&str>) -> Result<Config, Failure> {
+pub fn read_config(path: Option<&str>) -> Result<(Config, Options), Failure> {
     toml_file::load(path, hints::parse)
 }
 
 impl Args {
     /// Reads the file, and applies the flags.
-    fn config(&self) -> Result<Config, Failure> {
-        let mut config = read_config(self.config.as_deref())?;
+    fn config(&self) -> Result<(Config, Options), Failure> {
+        let (mut config, options) = read_config(self.config.as_deref())?;
         if let Some(pool) = &self.pool {
             config.pool.clone_from(pool);
         }
@@ -154,19 +154,19 @@ impl Args {
         config.admin = self.admin.unwrap_or(config.admin);
         config.ext_authz = self.ext_authz.or(config.ext_authz);
         config.upstream = self.upstream.clone().or(config.upstream);
-        Ok(config)
+        Ok((config, options))
     }
 }
 
 /// Starts a gate, with as many open files as its connections need.
-pub async fn start(config: Config) -> Result<Gate, Failure> {
+pub async fn start(config: Config, options: Options) -> Result<Gate, Failure> {
     // While connections close, up to an eighth more are open.
     let connections = config.limits.connections as u64;
     let connections = connections.saturating_add(connections / 8);
     // A proxy also opens a connection to the portal for each request.
     let per_user = 1 + u64::from(config.upstream.is_some());
     open_files::make_room(connections.saturating_mul(per_user));
-    let gate = Gate::start(config).await.map_err(failure)?;
+    let gate = Gate::start_with(config, options).await.map_err(failure)?;
     let (listen, admin) = (gate.listen(), gate.admin());
     tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
     Ok(gate)

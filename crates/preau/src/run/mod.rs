@@ -159,7 +159,7 @@ async fn start(
         capacity: args.capacity,
     })?;
     let takes_lease = !config.observe;
-    let gate = gate_command::start(config).await?;
+    let gate = gate_command::start(config, gate::Options::default()).await?;
     if takes_lease {
         budget::wait_for_lease(&cluster, &pool).await?;
     }
@@ -181,7 +181,7 @@ async fn start(
 impl Args {
     /// Reads the gate's file, if there is one, and applies the flags and the default names.
     fn gate_config(&self) -> Result<gate::Config, Failure> {
-        let mut config = gate_command::read_config(self.config.as_deref())?;
+        let (mut config, _) = gate_command::read_config(self.config.as_deref())?;
         if !config.nodes.is_empty() || config.tls.is_some() || config.cluster.is_some() {
             let why = "--config: a file with nodes, cluster or tls given, expected none of them";
             return Err(Failure::usage(why).hint("For a gate of a cluster, use `preau gate`."));
