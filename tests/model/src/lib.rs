@@ -6,6 +6,7 @@
 //! committed, and a new leader continues from there.
 
 pub mod coordinator;
+pub mod fences;
 pub mod gates;
 pub mod holder;
 pub mod messages;

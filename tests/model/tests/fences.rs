@@ -1,0 +1,246 @@
+//! Explores all states of the fence model within small bounds, with and without planted bugs.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use model::fences::Origin::{Founder, Joiner, Old};
+use model::fences::{Bug, Fences, Rollback};
+use stateright::{Checker, HasDiscoveries, Model};
+
+const SAFE: &str = "a declared gate never serves";
+const DECLARED: &str = "a dead gate is declared";
+const OUTVOTED: &str = "declared although a witness vouches";
+const ON_WITNESSES: &str = "serves on witnesses alone";
+const ON_PLEDGE: &str = "serves on a pledge alone";
+const ON_LATER: &str = "serves on a later witness";
+const ON_FORGOTTEN: &str = "serves on a forgotten witness";
+const OLD_GOES_ON: &str = "a gate of 0.2.0 goes on";
+
+/// The subject joins, any message can be late, and the peer can stop.
+const TWO: Fences = Fences {
+    subject: Joiner,
+    peers: &[Founder],
+    promise_ticks: 1,
+    is_subject_late: true,
+    late_peers: 1,
+    fewest_witnesses: 0,
+    most_terms: 2,
+    leaves: 1,
+    has_pledges: true,
+    rollback: None,
+    bug: None,
+};
+
+/// The third gate joins, and the subject changes its witnesses.
+const THREE: Fences = Fences {
+    subject: Founder,
+    peers: &[Founder, Joiner],
+    is_subject_late: false,
+    late_peers: 0,
+    fewest_witnesses: 1,
+    leaves: 0,
+    ..TWO
+};
+
+/// The subject needs two of its four witnesses, and one of them can stop.
+const FIVE: Fences = Fences {
+    peers: &[Founder; 4],
+    fewest_witnesses: 4,
+    most_terms: 1,
+    leaves: 1,
+    has_pledges: false,
+    ..THREE
+};
+
+/// The subject names any three of its peers, or all four.
+const FIVE_CHANGING: Fences = Fences {
+    fewest_witnesses: 3,
+    most_terms: 2,
+    leaves: 0,
+    ..FIVE
+};
+
+/// The subject and one peer can be upgraded from 0.2.0, and the other peer can go back to it.
+const MIXED: Fences = Fences {
+    subject: Old,
+    peers: &[Founder, Old],
+    rollback: Some(Rollback::Peers),
+    has_pledges: false,
+    ..THREE
+};
+
+/// Checks that all states are safe, and returns the examples among them.
+fn explore(model: Fences) -> BTreeSet<&'static str> {
+    let begun = Instant::now();
+    let checker = model.checker().threads(2).spawn_bfs().join();
+    let states = checker.unique_state_count();
+    println!("{model:?}: {states} states in {:?}", begun.elapsed());
+    checker.assert_no_discovery(SAFE);
+    checker.discoveries().into_keys().collect()
+}
+
+/// Checks that all states are safe, and show these examples and no others.
+fn assert_safe(model: Fences, examples: &[&str]) {
+    assert_eq!(explore(model), examples.iter().copied().collect());
+}
+
+/// Whether a declared gate can serve. Prints a trace.
+fn is_unsafe(model: Fences) -> bool {
+    let checker = model.checker().finish_when(HasDiscoveries::AnyFailures);
+    let trace = checker.spawn_bfs().join().discovery(SAFE);
+    let trace = trace.map(|path| path.into_actions());
+    println!("{:?}, {:?}: {trace:?}", model.bug, model.rollback);
+    trace.is_some()
+}
+
+#[test]
+fn two_gates_are_fenced() {
+    assert_safe(TWO, &[DECLARED, ON_WITNESSES, ON_PLEDGE, ON_FORGOTTEN]);
+}
+
+#[test]
+fn three_gates_are_fenced() {
+    assert_safe(THREE, &[DECLARED, ON_WITNESSES, ON_PLEDGE, ON_LATER]);
+}
+
+#[test]
+fn five_gates_are_fenced() {
+    assert_safe(FIVE, &[DECLARED, OUTVOTED, ON_WITNESSES, ON_FORGOTTEN]);
+}
+
+#[test]
+fn gates_of_the_old_release_go_on_undeclared() {
+    assert_safe(MIXED, &[DECLARED, ON_WITNESSES, ON_LATER, OLD_GOES_ON]);
+}
+
+#[test]
+#[ignore = "long: two hundred thousand states"]
+fn two_gates_are_fenced_with_longer_promises() {
+    let model = Fences {
+        promise_ticks: 2,
+        ..TWO
+    };
+    assert_safe(model, &[DECLARED, ON_WITNESSES, ON_PLEDGE, ON_FORGOTTEN]);
+}
+
+#[test]
+#[ignore = "long: a hundred and fifty thousand states"]
+fn three_gates_are_fenced_when_one_joins_and_one_leaves() {
+    let model = Fences {
+        fewest_witnesses: 0,
+        leaves: 1,
+        ..THREE
+    };
+    assert_safe(
+        model,
+        &[DECLARED, ON_WITNESSES, ON_PLEDGE, ON_LATER, ON_FORGOTTEN],
+    );
+}
+
+#[test]
+#[ignore = "long: a hundred thousand states"]
+fn three_gates_are_fenced_when_messages_are_late() {
+    let model = Fences {
+        is_subject_late: true,
+        late_peers: 1,
+        has_pledges: false,
+        ..THREE
+    };
+    assert_safe(model, &[DECLARED, ON_WITNESSES, ON_LATER]);
+}
+
+/// The subject needs one of three witnesses, but two of four.
+#[test]
+#[ignore = "long: a hundred thousand states"]
+fn five_gates_are_fenced_while_the_witnesses_change() {
+    assert_safe(FIVE_CHANGING, &[DECLARED, OUTVOTED, ON_WITNESSES]);
+}
+
+#[test]
+#[ignore = "run by hand: some minutes"]
+fn gates_are_fenced_within_wider_bounds() {
+    let late = |model| Fences {
+        is_subject_late: true,
+        late_peers: 1,
+        ..model
+    };
+    let rollback = Some(Rollback::Peers);
+    for model in [
+        Fences {
+            promise_ticks: 2,
+            most_terms: 3,
+            rollback,
+            ..TWO
+        },
+        Fences {
+            late_peers: 2,
+            ..late(THREE)
+        },
+        Fences {
+            promise_ticks: 2,
+            leaves: 2,
+            ..THREE
+        },
+        Fences {
+            has_pledges: true,
+            leaves: 1,
+            ..MIXED
+        },
+        Fences {
+            promise_ticks: 2,
+            leaves: 2,
+            ..FIVE
+        },
+        Fences {
+            leaves: 1,
+            ..FIVE_CHANGING
+        },
+        Fences {
+            peers: &[Founder, Founder, Founder, Joiner],
+            ..FIVE_CHANGING
+        },
+        late(FIVE),
+    ] {
+        assert!(explore(model).contains(DECLARED));
+    }
+}
+
+/// Each model is safe without its bug, as the tests above show.
+#[test]
+fn planted_bugs_are_found() {
+    for (bug, model) in [
+        (Bug::ForgetDrift, TWO),
+        (Bug::CountFromAnswer, TWO),
+        (Bug::CountUnnamed, THREE),
+        (Bug::NewTermsAtOnce, THREE),
+        (Bug::KeepPledge, TWO),
+        (Bug::AcceptLatePledge, TWO),
+        (Bug::PromiseWhileAccusing, TWO),
+        (Bug::PromiseUnconfirmed, TWO),
+        (Bug::PromiseToDeclared, TWO),
+        (Bug::AbsentAccuses, TWO),
+        (Bug::StoppedAccuses, TWO),
+        (Bug::OldWitnessAccuses, MIXED),
+        (Bug::DeclareOld, MIXED),
+    ] {
+        let model = Fences {
+            bug: Some(bug),
+            ..model
+        };
+        assert!(is_unsafe(model), "{bug:?} stays hidden");
+    }
+}
+
+/// A limit of the protocol: 0.2.0 resumes a lease, but drops the promises in the lease file. The
+/// subject then ignores its terms, and a witness that is upgraded again accuses despite its pledge.
+#[test]
+fn rollback_that_keeps_the_lease_breaks_the_fence() {
+    for rollback in [Rollback::Subject, Rollback::PeersAndBack] {
+        let model = Fences {
+            subject: Founder,
+            rollback: Some(rollback),
+            ..TWO
+        };
+        assert!(is_unsafe(model), "{rollback:?} is safe");
+    }
+}
