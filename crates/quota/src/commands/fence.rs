@@ -53,7 +53,8 @@ impl State {
             leases.find(|lease| issuer_of(lease) == wanted)
         };
         // A witness that has stopped can't take back its last promises.
-        let may_promise = |witness: u32, to: u32| match newest(witness).and_then(Lease::fence) {
+        let last_fence = |witness: u32| newest(witness).filter(|it| !self.is_replaced(it))?.fence();
+        let may_promise = |witness: u32, to: u32| match last_fence(witness) {
             Some(fence) => fence.vouches.contains(&to),
             None => !mutation::on("absent-witness-accuses"),
         };
@@ -70,6 +71,16 @@ impl State {
         let running = gates.iter().filter(|(_, gate)| gate.heir.is_none());
         let running = running.map(|&(index, _)| index);
         running.filter(|&it| is_fenced(&self.leases[it])).collect()
+    }
+
+    /// Whether the holder has taken another lease in the same epoch. That one may have vouched for
+    /// other gates, and may have ended while this one is still closing.
+    fn is_replaced(&self, lease: &Lease) -> bool {
+        let holder = self.pools[lease.pool].holders.get(&lease.holder);
+        let leases = holder.iter().flat_map(|it| it.leases());
+        leases
+            .map(|index| &self.leases[index])
+            .any(|it| it.epoch == lease.epoch && it.id > lease.id && !it.is_reclaimed())
     }
 
     /// Passes on the slots that the holder of a lease has in an epoch. Its reserve stays, because
