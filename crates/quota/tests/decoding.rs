@@ -1,16 +1,18 @@
 //! Bytes from a disk or a network can be damaged. Reading them returns a value or an error, and never panics.
 
+use crate::common::gates::{fence, gate_renewal, renew_gate_with};
 use crate::common::*;
 use proptest::prelude::*;
 use quota::limits::*;
 use quota::{
-    AuditFilter, Batch, Bucket, Call, DecodeError, EncodeError, LeaseId, PassCount, PortalAnswers,
-    State, TokenClaim,
+    AuditFilter, Batch, Bucket, Call, DecodeError, EncodeError, GateReport, LeaseId, LogEntry,
+    PassCount, PortalAnswers, State, TokenClaim,
 };
 
 /// The golden snapshots, which have every kind of content.
-fn snapshots() -> [Vec<u8>; 3] {
+fn snapshots() -> [Vec<u8>; 4] {
     let golden = [
+        include_str!("golden/fences-snapshot.txt"),
         include_str!("golden/leases-snapshot.txt"),
         include_str!("golden/access-snapshot.txt"),
         include_str!("golden/queues-snapshot.txt"),
@@ -76,13 +78,35 @@ fn report(lease: LeaseId, seq: u64, kept: u64) -> Report {
     }
 }
 
+fn read_back(state: &State) -> State {
+    State::restore(&state.snapshot()).expect("what was written can be read")
+}
+
+/// Lets all promises run out. Each lease is then renewed by a gate that vouches for no other.
+fn renew_fenced(mut state: State) {
+    let time_ms = state.now_ms().saturating_add(PROMISE_MS);
+    let leases = state.leases("ent", None, None, None, usize::MAX);
+    let renewals = leases.iter().rev().map(|lease| {
+        let report = Report::new(lease.lease, lease.seq.saturating_add(1), lease.slots);
+        let gate = GateReport {
+            address: "http://gate:80".into(),
+            ..GateReport::default()
+        };
+        let mut fence = fence(Vec::new(), 1, Vec::new());
+        fence.stopped_epochs = vec![lease.epoch.saturating_sub(1)];
+        renew_gate_with(gate_renewal(report, gate), Some(fence)).into()
+    });
+    state.apply_entry(&LogEntry::new(time_ms, renewals.collect()));
+    assert_eq!(read_back(&state).snapshot(), state.snapshot());
+}
+
 /// If the bytes can be restored, uses the state in every way. Nothing may panic.
 fn use_restored(bytes: &[u8]) {
     let Ok(mut state) = State::restore(bytes) else {
         return;
     };
-    let again = State::restore(&state.snapshot()).expect("what was written can be read");
-    assert_eq!(again.snapshot(), state.snapshot());
+    assert_eq!(read_back(&state).snapshot(), state.snapshot());
+    renew_fenced(read_back(&state));
     state.audit(&AuditFilter::default(), usize::MAX);
     let names: Vec<String> = state.pools().map(|pool| pool.name).collect();
     for name in &names {
@@ -149,6 +173,18 @@ proptest! {
             let bytes = batch.encode().unwrap();
             prop_assert_eq!(Batch::decode(&bytes), Ok(batch.clone()));
             State::default().apply(&batch);
+        }
+    }
+
+    #[test]
+    fn a_fenced_renewal_with_wrong_bits(flips in flips()) {
+        let (whole, _) = include_str!("golden/fences-tail.txt").split_once("\n\n").unwrap();
+        if let Ok(entry) = LogEntry::decode(&flipped(&unhex(whole), &flips)) {
+            prop_assert_eq!(LogEntry::decode(&entry.encode().unwrap()), Ok(entry.clone()));
+            let snapshot = unhex(include_str!("golden/fences-snapshot.txt"));
+            let mut state = State::restore(&snapshot).unwrap();
+            state.apply_entry(&entry);
+            prop_assert_eq!(read_back(&state).snapshot(), state.snapshot());
         }
     }
 

@@ -6,6 +6,7 @@
 //! are missing.
 
 mod access;
+mod fences;
 mod gates;
 mod queues;
 mod versions;
@@ -175,12 +176,24 @@ fn golden(name: &str, now: &str) -> String {
     std::fs::read_to_string(path(name)).unwrap()
 }
 
-fn written(batches: Vec<Batch>, state: &mut State) -> String {
-    let mut text = String::new();
-    for batch in batches {
-        writeln!(text, "{}\n", hex(&batch.encode().unwrap())).unwrap();
-        writeln!(text, "at {} ms", batch.time_ms).unwrap();
-        for (call, outcome) in batch.calls.iter().zip(state.apply(&batch)) {
+/// The content of a golden log. Only a [`LogEntry`] holds operations that aren't commands.
+trait Logged: Sized {
+    fn read(bytes: &[u8]) -> Self;
+
+    /// Applies the entry, and returns its bytes, requests and outcomes as text.
+    fn played(&self, state: &mut State) -> String;
+}
+
+impl Logged for Batch {
+    fn read(bytes: &[u8]) -> Self {
+        Self::decode(bytes).unwrap()
+    }
+
+    fn played(&self, state: &mut State) -> String {
+        let mut text = String::new();
+        writeln!(text, "{}\n", hex(&self.encode().unwrap())).unwrap();
+        writeln!(text, "at {} ms", self.time_ms).unwrap();
+        for (call, outcome) in self.calls.iter().zip(state.apply(self)) {
             let Call {
                 by,
                 origin,
@@ -191,9 +204,29 @@ fn written(batches: Vec<Batch>, state: &mut State) -> String {
             }
             writeln!(text, "{command:?}\n  -> {outcome:?}").unwrap();
         }
-        writeln!(text, "----").unwrap();
+        text
     }
-    text
+}
+
+impl Logged for LogEntry {
+    fn read(bytes: &[u8]) -> Self {
+        Self::decode(bytes).unwrap()
+    }
+
+    fn played(&self, state: &mut State) -> String {
+        let mut text = String::new();
+        writeln!(text, "{}\n", hex(&self.encode().unwrap())).unwrap();
+        writeln!(text, "at {} ms", self.time_ms).unwrap();
+        for (proposal, outcome) in self.proposals.iter().zip(state.apply_entry(self)) {
+            writeln!(text, "{:?}\n  -> {outcome:?}", proposal.operation).unwrap();
+        }
+        text
+    }
+}
+
+fn written(entries: Vec<impl Logged>, state: &mut State) -> String {
+    let parts = entries.iter().map(|entry| entry.played(state) + "----\n");
+    parts.collect()
 }
 
 /// Returns the bytes of each batch in a golden log.
@@ -203,9 +236,9 @@ fn encoded(text: &str) -> impl Iterator<Item = Vec<u8>> {
 }
 
 /// Applies a golden log, and returns the text that it should have.
-fn replayed(text: &str, state: &mut State) -> String {
-    let batches = encoded(text).map(|bytes| Batch::decode(&bytes).unwrap());
-    written(batches.collect(), state)
+fn replayed<T: Logged>(text: &str, state: &mut State) -> String {
+    let entries = encoded(text).map(|bytes| T::read(&bytes));
+    written(entries.collect(), state)
 }
 
 /// Checks that a golden log has the same bytes and effects as the entries that nodes use.
@@ -222,8 +255,8 @@ fn check_entries(text: &str) {
 }
 
 /// Checks the log of `story`, the snapshot after it, and that `tail` has the same
-/// result with and without the snapshot.
-fn check_golden(name: &str, story: Vec<Batch>, tail: Vec<Batch>) {
+/// result with and without the snapshot. Returns the whole log.
+fn check_files<T: Logged>(name: &str, story: Vec<T>, tail: Vec<T>) -> String {
     let mut now = State::default();
     let log = golden(&format!("{name}-log.txt"), &written(story, &mut now));
     let snapshot = hex(&now.snapshot()) + "\n";
@@ -231,13 +264,17 @@ fn check_golden(name: &str, story: Vec<Batch>, tail: Vec<Batch>) {
     let after = golden(&format!("{name}-tail.txt"), &written(tail, &mut now));
 
     let mut state = State::default();
-    assert_eq!(replayed(&log, &mut state), log);
+    assert_eq!(replayed::<T>(&log, &mut state), log);
     assert_eq!(hex(&state.snapshot()) + "\n", snapshot);
     let mut restored = State::restore(&bytes(&snapshot)).unwrap();
-    assert_eq!(replayed(&after, &mut restored), after);
-    assert_eq!(replayed(&after, &mut state), after);
+    assert_eq!(replayed::<T>(&after, &mut restored), after);
+    assert_eq!(replayed::<T>(&after, &mut state), after);
     assert_eq!(state.snapshot(), restored.snapshot());
-    check_entries(&(log + &after));
+    log + &after
+}
+
+fn check_golden(name: &str, story: Vec<Batch>, tail: Vec<Batch>) {
+    check_entries(&check_files(name, story, tail));
 }
 
 #[test]
@@ -263,6 +300,14 @@ fn log_and_snapshot_of_version_2_keep_their_meaning() {
 #[test]
 fn log_and_snapshot_of_gates_and_overrides_keep_their_meaning() {
     check_golden("gates", gates::story(), gates::tail());
+}
+
+#[test]
+fn log_and_snapshot_of_fences_keep_their_meaning() {
+    let log = check_files("fences", fences::story(), fences::tail());
+    // By the first byte, a node of release 0.2.0 knows that it needs an upgrade.
+    let formats = Vec::from_iter(encoded(&log).map(|bytes| bytes[0]));
+    assert_eq!(formats, [2, 3, 3, 3, 3]);
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod budget;
 mod callers;
 mod common;
 mod decoding;
+mod fences;
 mod golden;
 mod largest_numbers;
 mod queues;

@@ -2,6 +2,7 @@
 #![allow(dead_code, clippy::expect_used, clippy::panic, missing_docs)]
 
 pub mod audit;
+pub mod gates;
 pub mod report;
 pub mod story;
 
@@ -11,7 +12,7 @@ use proptest::prelude::ProptestConfig;
 use proptest::test_runner::RngSeed;
 use quota::{
     AccessEntry, Batch, Call, CallerId, Change, Command, Configure, Grant, LeaseId, Outcome,
-    RemoveHolder, Renew, Reply, Return, Role, SetPool, SetRegion, State, Take,
+    QueueGrant, RemoveHolder, Renew, Reply, Return, Role, SetPool, SetRegion, State, Take,
 };
 
 /// A number of random cases, always the same ones. To run other ones, and more: `PROPTEST_CASES=1000000
@@ -137,6 +138,13 @@ pub fn run_by(state: &mut State, time_ms: u64, by: CallerId, command: Command) -
 
 pub fn tick(state: &mut State, time_ms: u64) {
     assert!(state.apply(&Batch::new(time_ms, Vec::new())).is_empty());
+}
+
+pub fn queue_grant(reply: Reply) -> QueueGrant {
+    match reply {
+        Reply::QueueGrant(grant) => *grant,
+        other => panic!("expected a grant with a queue, got {other:?}"),
+    }
 }
 
 pub fn granted(outcome: Outcome) -> Grant {

@@ -3,6 +3,8 @@
 use proptest::prelude::*;
 use quota::{Class, ClassPriority, Mode, PortalAnswers, Reclaim, Rules, SessionRules};
 
+use super::gates::Terms;
+
 pub const REGIONS: [&str; 3] = ["bretagne", "corse", "normandie"];
 pub const CLASSES: u8 = 4;
 /// The class that goes last.
@@ -71,6 +73,11 @@ pub enum Event {
         region: usize,
         front_end: Option<usize>,
         slots: u64,
+    },
+    /// From now on, a gate reports a fence with these terms, or none.
+    Terms {
+        front_end: usize,
+        terms: Option<Terms>,
     },
 }
 

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use quota::{
-    Batch, Bucket, Change, ClassCount, Command, LeaseId, Mode, Outcome, PortalAnswers,
-    PortalSettings, QueueGrant, Reply, State,
+    Bucket, Change, ClassCount, Command, LeaseId, LogEntry, Mode, Operation, Outcome,
+    PortalAnswers, PortalSettings, QueueGrant, Reply, SetPool, State,
 };
 
 use super::admissions::{admit, check_oldest};
 use super::events::*;
+use super::gates::{Gates, issuer_of};
 use crate::common::*;
-use quota::limits::MAX_SLOTS;
+use quota::limits::{MAX_SLOTS, PROMISE_MS};
 
 /// One front-end.
 #[derive(Debug, Default)]
@@ -39,16 +40,18 @@ pub struct FrontEnds {
     pub state: State,
     pub now_ms: u64,
     pub front_ends: Vec<FrontEnd>,
-    pub log: Vec<Batch>,
+    pub log: Vec<LogEntry>,
     pub requests: u64,
     pub cut: Cut,
-    /// Slots that old processes may still use, and until when.
-    pub earlier: Vec<(u64, u64)>,
+    /// Slots that old processes may still use, and until when. The issuer comes first.
+    pub earlier: Vec<(u32, u64, u64)>,
     pub without_queue: WithoutQueue,
     /// The modes of classes, in the pool or a region.
     pub classes: BTreeMap<(Option<usize>, u8), ClassStatus>,
     /// Whether the cluster soon reclaims slots.
     pub reclaims: bool,
+    /// Set if the front-ends are gates.
+    pub gates: Option<Gates>,
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +88,7 @@ impl FrontEnds {
             without_queue: WithoutQueue::default(),
             classes: BTreeMap::new(),
             reclaims: reclaim_after_s.is_some(),
+            gates: None,
         };
         let newest = Command::RaiseVersion(quota::NEWEST_VERSION);
         front_ends.apply(newest).unwrap();
@@ -96,6 +100,20 @@ impl FrontEnds {
             rules: rules(reclaim_after_s),
         });
         front_ends.configure(changes).unwrap();
+        front_ends
+    }
+
+    /// Makes all front-ends gates. Their leases outlast a promise, so declarations can happen.
+    pub fn of_gates(reclaim_after_s: Option<u32>) -> Self {
+        let mut front_ends = Self::with(reclaim_after_s);
+        front_ends.gates = Some(Gates::new());
+        let pool = Change::SetPool(SetPool {
+            name: "ent".into(),
+            capacity: 40,
+            ttl_ms: Some(4 * PROMISE_MS),
+            drift_ppm: None,
+        });
+        front_ends.configure(vec![pool]).unwrap();
         front_ends
     }
 
@@ -129,8 +147,8 @@ impl FrontEnds {
         let earlier = self
             .earlier
             .iter()
-            .filter(|(_, until_ms)| *until_ms > self.now_ms);
-        let mut all: u64 = earlier.map(|(slots, _)| slots).sum();
+            .filter(|(.., until_ms)| *until_ms > self.now_ms);
+        let mut all: u64 = earlier.map(|(_, slots, _)| slots).sum();
         all += self.cut.values().sum::<u64>();
         all += if self.without_queue.until_ms > self.now_ms {
             self.without_queue.slots
@@ -146,7 +164,7 @@ impl FrontEnds {
         all
     }
 
-    pub fn apply(&mut self, command: Command) -> Outcome {
+    pub fn apply(&mut self, operation: impl Into<Operation>) -> Outcome {
         let held = |state: &State| {
             let promised = state
                 .regions("ent")
@@ -157,9 +175,9 @@ impl FrontEnds {
             state.pool("ent").map_or(0, |pool| pool.held) + promised
         };
         let before = held(&self.state);
-        let batch = Batch::new(self.now_ms, vec![command]);
-        let outcome = self.state.apply(&batch).pop().unwrap();
-        self.log.push(batch);
+        let entry = LogEntry::new(self.now_ms, vec![operation.into().into()]);
+        let outcome = self.state.apply_entry(&entry).pop().unwrap();
+        self.log.push(entry);
         let after = held(&self.state);
         if let Some(pool) = self.state.pool("ent") {
             assert!(
@@ -193,9 +211,9 @@ impl FrontEnds {
         match *event {
             Event::Wait(ms) => {
                 self.now_ms += ms;
-                let batch = Batch::new(self.now_ms, Vec::new());
-                self.state.apply(&batch);
-                self.log.push(batch);
+                let entry = LogEntry::new(self.now_ms, Vec::new());
+                self.state.apply_entry(&entry);
+                self.log.push(entry);
             }
             Event::Arrive {
                 front_end,
@@ -268,6 +286,9 @@ impl FrontEnds {
                     slots,
                 };
                 let _ = self.configure(vec![set]);
+            }
+            Event::Terms { front_end, terms } => {
+                self.gates.as_mut().unwrap().terms[front_end] = terms;
             }
         }
         self.check();
@@ -380,12 +401,14 @@ impl FrontEnds {
     pub fn report(&mut self, at: usize, spare: u64, idle: bool, coarse: u32, lost: bool) {
         self.ensure(at);
         let report = self.next_report(at, spare, idle, coarse);
-        let reported = match self.apply(report.clone().command()) {
+        let (renewal, listed) = (self.renewal(at, report.clone()), self.listed());
+        let reported = match self.apply(renewal.clone()) {
             Ok(Reply::QueueGrant(reported)) => *reported,
-            // An operator has removed it, so it restarts.
+            // An operator has removed it, or the cluster has declared it stopped, so it restarts.
             Err(_) => return self.restart(at),
             other => panic!("{other:?}"),
         };
+        self.follow_renewal(at, &renewal, &listed);
         let front_end = &mut self.front_ends[at];
         front_end.known = report
             .waiting
@@ -409,7 +432,8 @@ impl FrontEnds {
         let front_end = &mut self.front_ends[at];
         let reclaimed = front_end.slots.saturating_sub(reported.grant.slots);
         // It may use these until its earlier grant ends.
-        self.earlier.push((reclaimed, front_end.until_ms));
+        let issuer = issuer_of(at, front_end.epoch);
+        self.earlier.push((issuer, reclaimed, front_end.until_ms));
         front_end.slots = reported.grant.slots;
         front_end.in_use = front_end.in_use.min(front_end.slots);
         front_end.until_ms = front_end.until_ms.max(self.now_ms + reported.grant.ttl_ms);
@@ -448,7 +472,7 @@ impl FrontEnds {
         if front_end.seq != report.seq {
             return;
         }
-        match self.apply(report.command()) {
+        match self.apply(self.renewal(at, report)) {
             Ok(Reply::QueueGrant(again)) => {
                 let counts = |r: &QueueGrant| {
                     (

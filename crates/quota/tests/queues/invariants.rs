@@ -1,10 +1,15 @@
 //! Front-ends report at random, while answers are lost, front-ends restart and operators change the budget.
 
+use std::cell::Cell;
+
 use proptest::prelude::*;
-use quota::{Batch, Forecast, Mode, State};
+use proptest::sample::Index;
+use proptest::test_runner::TestRunner;
+use quota::{Forecast, LogEntry, Mode, State};
 
 use super::events::*;
 use super::front_ends::*;
+use super::gates::gate_event;
 use crate::common::cases;
 
 proptest! {
@@ -72,33 +77,66 @@ proptest! {
     #[test]
     fn replay_and_snapshots_give_equal_bytes(
         events in prop::collection::vec(event(), 1..80),
-        cut in any::<prop::sample::Index>(),
+        cut in any::<Index>(),
     ) {
         let mut front_ends = FrontEnds::with(Some(2));
         for event in &events {
             front_ends.play(event);
         }
-        let bytes = front_ends.state.snapshot();
-        let mut replayed = State::default();
-        let mut outcomes = Vec::new();
-        for batch in &front_ends.log {
-            outcomes.push(replayed.apply(&Batch::decode(&batch.encode().unwrap()).unwrap()));
-        }
-        prop_assert_eq!(&replayed.snapshot(), &bytes);
-
-        let cut = cut.index(front_ends.log.len());
-        let mut half = State::default();
-        for batch in &front_ends.log[..cut] {
-            half.apply(batch);
-        }
-        let mut restored = State::restore(&half.snapshot()).unwrap();
-        prop_assert_eq!(restored.snapshot(), half.snapshot());
-        for (i, batch) in front_ends.log.iter().enumerate().skip(cut) {
-            prop_assert_eq!(&restored.apply(batch), &outcomes[i]);
-            half.apply(batch);
-            prop_assert_eq!(restored.next_event_ms(u64::MAX), half.next_event_ms(u64::MAX));
-            prop_assert_eq!(restored.queues("ent", &Forecast::default()), half.queues("ent", &Forecast::default()));
-        }
-        prop_assert_eq!(&restored.snapshot(), &bytes);
+        check_replay(&front_ends, cut)?;
     }
+}
+
+/// After each event, [`FrontEnds`] checks order and budget, and that no declared gate may serve.
+#[test]
+fn budget_and_snapshots_hold_while_gates_are_declared() {
+    let events = prop::collection::vec(gate_event(), 40..160);
+    let runs = (events, prop::option::of(1u32..5), any::<Index>());
+    let (mut runner, totals) = (TestRunner::new(cases(200)), Cell::new([0; 3]));
+    let result = runner.run(&runs, |(events, reclaim_after_s, cut)| {
+        let mut front_ends = FrontEnds::of_gates(reclaim_after_s);
+        for event in &events {
+            front_ends.play(event);
+        }
+        let gates = front_ends.gates.as_ref().unwrap();
+        let counts = [gates.declared, gates.ended, gates.inherited];
+        totals.set(std::array::from_fn(|at| totals.get()[at] + counts[at]));
+        check_replay(&front_ends, cut)
+    });
+    result.unwrap();
+    let least = u64::from(runner.config().cases / 10);
+    assert!(
+        totals.get().iter().all(|&total| total >= least),
+        "too few leases were declared, ended or inherited: {totals:?}"
+    );
+}
+
+/// Checks that the log gives the same state and outcomes again, also with a snapshot at `cut`.
+fn check_replay(front_ends: &FrontEnds, cut: Index) -> Result<(), TestCaseError> {
+    let bytes = front_ends.state.snapshot();
+    let mut replayed = State::default();
+    let mut outcomes = Vec::new();
+    for entry in &front_ends.log {
+        let entry = LogEntry::decode(&entry.encode().unwrap()).unwrap();
+        outcomes.push(replayed.apply_entry(&entry));
+    }
+    prop_assert_eq!(&replayed.snapshot(), &bytes);
+
+    let cut = cut.index(front_ends.log.len());
+    let mut half = State::default();
+    for entry in &front_ends.log[..cut] {
+        half.apply_entry(entry);
+    }
+    let mut restored = State::restore(&half.snapshot()).unwrap();
+    prop_assert_eq!(restored.snapshot(), half.snapshot());
+    let queues = |state: &State| state.queues("ent", &Forecast::default());
+    let next_event_ms = |state: &State| state.next_event_ms(u64::MAX);
+    for (i, entry) in front_ends.log.iter().enumerate().skip(cut) {
+        prop_assert_eq!(&restored.apply_entry(entry), &outcomes[i]);
+        half.apply_entry(entry);
+        prop_assert_eq!(next_event_ms(&restored), next_event_ms(&half));
+        prop_assert_eq!(queues(&restored), queues(&half));
+    }
+    prop_assert_eq!(&restored.snapshot(), &bytes);
+    Ok(())
 }

@@ -6,6 +6,7 @@ mod class_priority;
 mod events;
 mod forecast;
 mod front_ends;
+mod gates;
 mod invariants;
 mod restarts;
 mod totals;

@@ -2,6 +2,7 @@
 
 use super::events::REGIONS;
 use super::front_ends::*;
+use super::gates::issuer_of;
 use crate::common::{give_back, granted, remove_holder, renew, take};
 
 impl FrontEnds {
@@ -30,7 +31,9 @@ impl FrontEnds {
     /// The front-end restarts. The old process may still run, cut off from the cluster.
     pub fn restart(&mut self, at: usize) {
         let front_end = &mut self.front_ends[at];
-        self.earlier.push((front_end.slots, front_end.until_ms));
+        let issuer = issuer_of(at, front_end.epoch);
+        self.earlier
+            .push((issuer, front_end.slots, front_end.until_ms));
         if front_end.reserve > 0 {
             self.cut.insert((at, front_end.epoch), front_end.reserve);
         }
