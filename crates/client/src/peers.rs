@@ -97,6 +97,22 @@ impl<'a> Peers<'a> {
         self.0.lock().gate.obstacle(clock::now())
     }
 
+    /// Ends a session that no copy has, while its gate is out of reach. Returns whether it could.
+    #[doc(hidden)]
+    pub fn leave_unlisted(self, token: &str) -> bool {
+        let now = clock::now();
+        let token = self.0.read(now, token);
+        token.is_ok_and(|token| self.0.lock().gate.leave_unlisted(now, &token))
+    }
+
+    /// Whether a logout that was this long ago can outlast this gate; `None` until that shows.
+    #[doc(hidden)]
+    pub fn is_heard_within(self, time: Duration) -> Option<bool> {
+        let now = clock::now();
+        let since = now.saturating_sub(time);
+        self.0.lock().gate.is_heard_since(now, since)
+    }
+
     /// Whether this gate is passing its users on, because it stops.
     #[doc(hidden)]
     pub fn is_retiring(self) -> bool {

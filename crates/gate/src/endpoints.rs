@@ -48,13 +48,13 @@ impl Handler for Endpoints {
                 let response = auth::check(&self.room, &parts).await;
                 let is_refused = !response.status().is_success();
                 let may_retry = is_refused && is_from_balancer(&parts.headers);
-                self.room.unless_out_of_service(response, may_retry)
+                self.room.unless_cut(response, may_retry)
             }
             Some(proxy) if !path.starts_with("/preau/") => Box::pin(proxy.pass(request)).await,
             _ => {
                 let may_retry = is_from_balancer(request.headers());
                 let response = self.router.answer(request).await;
-                self.room.unless_out_of_service(response, may_retry)
+                self.room.unless_cut(response, may_retry)
             }
         }
     }

@@ -89,10 +89,10 @@ impl WaitingRoom {
         Err(why.into())
     }
 
-    /// Returns an answer of the gate's own. A gate that is out of service hangs up instead if the
-    /// sender `may_retry`: proxies try another gate only after a failed connection.
-    pub fn unless_out_of_service(&self, mut response: Response, may_retry: bool) -> Response {
-        if may_retry && self.region.is_out_of_service() {
+    /// Returns an answer of the gate's own. A gate that is cut from its region hangs up instead if
+    /// the sender `may_retry`: proxies try another gate only after a failed connection.
+    pub fn unless_cut(&self, mut response: Response, may_retry: bool) -> Response {
+        if may_retry && self.region.is_cut() {
             response.extensions_mut().insert(HangUp);
         }
         response

@@ -231,8 +231,8 @@ fn planted_bugs_are_found() {
     }
 }
 
-/// A limit of the protocol: 0.2.0 resumes a lease, but drops the promises in the lease file. The
-/// subject then ignores its terms, and a witness that is upgraded again accuses despite its pledge.
+/// Why a lease file with promises has a format that 0.2.0 refuses. If it resumed the lease, the
+/// subject would ignore its terms, and a witness that is upgraded again would forget its pledge.
 #[test]
 fn rollback_that_keeps_the_lease_breaks_the_fence() {
     for rollback in [Rollback::Subject, Rollback::PeersAndBack] {

@@ -20,6 +20,9 @@ use front_end::lease::{Names, SavedLease};
 
 /// First word of the file.
 const FORMAT: &str = "preau-lease-1";
+/// The same while other gates rely on promises in the file. Release 0.2.0 would resume the lease
+/// without them, so it must refuse the file.
+const FENCED_FORMAT: &str = "preau-lease-2";
 /// Most bytes to read: more than the longest names, rules and passes take.
 const MAX_BYTES: u64 = 512 << 10;
 
@@ -186,7 +189,11 @@ impl LeaseFile {
 
 /// Overwrites the file in place, because the lock belongs to this very file.
 fn write(mut file: &File, run: &Run, must_last: bool) -> std::io::Result<()> {
-    let line = format!("{FORMAT} {}\n", serde_json::to_string(run)?);
+    let format = match run.gates.is_relied_on() {
+        true => FENCED_FORMAT,
+        false => FORMAT,
+    };
+    let line = format!("{format} {}\n", serde_json::to_string(run)?);
     file.seek(SeekFrom::Start(0))?;
     file.write_all(line.as_bytes())?;
     file.set_len(line.len() as u64)?;
@@ -208,7 +215,8 @@ fn parse(bytes: &[u8]) -> Result<Option<Run>, Foreign> {
     if is_blank || known.starts_with(bytes) {
         return Ok(None);
     }
-    let rest = bytes.strip_prefix(known).ok_or(Foreign)?;
+    let fenced = || bytes.strip_prefix(FENCED_FORMAT.as_bytes());
+    let rest = bytes.strip_prefix(known).or_else(fenced).ok_or(Foreign)?;
     let end = rest.iter().position(|&byte| byte == b'\n');
     let run = serde_json::from_slice(&rest[..end.unwrap_or(rest.len())]);
     if let (Some(_), Err(error)) = (end, &run) {
@@ -298,6 +306,23 @@ mod tests {
             assert_eq!(parse(&whole[..len]), Ok(None), "{len} bytes");
         }
         assert_eq!(parse(&[0; 64]), Ok(None));
+    }
+
+    #[test]
+    fn a_file_with_promises_has_a_format_of_its_own() {
+        let gates = r#"{"promises": {"terms": [{"witnesses": [7], "needed": 1}]}}"#;
+        let fenced = Run {
+            gates: serde_json::from_str(gates).unwrap(),
+            ..run(7, "exams")
+        };
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lease");
+        for (run, format) in [(fenced, FENCED_FORMAT), (run(8, "exams"), FORMAT)] {
+            LeaseFile::open(&path).unwrap().save(run.clone());
+            let bytes = std::fs::read(&path).unwrap();
+            assert!(bytes.starts_with(format.as_bytes()));
+            assert_eq!(parse(&bytes), Ok(Some(run)));
+        }
     }
 
     /// A file as version 0.1.0 has written it.

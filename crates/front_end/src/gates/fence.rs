@@ -61,6 +61,17 @@ impl Gate {
         self.queue.lapse.start <= now + WARNING && now < self.queue.lapse.end
     }
 
+    /// Whether a logout at `since` can outlast this gate; `None` until that shows. A gate that is
+    /// cut off from everything may never tell of it, and the heir would continue the session.
+    pub fn is_heard_since(&mut self, now: Duration, since: Duration) -> Option<bool> {
+        let needs_no_promise = self.queue.lapse.start.max(now) >= self.queue.lapse.end;
+        let has_told = self.peers.values().any(|peer| peer.pulled > Some(since));
+        if needs_no_promise || has_told || self.listed_at > since {
+            return Some(true);
+        }
+        self.is_lapsing(now).then_some(false)
+    }
+
     /// Sets the time at which the last slots of this gate expire. From then on it has only its
     /// reserve, which no other gate inherits.
     pub fn set_lease_end(&mut self, end: Duration) {

@@ -103,6 +103,11 @@ impl SavedGates {
     pub fn must_outlast(&self, before: &Self) -> bool {
         !self.promises.binds_like(&before.promises)
     }
+
+    /// Whether a process that resumes the lease must keep to promises.
+    pub fn is_relied_on(&self) -> bool {
+        self.promises.has_partners()
+    }
 }
 
 impl Gate {

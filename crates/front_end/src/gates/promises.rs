@@ -103,6 +103,12 @@ impl Promises {
         self.terms.iter().any(|terms| terms.needed > 0)
     }
 
+    /// Whether this gate has a witness, or is one.
+    pub fn has_partners(&self) -> bool {
+        let has_witness = self.terms.iter().any(|terms| !terms.witnesses.is_empty());
+        has_witness || !self.confirmed.is_empty() || !self.pledges.is_empty()
+    }
+
     /// Whether the cluster may still have the terms of a gate that joins.
     pub fn needs_cluster(&self) -> bool {
         self.terms.contains(&Terms::cluster_only())

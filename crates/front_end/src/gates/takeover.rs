@@ -10,6 +10,7 @@ use super::peers::Contact;
 use super::{Gate, SavedGates};
 use crate::queue::slab::State;
 use crate::queue::{ForeignToken, MAX_USERS, Session, UserState, ms};
+use crate::tokens::Token;
 
 impl Gate {
     /// Notes that these gates may honour seats that this one inherits, until a time.
@@ -113,11 +114,33 @@ impl Gate {
             return false;
         };
         self.copies.remove(id);
+        self.tell_of_logout(id, issuer);
+        true
+    }
+
+    /// Ends a session that no copy has, while its gate is out of reach: that gate may have died in
+    /// the middle of this very logout. Returns `false` if the token is no such seat.
+    pub fn leave_unlisted(&mut self, now: Duration, token: &Token) -> bool {
+        let is_away = self
+            .peers
+            .get(&token.issuer)
+            .is_some_and(|it| it.has_failed);
+        let is_unlisted = token.seat.is_some() && self.queue.users.find(token.id).is_none();
+        let applies = is_away && is_unlisted && self.queue.claims.is_among_gates;
+        let Some(now_s) = self.queue.clock.second(now).filter(|_| applies) else {
+            return false;
+        };
+        self.logouts.note(now, token.id);
+        self.queue.claims.taken_over.note(token.id, now_s);
+        self.tell_of_logout(token.id, token.issuer);
+        true
+    }
+
+    fn tell_of_logout(&mut self, id: u64, issuer: u32) {
         for (&gate, peer) in &mut self.peers {
             peer.left.insert(id);
             peer.ended.extend((gate == issuer).then_some(id));
         }
-        true
     }
 
     /// Stops keeping a slot for a user from before the restart, who has logged out meanwhile.

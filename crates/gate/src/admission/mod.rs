@@ -259,7 +259,11 @@ impl Admission {
         let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
         match retry_while(is_pending, || front_end.poll(token)).await {
             // Another gate may still have the place. If the user left here now, this gate would stop asking for it.
-            Ok(QueueAnswer::Checking) | Err(TokenError::NotYet) => false,
+            Ok(QueueAnswer::Checking) | Err(TokenError::NotYet) => {
+                let has_left = front_end.peers().leave_unlisted(token);
+                // If this gate turns out to be cut off, the proxy tries another one.
+                is_heard_since(front_end, Instant::now()).await && has_left
+            }
             Ok(_) => {
                 let has_left = front_end.leave(token).is_ok();
                 // The user's next request may reach a gate whose copy still has the seat.
@@ -271,7 +275,8 @@ impl Admission {
                 let is_told = || has_all || began.elapsed() < PULLED_WITHIN;
                 let is_held = || unverified_id(token).is_some_and(|id| peers.holds(id));
                 retry_while(|is_pending| *is_pending, || is_held() && is_told()).await;
-                has_left
+                let is_session = has_left && Kind::of(token) == Some(Kind::Seat);
+                has_left && (!is_session || is_heard_since(front_end, began).await)
             }
             Err(TokenError::AlreadyUsed) => !self.status_cache.is_cut_off(),
             Err(_) => true,
@@ -472,6 +477,16 @@ impl Admission {
 fn redemption_id(invitation: u64, user: &User) -> u64 {
     let key = user.person.as_ref().map_or([0; 16], |person| person.key);
     invitation ^ u128::from_be_bytes(key) as u64
+}
+
+/// Waits until it shows whether a logout can outlast this gate. That takes at most 5 s.
+pub async fn is_heard_since(front_end: &FrontEnd, logout: Instant) -> bool {
+    loop {
+        if let Some(is_heard) = front_end.peers().is_heard_within(logout.elapsed()) {
+            return is_heard;
+        }
+        tokio::time::sleep(CONFIRM_EVERY).await;
+    }
 }
 
 /// Repeats a question while its answer is pending, for at most [`CONFIRM_WITHIN`].

@@ -47,9 +47,12 @@ impl Question<'_> {
         }
     }
 
-    /// Whether it is about a request that needs no slot.
-    pub fn is_bypass(&self) -> bool {
-        matches!(self, Self::Decide { wanted, .. } if wanted.action == Some(Action::Bypass))
+    /// Returns the action of the rule that applies to the request, if there is one.
+    pub fn action(&self) -> Option<Action> {
+        match self {
+            Self::Decide { wanted, .. } => wanted.action,
+            _ => None,
+        }
     }
 }
 

@@ -71,7 +71,7 @@ impl Proxy {
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }
-            return room.unless_out_of_service(response, is_from_balancer(headers));
+            return room.unless_cut(response, is_from_balancer(headers));
         }
         let Reply { answer, basis, .. } = reply;
         if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {

@@ -1,6 +1,7 @@
 //! Finds a portal's keyed user at any gate of the region.
 
 use std::borrow::Cow;
+use std::time::Instant;
 
 use client::queue::Session;
 use client::tokens::unverified_id;
@@ -8,7 +9,7 @@ use client::{FrontEnd, UserKey};
 
 use super::Region;
 use super::messages::{Message, Response};
-use crate::admission::{Answer, Question, Reply};
+use crate::admission::{Answer, Question, Reply, is_heard_since};
 use crate::request::User;
 
 impl Region {
@@ -60,9 +61,11 @@ impl Region {
     }
 
     /// Ends a user's session or place. All gates are told now, so that no copy lets the user in.
-    pub async fn release(&self, front_end: &FrontEnd, key: UserKey) {
+    /// Returns `false` if this gate is cut off, and the portal should tell another one.
+    pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
         front_end.leave_by_key(key);
-        self.call_all_in_batch(front_end, || Message::Release(key))
-            .await;
+        let began = Instant::now();
+        let told = self.call_all_in_batch(front_end, || Message::Release(key));
+        !told.await.is_empty() || is_heard_since(front_end, began).await
     }
 }

@@ -98,11 +98,20 @@ impl Region {
         }
     }
 
-    /// Whether the gate turns all users away, and another gate should have their requests.
-    pub fn is_out_of_service(&self) -> bool {
+    fn obstacle(&self) -> Option<Obstacle> {
         let front_end = self.admission.front_end().filter(|_| self.is_shared());
-        let obstacle = front_end.and_then(|front_end| front_end.peers().obstacle());
-        obstacle.is_some_and(|obstacle| obstacle.stops_users())
+        front_end?.peers().obstacle()
+    }
+
+    /// Whether the gate turns all users away.
+    fn is_out_of_service(&self) -> bool {
+        self.obstacle().is_some_and(|it| it.stops_users())
+    }
+
+    /// Whether another gate should have the requests that this one doesn't let through.
+    pub fn is_cut(&self) -> bool {
+        self.obstacle()
+            .is_some_and(|it| it != Obstacle::Unconfirmed)
     }
 
     /// Waits until the gate turns all users away.
@@ -125,7 +134,7 @@ impl Region {
     /// Answers a question about a user, whichever gate they belong to.
     pub async fn ask(&self, user: &mut User, question: Question<'_>) -> Reply {
         let unreachable = || Decision::from(self.admission.unreachable()).into();
-        if !question.is_bypass() && !self.takes_users().await {
+        if question.action() != Some(Action::Bypass) && !self.takes_users().await {
             // With other keys, the gate would replace the user's token.
             return unreachable();
         }
@@ -136,7 +145,11 @@ impl Region {
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
         };
-        match !reply.answer.is_in() && self.is_out_of_service() {
+        let is_void = match question.action() {
+            Some(Action::Logout) => self.is_cut(),
+            _ => !reply.answer.is_in() && self.is_out_of_service(),
+        };
+        match is_void {
             true => unreachable(),
             false => reply,
         }

@@ -113,8 +113,10 @@ impl Calls {
         request: ReleaseRequest,
     ) -> Result<ReleaseResponse, Status> {
         let key = key(|| "user".into(), &request.user)?;
-        if let Some(front_end) = self.front_end().await? {
-            self.room.region.release(front_end, key).await;
+        if let Some(front_end) = self.front_end().await?
+            && !self.room.region.release(front_end, key).await
+        {
+            return Err(cut_from_region());
         }
         tracing::debug!(portal = portal.name, "a user has left");
         Ok(ReleaseResponse {})
@@ -123,8 +125,7 @@ impl Calls {
     /// Returns the queue; `None` if the gate only observes, and lets all users in.
     async fn front_end(&self) -> Result<Option<&FrontEnd>, Status> {
         if !self.room.region.takes_users().await {
-            let why = "the gate is cut from its region; ask another gate, and see its /readyz";
-            return Err(Status::unavailable(why));
+            return Err(cut_from_region());
         }
         let admission = &self.room.admission;
         match admission.front_end() {
@@ -205,6 +206,10 @@ fn class(front_end: &FrontEnd, class: String) -> Result<Option<String>, Status> 
     Err(Status::invalid_argument(format!(
         "class: \"{given}\" given, expected none or one of the pool's: {known}"
     )))
+}
+
+fn cut_from_region() -> Status {
+    Status::unavailable("the gate is cut from its region; ask another gate, and see its /readyz")
 }
 
 fn no_lease() -> Status {

@@ -317,3 +317,46 @@ fn promise_of_a_gate_that_is_no_witness_any_more_does_not_count() {
     region.run(15_000);
     assert!(region.is_declared(0));
 }
+
+#[test]
+fn only_a_gate_that_is_heard_confirms_a_logout() {
+    let verdict = |gates, fault: fn(&mut Gates)| {
+        let mut region = full(gates);
+        fault(&mut region);
+        let since = region.net.clock(0);
+        (1..=50).find_map(|_| {
+            region.run(100);
+            let now = region.net.clock(0);
+            region.net.hosts[0].gate.is_heard_since(now, since)
+        })
+    };
+    assert_eq!(verdict(3, |region| region.cut_from_all(0)), Some(false));
+    assert_eq!(verdict(3, |region| region.set_cut(0, true)), Some(true));
+    assert_eq!(verdict(3, |region| region.set_outage(true)), Some(true));
+    assert_eq!(verdict(1, |region| region.set_outage(true)), Some(true));
+}
+
+#[test]
+fn logout_counts_at_a_gate_without_a_copy_of_the_seat() {
+    let mut region = full(3);
+    let issuer = region.net.hosts[0].issuer();
+    let user = (0..SLOTS).find(|&it| region.tokens[it].issuer == issuer);
+    let token = region.tokens[user.unwrap()];
+    let leave = |region: &mut Gates| {
+        let now = region.net.clock(1);
+        region.net.hosts[1].gate.leave_unlisted(now, &token)
+    };
+    assert!(!leave(&mut region), "its gate can answer");
+    // The issuer has told only this gate of the logout before it dies.
+    let now = region.net.clock(0);
+    region.net.cuts.insert((2, 0));
+    region.net.hosts[0].gate.leave(now, token.id);
+    region.run(300);
+    region.net.kill(0);
+    region.run(3_000);
+    assert!(leave(&mut region));
+    region.run(15_000);
+    assert!(!region.is_in(1, user.unwrap()) && !region.is_in(2, user.unwrap()));
+    let waiting = SLOTS..2 * SLOTS;
+    assert_eq!(region.visit(waiting, 5).last(), Some(&1));
+}

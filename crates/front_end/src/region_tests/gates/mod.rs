@@ -249,7 +249,10 @@ impl Gates {
         let token = self.tokens[user];
         let at = self.net.route(from, &token);
         let now = self.net.clock(at);
-        self.net.hosts[at].gate.leave(now, token.id);
+        let gate = &mut self.net.hosts[at].gate;
+        if !gate.leave(now, token.id) {
+            gate.leave_unlisted(now, &token);
+        }
     }
 
     /// Lets some users make a request every second, at each gate in turn. Returns how many were in
