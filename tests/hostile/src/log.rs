@@ -1,9 +1,10 @@
 //! Log records with a valid checksum and arbitrary contents.
 
 use bytes::Bytes;
-use quota::{Batch, State};
+use quota::{Batch, LogEntry, State};
 
 use crate::said;
+use crate::snapshot::{lived_in, with_fences};
 
 pub fn records(data: &[u8]) {
     match node::fuzzing::entry(Bytes::copy_from_slice(data)) {
@@ -14,21 +15,23 @@ pub fn records(data: &[u8]) {
         }
         Err(why) => said(&why),
     }
-    let entry = quota::LogEntry::decode(data);
-    assert_eq!(entry, Batch::decode(data).map(Into::into));
-    match Batch::decode(data) {
-        Ok(batch) => apply(&batch),
+    let entry = LogEntry::decode(data);
+    if let Ok(batch) = Batch::decode(data) {
+        assert_eq!(entry, Ok(batch.into()));
+    }
+    match entry {
+        Ok(entry) => apply(&entry),
         Err(why) => said(&why.to_string()),
     }
 }
 
-fn apply(batch: &Batch) {
+fn apply(entry: &LogEntry) {
     // These bytes can differ from the input, because a number has more than one encoding.
-    let bytes = batch.encode().expect("it was within the limits before");
-    assert_eq!(Batch::decode(&bytes).as_ref(), Ok(batch));
-    for mut state in [State::default(), crate::snapshot::lived_in()] {
-        let outcomes = state.apply(batch);
-        assert_eq!(outcomes.len(), batch.calls.len());
+    let bytes = entry.encode().expect("it was within the limits before");
+    assert_eq!(LogEntry::decode(&bytes).as_ref(), Ok(entry));
+    for mut state in [State::default(), lived_in(), with_fences()] {
+        let outcomes = state.apply_entry(entry);
+        assert_eq!(outcomes.len(), entry.proposals.len());
         for refusal in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
             said(&refusal.to_string());
         }

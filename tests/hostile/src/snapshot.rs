@@ -28,7 +28,17 @@ pub fn snapshot(data: &[u8]) {
 /// Returns a state that uses every feature.
 pub fn lived_in() -> State {
     const GOLDEN: &str = include_str!("../../../crates/quota/tests/golden/queues-snapshot.txt");
-    let digits: String = GOLDEN.split_whitespace().collect();
+    restore(GOLDEN)
+}
+
+/// Returns a state with gates that have fences.
+pub fn with_fences() -> State {
+    const GOLDEN: &str = include_str!("../../../crates/quota/tests/golden/fences-snapshot.txt");
+    restore(GOLDEN)
+}
+
+fn restore(golden: &str) -> State {
+    let digits: String = golden.split_whitespace().collect();
     let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("digits");
     let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect();
     State::restore(&bytes).expect("the golden snapshot")
