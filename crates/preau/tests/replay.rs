@@ -40,6 +40,7 @@ fn one_policy_prints_an_object_and_several_print_an_array() {
         "inversions_per_million",
         "jain_regions",
         "utilisation_while_waiting",
+        "longest_stall_s",
         "max_over_budget",
         "seated_by",
         "wall_s",

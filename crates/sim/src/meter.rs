@@ -45,6 +45,10 @@ pub struct Meter {
     pub used_while_waiting: u128,
     /// Seats that could have been in use, summed over the same seconds.
     pub usable_while_waiting: u128,
+    /// Most seconds in a row in which users of a region waited, and none of them was admitted.
+    pub longest_stall_s: u32,
+    /// The current run of such seconds in each region.
+    stalls_s: Vec<u32>,
     /// Most seats ever in use beyond `allowed`.
     pub max_over_budget: u64,
     /// Most slots that may be in use: the capacity, or more while slots drain after a capacity cut.
@@ -158,6 +162,8 @@ impl Meter {
             region_inversions: zeros(),
             used_while_waiting: 0,
             usable_while_waiting: 0,
+            longest_stall_s: 0,
+            stalls_s: vec![0; regions],
             max_over_budget: 0,
             allowed: scenario.capacity,
             seated_in: vec![vec![0; length + 1]; regions],
@@ -247,6 +253,7 @@ impl Meter {
             first,
         } = admission;
         self.waits_no_more(region, class, since);
+        self.stalls_s[region] = 0;
         self.used[region] += 1;
         self.all_used += 1;
         self.max_over_budget = self
@@ -305,6 +312,10 @@ impl Meter {
     /// Ends a second. `handed_out` is the number of slots that the policy has handed out.
     pub fn second(&mut self, now: Ms, capacity: u64, handed_out: u64) {
         self.lasting_inversions += self.queues.iter_mut().map(Queue::second).sum::<u64>();
+        for (stall_s, &waiting) in self.stalls_s.iter_mut().zip(&self.waiting) {
+            self.longest_stall_s = self.longest_stall_s.max(*stall_s);
+            *stall_s = if waiting > 0 { *stall_s + 1 } else { 0 };
+        }
         // After a capacity cut, the slots in use drain and must not grow again.
         self.set_capacity(capacity, handed_out);
         if self.all_waiting > 0 {

@@ -200,26 +200,35 @@ pub struct Results {
     /// Events that the run processed.
     pub events: u64,
     /// Data for the report's plots.
-    #[serde(skip)]
+    #[serde(flatten)]
     pub plots: Plots,
 }
 
-/// Data for the report's plots.
-#[derive(Clone, PartialEq, Default)]
+/// Data for the report's plots. New figures go here too, because [`Results`] is exhaustive.
+#[derive(Clone, PartialEq, Default, Serialize)]
+#[non_exhaustive]
 pub struct Plots {
+    longest_stall_s: u32,
     /// State of the regions at regular intervals.
+    #[serde(skip)]
     pub samples: Vec<Sample>,
     /// Number of users by their wait in tenths of a second.
+    #[serde(skip)]
     pub waits: Vec<u32>,
     /// Inversions in each region.
+    #[serde(skip)]
     pub inversions: Vec<u64>,
     /// Users admitted in each region.
+    #[serde(skip)]
     pub seated: Vec<u64>,
     /// Users who gave up in each region.
+    #[serde(skip)]
     pub gave_up: Vec<u64>,
     /// Sessions lost in each region.
+    #[serde(skip)]
     pub lost: Vec<u64>,
     /// Mean wait in each region, in seconds.
+    #[serde(skip)]
     pub mean_wait_s: Vec<f64>,
 }
 
@@ -234,6 +243,11 @@ impl std::fmt::Debug for Plots {
 const SEATED_BY_MIN: [u32; 4] = [5, 15, 30, 60];
 
 impl Results {
+    /// Longest time for which users of one region waited and none of them was admitted, in seconds.
+    pub fn longest_stall_s(&self) -> u32 {
+        self.plots.longest_stall_s
+    }
+
     fn of(
         policy: PolicyKind,
         scenario: &Scenario,
@@ -290,6 +304,7 @@ impl Results {
             wall_s: 0.0,
             events: run.events,
             plots: Plots {
+                longest_stall_s: meter.longest_stall_s,
                 samples: meter.samples.clone(),
                 waits: all,
                 inversions: meter.region_inversions.clone(),

@@ -395,7 +395,7 @@ fn preau_stays_within_budget_after_a_capacity_cut() {
 }
 
 #[test]
-fn gates_lose_no_session_in_a_cut_or_if_a_dead_one_is_declared_stopped() {
+fn gates_lose_no_session_in_a_cut_or_if_one_dies() {
     let load = |name| Scenario::load(&file(name)).unwrap();
     let killed = |freed_after_s| Fault::FrontEndsKilled {
         at: load("2021-04-06.toml").arrivals.opens,
@@ -412,14 +412,13 @@ fn gates_lose_no_session_in_a_cut_or_if_a_dead_one_is_declared_stopped() {
         assert!(run.seated + run.gave_up >= run.users - 10, "{run:?}");
         run
     };
-    for fault in [load("nodes-lost.toml").fault.remove(0), killed(Some(10.0))] {
+    let nodes_lost = load("nodes-lost.toml").fault.remove(0);
+    for fault in [nodes_lost, killed(Some(10.0)), killed(None)] {
         let run = with(fault);
         assert_eq!(run.lost, 0, "{run:?}");
         assert!(run.utilisation_while_waiting > 0.99, "{run:?}");
+        assert!((1..60).contains(&run.longest_stall_s()), "{run:?}");
     }
-    // The price of a dead gate that no one declares stopped: sessions that outlast its lease end.
-    let run = with(killed(None));
-    assert!(run.lost * 100 < run.seated, "{run:?}");
 }
 
 #[test]

@@ -53,6 +53,9 @@ pub fn results(runs: &[Results]) -> String {
     row("capacity used while users wait", &|run| {
         format!("{:.2} %", 100.0 * run.utilisation_while_waiting)
     });
+    row("a region's longest time without an admission", &|run| {
+        seconds(run.longest_stall_s().into())
+    });
     row("most sessions over budget", &|run| {
         thousands(run.max_over_budget)
     });
