@@ -151,8 +151,9 @@ static_resources:
     - name: gate
       connect_timeout: 1s
       health_checks: &checks
-        - { tcp_health_check: {}, timeout: 1s, interval: 1s, no_traffic_interval: 1s,
-            unhealthy_threshold: 1, healthy_threshold: 1, reuse_connection: false }
+        - { http_health_check: { path: /preau/ready }, timeout: 2s, interval: 1s,
+            no_traffic_interval: 1s, unhealthy_threshold: 1, healthy_threshold: 1,
+            reuse_connection: false }
       common_lb_config: &only_healthy { healthy_panic_threshold: { value: 0 } }
       # Each WebSocket takes a connection and a request, and the default is 1,024.
       circuit_breakers: &limits
@@ -183,9 +184,12 @@ static_resources:
         cluster_name: gate_ext_authz
         endpoints:
           - lb_endpoints:
-              - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9191 } } }
-              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9192 } } }
-              # - endpoint: { address: { socket_address: { address: 127.0.0.1, port_value: 9193 } } }
+              - endpoint: { health_check_config: { port_value: 8080 }, address:
+                  { socket_address: { address: 127.0.0.1, port_value: 9191 } } }
+              # - endpoint: { health_check_config: { port_value: 8081 }, address:
+              #     { socket_address: { address: 127.0.0.1, port_value: 9192 } } }
+              # - endpoint: { health_check_config: { port_value: 8082 }, address:
+              #     { socket_address: { address: 127.0.0.1, port_value: 9193 } } }
     - name: portal
       connect_timeout: 2s
       circuit_breakers: *limits

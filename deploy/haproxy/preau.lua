@@ -26,7 +26,7 @@ core.register_action("preau", { "http-req" }, function(txn)
         end
     end
 
-    local request = { url = URL, dst = GATES, headers = headers, timeout = 5000 }
+    local request = { url = URL, dst = GATES, headers = headers, timeout = 11000 }
     local answer = core.httpclient():get(request)
     txn:set_var("txn.preau", answer and answer.status or 0)
     local cookie = answer and answer.headers and answer.headers["set-cookie"]

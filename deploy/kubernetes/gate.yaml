@@ -105,7 +105,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            periodSeconds: 2
+            periodSeconds: 1 # a gate is unready for 5 s before it pauses
             timeoutSeconds: 10
           resources:
             requests: {cpu: 500m, memory: 512Mi}

@@ -84,6 +84,7 @@ http:
           - url: http://127.0.0.1:8080
           # - url: http://127.0.0.1:8081
           # - url: http://127.0.0.1:8082
+        healthCheck: { path: /preau/ready, interval: 1s, timeout: 5s }
         serversTransport: gate
     portal:
       loadBalancer:
