@@ -124,6 +124,12 @@ impl Chaos {
         while Instant::now() < end {
             assert_eq!(self.count().await, 0, "pages of seated users were refused");
         }
+        let ready = self.ready_ports().await.len();
+        match faults {
+            [_] if time == SHORT => assert_eq!(ready, ports.len(), "a gate has given up early"),
+            [Fault::Split, Fault::NoCluster] if time == LONG => assert_eq!(ready, 0, "no fence"),
+            _ => {}
+        }
         for &fault in faults {
             self.repair(fault).await;
         }
@@ -138,6 +144,15 @@ impl Chaos {
 
     fn ports(&self) -> Vec<u16> {
         Vec::from_iter(self.up.iter().map(|&nth| self.full.site.gate(nth).port))
+    }
+
+    async fn ready_ports(&self) -> Vec<u16> {
+        let check = async |port| {
+            let answer = User::new(port).get("/preau/ready", &[]).await.unwrap();
+            (answer.status == 200).then_some(port)
+        };
+        let ports = join_all(self.ports().into_iter().map(check)).await;
+        ports.into_iter().flatten().collect()
     }
 
     async fn inject(&mut self, fault: Fault) {
@@ -169,9 +184,9 @@ impl Chaos {
     }
 
     /// Lets every user try every gate, and checks the budget. Returns how many requests of seated
-    /// users were refused.
+    /// users were refused by gates to which a balancer would have sent them.
     async fn count(&mut self) -> usize {
-        let ports = self.ports();
+        let (ports, was_ready) = (self.ports(), self.ready_ports().await);
         let Full {
             seated, waiting, ..
         } = &mut self.full;
@@ -181,7 +196,12 @@ impl Chaos {
         let tries = users.flat_map(|user| ports.iter().map(|&port| session(user.clone(), port)));
         let sessions = join_all(tries).await;
         let of_seated = &sessions[..seated.len() * ports.len()];
-        let refused = of_seated.iter().filter(|it| it.is_none()).count();
+        let ready = self.ready_ports().await;
+        let is_refusal = |(session, port): &(&Option<u64>, &u16)| {
+            session.is_none() && was_ready.contains(port) && ready.contains(port)
+        };
+        let answers = of_seated.iter().zip(ports.iter().cycle());
+        let refused = answers.filter(is_refusal).count();
         // A count takes time. Sessions that are in two of them were open at the same moment.
         let last = std::mem::replace(&mut self.last, sessions.into_iter().flatten().collect());
         let users = self.last.intersection(&last).count();
@@ -197,6 +217,7 @@ impl Chaos {
     async fn refill(&mut self, within: Duration) {
         for nth in 0..3 {
             self.full.wait_for_peers(nth, 2).await;
+            self.full.site.wait_until_ready(nth).await;
         }
         let (end, port) = (Instant::now() + within, self.ports()[0]);
         loop {

@@ -12,7 +12,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONNECTION, COOKIE, SET_COOKIE, UPGRADE};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get, post};
@@ -31,6 +31,8 @@ use crate::site::{COOKIE_NAME, POOL, REGION};
 pub const UNGATED: &str = "/saml/acs";
 /// Header by which the portal knows its users without the gate's tokens.
 pub const USER_HEADER: &str = "x-portal-user";
+/// Header with a number by which the portal counts the requests of one visit.
+pub const VISIT_HEADER: &str = "x-portal-visit";
 /// Beginnings of the headers that a proxy has to change or may add: they describe one hop.
 const OF_ONE_HOP: &str = "connection content-length transfer-encoding expect accept-encoding via \
     forwarded x-forwarded- x-real-ip x-request-id x-envoy-";
@@ -83,6 +85,7 @@ struct Recorder {
     keys: KeyFile,
     requests: Mutex<Requests>,
     received: Mutex<HashMap<String, BTreeSet<String>>>,
+    visits: Mutex<HashMap<HeaderValue, (Instant, Instant)>>,
     is_slow: AtomicBool,
     /// When the last server will have answered all requests so far.
     busy_until: Mutex<Instant>,
@@ -95,6 +98,7 @@ impl Portal {
             keys: KeyFile::open(keys).unwrap(),
             requests: Mutex::default(),
             received: Mutex::default(),
+            visits: Mutex::default(),
             is_slow: AtomicBool::new(false),
             busy_until: Mutex::new(Instant::now()),
         });
@@ -132,6 +136,11 @@ impl Portal {
     /// Removes and returns the last request of each user who sent [`USER_HEADER`], as lines.
     pub fn take_received(&self) -> HashMap<String, BTreeSet<String>> {
         std::mem::take(&mut self.recorder.received.lock().unwrap())
+    }
+
+    /// Returns the times of the first and the last request of each [`VISIT_HEADER`].
+    pub fn visits(&self) -> Vec<(Instant, Instant)> {
+        Vec::from_iter(self.recorder.visits.lock().unwrap().values().copied())
     }
 
     /// Leaves the portal with one server, or gives it all the others back.
@@ -247,6 +256,10 @@ async fn record(State(recorder): State<Arc<Recorder>>, request: Request, next: N
         let lines = describe(request).await;
         recorder.received.lock().unwrap().insert(user, lines);
         return StatusCode::OK.into_response();
+    }
+    if let Some(visit) = request.headers().get(VISIT_HEADER) {
+        let (mut visits, now) = (recorder.visits.lock().unwrap(), Instant::now());
+        visits.entry(visit.clone()).or_insert((now, now)).1 = now;
     }
     let token = recorder.token(request.headers());
     {

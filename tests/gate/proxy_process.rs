@@ -152,6 +152,7 @@ impl Proxy {
                      LoadModule headers_module {APACHE}/mod_headers.so\n\
                      LoadModule proxy_module {APACHE}/mod_proxy.so\n\
                      LoadModule proxy_http_module {APACHE}/mod_proxy_http.so\n\
+                     LoadModule proxy_hcheck_module {APACHE}/mod_proxy_hcheck.so\n\
                      LoadModule slotmem_shm_module {APACHE}/mod_slotmem_shm.so\n\
                      LoadModule proxy_balancer_module {APACHE}/mod_proxy_balancer.so\n\
                      LoadModule lbmethod_byrequests_module {APACHE}/mod_lbmethod_byrequests.so\n\
@@ -223,7 +224,12 @@ fn with_ports(text: &str, site: &Site, [public, inner]: [u16; 2]) -> String {
         true => line.replacen("# ", "", 1) + "\n",
         false => line.to_owned() + "\n",
     };
-    let text: String = text.lines().map(enable).collect();
+    let mut text: String = text.lines().map(enable).collect();
+    // HAProxy's file ends its list after three gates.
+    for nth in 3..site.gates().len() {
+        let line = format!("    server gate-{} 127.0.0.1:{}\n", nth + 1, 8080 + nth);
+        text = text.replace("\nbackend gate_down", &format!("{line}\nbackend gate_down"));
+    }
     let marked = ports.iter().fold(text, |text, (from, mark, _)| {
         text.replace(from, &mark.to_string())
     });

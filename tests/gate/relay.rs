@@ -1,6 +1,7 @@
 //! A link to a port that a test can cut. Bytes then wait, as they do in a network that is split.
 
-use std::sync::Arc;
+use std::fs;
+use std::sync::{Arc, OnceLock};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -11,45 +12,94 @@ use tokio::task::JoinSet;
 /// Passes connections on until it is dropped.
 pub struct Relay {
     pub port: u16,
-    is_cut: Arc<watch::Sender<bool>>,
+    cut: Arc<watch::Sender<Cut>>,
     _task: JoinSet<()>,
+}
+
+/// The connections whose bytes wait.
+#[derive(Clone, Copy)]
+enum Cut {
+    None,
+    All,
+    OfProcess(u32),
+}
+
+/// The process that has opened a connection. All have the same IP address, so Linux has to tell.
+struct Caller {
+    /// The connection's two addresses, as `/proc/net/tcp` has them.
+    ends: String,
+    socket: OnceLock<Option<String>>,
 }
 
 impl Relay {
     pub async fn start(to: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let is_cut = Arc::new(watch::Sender::new(false));
+        let cut = Arc::new(watch::Sender::new(Cut::None));
         let mut task = JoinSet::new();
-        task.spawn(accept(listener, to, Arc::clone(&is_cut)));
+        task.spawn(accept(listener, to, Arc::clone(&cut)));
         Self {
             port,
-            is_cut,
+            cut,
             _task: task,
         }
     }
 
     pub fn set_cut(&self, is_cut: bool) {
-        self.is_cut.send_replace(is_cut);
+        let cut = if is_cut { Cut::All } else { Cut::None };
+        self.cut.send_replace(cut);
+    }
+
+    /// Cuts only the connections of one process.
+    pub fn cut_process(&self, pid: u32) {
+        self.cut.send_replace(Cut::OfProcess(pid));
     }
 }
 
-async fn accept(listener: TcpListener, to: u16, is_cut: Arc<watch::Sender<bool>>) {
-    let mut copies = JoinSet::new();
-    while let Ok((near, _)) = listener.accept().await {
+impl Caller {
+    fn may_pass(&self, cut: Cut) -> bool {
+        let Cut::OfProcess(pid) = cut else {
+            return matches!(cut, Cut::None);
+        };
+        let socket = self.socket.get_or_init(|| {
+            let table = fs::read_to_string("/proc/net/tcp").unwrap();
+            let line = table.lines().find(|line| line.contains(&self.ends))?;
+            Some(format!("socket:[{}]", line.split_whitespace().nth(9)?))
+        });
+        let files = fs::read_dir(format!("/proc/{pid}/fd")).unwrap().flatten();
+        let mut files = files.flat_map(|file| fs::read_link(file.path()));
+        socket
+            .as_ref()
+            .is_some_and(|socket| files.all(|file| file.as_os_str() != &**socket))
+    }
+}
+
+async fn accept(listener: TcpListener, to: u16, cut: Arc<watch::Sender<Cut>>) {
+    let (mut copies, own) = (JoinSet::new(), listener.local_addr().unwrap().port());
+    while let Ok((near, from)) = listener.accept().await {
         while copies.try_join_next().is_some() {}
         if let Ok(far) = TcpStream::connect(("127.0.0.1", to)).await {
+            let _ = (near.set_nodelay(true), far.set_nodelay(true));
             let (near, far) = (near.into_split(), far.into_split());
-            copies.spawn(copy(near.0, far.1, is_cut.subscribe()));
-            copies.spawn(copy(far.0, near.1, is_cut.subscribe()));
+            let caller = Arc::new(Caller {
+                ends: format!(":{:04X} 0100007F:{own:04X}", from.port()),
+                socket: OnceLock::new(),
+            });
+            copies.spawn(copy(near.0, far.1, cut.subscribe(), Arc::clone(&caller)));
+            copies.spawn(copy(far.0, near.1, cut.subscribe(), caller));
         }
     }
 }
 
-async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut is_cut: watch::Receiver<bool>) {
+async fn copy(
+    mut from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+    mut cut: watch::Receiver<Cut>,
+    caller: Arc<Caller>,
+) {
     let mut bytes = vec![0; 16 << 10];
     while let Ok(read @ 1..) = from.read(&mut bytes).await {
-        let is_open = is_cut.wait_for(|is_cut| !is_cut).await.is_ok();
+        let is_open = cut.wait_for(|&cut| caller.may_pass(cut)).await.is_ok();
         if !is_open || to.write_all(&bytes[..read]).await.is_err() {
             return;
         }

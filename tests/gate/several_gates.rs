@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::full::{Full, SETTINGS, SLOTS};
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, preau};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
 use crate::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
@@ -144,7 +144,7 @@ async fn users_behind_haproxy_outlast_stopped_and_killed_gates() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts six proxies"]
-async fn each_proxy_balances_between_the_gates_and_passes_over_a_killed_one() {
+async fn each_proxy_balances_between_the_gates_and_passes_over_one_out_of_service() {
     let mut full = Full::start().await;
     let mut running = Vec::new();
     for proxy in Proxy::ALL {
@@ -161,13 +161,24 @@ async fn each_proxy_balances_between_the_gates_and_passes_over_a_killed_one() {
         assert!(all_serve, "{proxy:?}: {before:?}, then {after:?}");
     }
     full.site.kill_gate(1);
-    // Envoy goes by its health checks.
-    sleep(Duration::from_secs(3)).await;
     full.waiting.clear();
-    for (proxy, process) in &running {
-        println!("{proxy:?}");
-        full.ports = vec![process.port];
-        full.check_unnoticed(2).await;
+    for is_running in [false, true] {
+        if is_running {
+            // With other keys the gate stays out of service, but accepts connections.
+            let keys = preau().args(["key", "new"]).output().unwrap().stdout;
+            std::fs::write(full.site.cluster.file("other-keys"), keys).unwrap();
+            std::fs::remove_file(full.site.cluster.file("gate-1.lease")).unwrap();
+            let change = |config: String| config.replace("/keys\"", "/other-keys\"");
+            full.site.reconfigure(1, change);
+            full.site.spawn_gate(1);
+        }
+        // Envoy goes by its health checks.
+        sleep(Duration::from_secs(3)).await;
+        for (proxy, process) in &running {
+            println!("{proxy:?}");
+            full.ports = vec![process.port];
+            full.check_unnoticed(2).await;
+        }
     }
 }
 
@@ -195,9 +206,6 @@ async fn outlast_gates(proxy: Proxy) {
     // The gate that has restarted first has inherited the most.
     full.site.kill_gate(0);
     full.outlast_silence().await;
-    full.site
-        .cluster
-        .run(&["holder", "remove", "gate-0", "--stopped"]);
     full.under_load(async |site| site.stop_gate(1).await).await;
     full.wait_for_peers(2, 0).await;
     full.check_unnoticed(3).await;
@@ -206,8 +214,12 @@ async fn outlast_gates(proxy: Proxy) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits until a gate counts as silent"]
-async fn frozen_gate_costs_no_page_and_lets_no_extra_user_in_when_it_wakes() {
-    let mut full = Full::start().await;
+async fn frozen_gate_without_a_fence_keeps_its_slots_and_lets_no_extra_user_in_when_it_wakes() {
+    let (cluster, settings) = (
+        Cluster::start(&[]).await,
+        format!("fencing = false\n{SETTINGS}"),
+    );
+    let mut full = Full::at(Site::start_with(cluster, "", &settings, SLOTS, 3).await).await;
     full.check_unnoticed(3).await;
     let all = full.ports.clone();
     full.site.signal_gate(0, Signal::STOP);

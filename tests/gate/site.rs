@@ -78,6 +78,22 @@ impl Site {
         capacity: usize,
         gates: usize,
     ) -> Self {
+        let mut this = Self::prepare(cluster, pool, settings, capacity, gates).await;
+        for nth in 0..gates {
+            this.spawn_gate(nth);
+            this.wait_until_ready(nth).await;
+        }
+        this
+    }
+
+    /// Like [`Site::start_with`], but the gates have yet to start.
+    pub async fn prepare(
+        cluster: Cluster,
+        pool: &str,
+        settings: &str,
+        capacity: usize,
+        gates: usize,
+    ) -> Self {
         let budget = format!(
             "[[pool]]\nname = \"{POOL}\"\ncapacity = {capacity}\n{pool}\n\
              [[pool.class]]\nname = \"everyone\"\n\
@@ -104,8 +120,6 @@ impl Site {
                 process: None,
             });
             this.configure(nth, settings);
-            this.spawn_gate(nth);
-            this.wait_until_ready(nth).await;
         }
         this
     }
@@ -143,16 +157,19 @@ impl Site {
 
     /// Adds tables to the end of a stopped gate's configuration.
     pub fn add_to_configuration(&self, nth: usize, tables: &str) {
+        self.reconfigure(nth, |config| config + tables);
+    }
+
+    /// Changes the configuration of a stopped gate.
+    pub fn reconfigure(&self, nth: usize, change: impl FnOnce(String) -> String) {
         let path = self.gate_file(nth, "toml");
-        let config = std::fs::read_to_string(&path).unwrap();
-        std::fs::write(path, config + tables).unwrap();
+        std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
     /// Restarts a gate with a changed configuration.
     pub async fn restart_with(&mut self, nth: usize, change: impl FnOnce(String) -> String) {
         self.kill_gate(nth);
-        let path = self.gate_file(nth, "toml");
-        std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
+        self.reconfigure(nth, change);
         self.spawn_gate(nth);
         self.wait_until_ready(nth).await;
     }
@@ -243,10 +260,23 @@ impl Site {
 
     /// Stops a gate with SIGTERM, and waits until it has ended.
     pub async fn stop_gate(&mut self, nth: usize) {
-        self.signal_gate(nth, Signal::TERM);
-        let mut process = self.gates[nth].process.take().unwrap();
-        let ended = tokio::task::spawn_blocking(move || process.wait());
-        assert!(ended.await.unwrap().unwrap().success());
+        self.stop_gates(&[nth]).await;
+    }
+
+    /// Like [`Site::stop_gate`], for several gates at the same moment.
+    pub async fn stop_gates(&mut self, gates: &[usize]) {
+        for &nth in gates {
+            self.signal_gate(nth, Signal::TERM);
+        }
+        for &nth in gates {
+            let mut process = self.gates[nth].process.take().unwrap();
+            let ended = tokio::task::spawn_blocking(move || process.wait());
+            assert!(ended.await.unwrap().unwrap().success());
+        }
+    }
+
+    pub fn gate_pid(&self, nth: usize) -> u32 {
+        self.gates[nth].process.as_ref().unwrap().id()
     }
 
     /// Gives a stopped gate the name of another one.

@@ -256,4 +256,10 @@ impl Socket {
         let answer = timeout(TIMEOUT, self.0.next()).await.unwrap();
         assert_eq!(answer.unwrap().unwrap(), Message::text(word));
     }
+
+    pub async fn wait_until_closed(&mut self) {
+        use futures_util::StreamExt as _;
+        let last = timeout(TIMEOUT, self.0.next()).await.unwrap();
+        assert!(matches!(last, None | Some(Err(_) | Ok(Message::Close(_)))));
+    }
 }
