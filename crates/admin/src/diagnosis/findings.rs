@@ -184,7 +184,9 @@ impl Problem {
                     thousands(*silent_s),
                     thousands(*slots)
                 ),
-                "Start it, or repair its network. Only if it has stopped for good, free its slots",
+                "No gate can take over while it may still serve: if other gates hear it, if it is \
+                 alone or has no fence, or if half of the gates are gone. Start it, or repair its \
+                 network. Only if it has stopped for good, free its slots",
             ),
             Self::GatesMissing {
                 pool,
