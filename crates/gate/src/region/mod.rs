@@ -134,13 +134,14 @@ impl Region {
     /// Answers a question about a user, whichever gate they belong to.
     pub async fn ask(&self, user: &mut User, question: Question<'_>) -> Reply {
         let unreachable = || Decision::from(self.admission.unreachable()).into();
-        if question.action() != Some(Action::Bypass) && !self.takes_users().await {
+        let front_end = || self.admission.front_end().filter(|_| self.is_shared());
+        let is_plain = front_end().is_some_and(|it| self.needs_no_call(it, user, &question));
+        // The copies check the fence themselves, so a seated user's request takes no further lock.
+        if !is_plain && question.action() != Some(Action::Bypass) && !self.takes_users().await {
             // With other keys, the gate would replace the user's token.
             return unreachable();
         }
-        let front_end = self.admission.front_end().filter(|_| self.is_shared());
-        let far = front_end.filter(|front_end| !self.needs_no_call(front_end, user, &question));
-        let reply = match far {
+        let reply = match front_end().filter(|_| !is_plain) {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
