@@ -84,6 +84,8 @@ impl Gate {
         (peer.reached, peer.is_retiring) = (Some(now), changes.is_retiring);
         (peer.is_joining, peer.is_stopping) = (changes.is_joining, changes.is_stopping);
         peer.pulled = Some(sent);
+        let arrivals = Duration::from_millis(changes.arrivals_ms);
+        self.queue.catch_up(now, arrivals);
         for (ids, told) in [
             (&mut peer.active, &pull.active),
             (&mut peer.left, &pull.left),
@@ -142,6 +144,7 @@ impl Gate {
             is_retiring: self.is_retiring,
             is_joining: self.joining.is_some(),
             is_stopping: self.stopping.is_some(),
+            arrivals_ms: self.queue.clock.arrivals(now).map_or(0, ms),
             own: own.unwrap_or_default(),
             promise: pull
                 .ask

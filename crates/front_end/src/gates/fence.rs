@@ -109,7 +109,7 @@ impl Gate {
     }
 
     /// Takes the fences of an answer, after its directory. `cluster_ms` is the answer's time.
-    /// Returns whether this gate has to [start anew](Gate::start_anew).
+    /// Returns whether this gate has to [start again](Gate::start_anew).
     pub fn fences_listed(&mut self, now: Duration, cluster_ms: u64, all: &[ListedFence]) -> bool {
         for peer in self.peers.values_mut() {
             let listed = all.iter().find(|listed| listed.lease == peer.lease);

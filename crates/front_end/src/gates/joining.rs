@@ -1,7 +1,7 @@
 //! Keeps a gate out of service while it can't reach the other gates of its region.
 //!
 //! Two running gates that can't reach each other hold back each other's slots, and no fence ends
-//! that. So one of them steps aside: it leaves its sessions and slots to an heir, and joins again
+//! that. One of them steps aside: it leaves its sessions and slots to an heir, and joins again
 //! under a new epoch. A gate that the cluster has declared stopped comes back in the same way.
 
 use std::collections::VecDeque;
@@ -30,7 +30,7 @@ const TELL_FOR: Duration = Duration::from_secs(5);
 pub struct Joining {
     /// When it got its first directory.
     since: Option<Duration>,
-    /// Whether it has been among the others before, so that it is meant to reach them.
+    /// Whether it has been among the others before, and so must reach them again.
     is_back: bool,
 }
 

@@ -84,6 +84,8 @@ pub struct Changes {
     pub(super) is_stopping: bool,
     /// Whether a user waits until the recipient has acknowledged their seat.
     pub(super) has_new_seats: bool,
+    /// The time that the gate gives to arrivals, in milliseconds.
+    pub(super) arrivals_ms: u64,
 }
 
 impl Changes {

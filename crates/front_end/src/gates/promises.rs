@@ -1,8 +1,8 @@
-//! The promises that a gate holds, and those that it gives as a witness.
+//! The promises that a gate holds, and gives as a witness.
 //!
 //! A gate serves while it has a promise from the cluster, or from enough witnesses. The cluster
 //! declares it stopped by the last reports that it has got, and an unanswered report may be among
-//! them. So a gate keeps to every report since the last answered one:
+//! them. A gate therefore keeps to every report since the last answered one:
 //!
 //! - It needs the witnesses of each of them.
 //! - It gives promises only to gates for which each of them vouches.

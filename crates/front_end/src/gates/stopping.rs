@@ -45,7 +45,7 @@ impl Gate {
         if (self.is_inheriting() || !may_move && !is_alone) && is_connected && !is_late {
             return StopStep::Wait;
         }
-        // An heir must have been running after this stop began. So if all gates stop together, the
+        // An heir must have been running after this stop began. If all gates stop together, the
         // last one to begin keeps its lease.
         let heirs = || self.readers().map(|it| it.0).filter(|it| !it.is_stopping);
         let has_heir = heirs().any(|peer| peer.pulled >= Some(since));

@@ -69,7 +69,21 @@ impl ClusterClock {
         Some(u32::try_from(seconds).unwrap_or(u32::MAX).min(u32::MAX - 1))
     }
 
-    fn arrivals(&self, now: Duration) -> Option<Duration> {
+    /// Goes on from the arrival time of another front-end, if that is over a second ahead. Returns
+    /// the seconds that this skips.
+    pub fn catch_up(&mut self, now: Duration, arrivals: Duration) -> Option<u32> {
+        let (before_s, cluster) = (self.second(now)?, self.time(now)?);
+        (arrivals.checked_sub(self.arrivals(now)?)? > Duration::from_secs(1)).then_some(())?;
+        self.known = Some(Known {
+            at: now,
+            cluster,
+            arrivals,
+        });
+        Some(self.second(now)? - before_s)
+    }
+
+    /// Returns the time that users get who arrive at `now`; `None` before the first answer.
+    pub fn arrivals(&self, now: Duration) -> Option<Duration> {
         let known = self.known?;
         let passed = now.saturating_sub(known.at);
         Some((known.cluster + passed).max(known.arrivals + passed / 2))

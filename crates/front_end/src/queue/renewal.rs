@@ -54,7 +54,7 @@ impl Queue {
         self.slots.cap_if_cut_off(self.resumed.awaited());
         self.reports.sent_tally = self.reports.tally.clone();
         let (waiting, complete_before_s) = match self.clock.second(now) {
-            Some(now_s) if !self.stopping => buckets::buckets(&self.users.waiting, now_s),
+            Some(now_s) if takes_users => buckets::buckets(&self.users.waiting, now_s),
             // Without waiting users, the cluster does not have to wait for later reports either.
             _ => (Vec::new(), NONE),
         };

@@ -127,6 +127,18 @@ impl ResumedSessions {
 }
 
 impl Queue {
+    /// Takes over the arrival time of another front-end, while this one has no users. After an
+    /// outage the others are ahead of cluster time, and their users would wait for this one.
+    pub(crate) fn catch_up(&mut self, now: Duration, arrivals: Duration) {
+        if self.users.len() == 0
+            && let Some(skipped_s) = self.clock.catch_up(now, arrivals)
+        {
+            let resumed = &mut self.resumed;
+            resumed.since_s = resumed.since_s.map(|it| it.saturating_add(skipped_s));
+            resumed.until_s = resumed.until_s.saturating_add(skipped_s);
+        }
+    }
+
     /// Goes on where an earlier process has stopped. The queue keeps the slots in use for a while, for users who show a
     /// seat from before the restart. `cluster` is the cluster time now.
     pub fn resume(&mut self, now: Duration, cluster: Duration, saved: SavedQueue) {

@@ -19,6 +19,8 @@ pub struct Cluster {
     pub is_mute_after_declaring: bool,
     /// Whether a request has been carried out since the simulation last looked.
     pub has_changed: bool,
+    /// Time for which the cluster has had no leader, so that its own has stood still.
+    pub stood_ms: u64,
 }
 
 impl Cluster {
@@ -30,6 +32,7 @@ impl Cluster {
             answer_ms: None,
             is_mute_after_declaring: false,
             has_changed: false,
+            stood_ms: 0,
         };
         this.configure(Duration::ZERO, budget(capacity, rules));
         this.set_lease(Duration::ZERO, ttl_ms, None);
@@ -52,7 +55,7 @@ impl Cluster {
     }
 
     pub fn apply(&mut self, now: Duration, proposal: Proposal) -> Outcome {
-        let entry = LogEntry::new(ms(now), vec![proposal]);
+        let entry = LogEntry::new(ms(now) - self.stood_ms, vec![proposal]);
         self.state.apply_entry(&entry).remove(0)
     }
 

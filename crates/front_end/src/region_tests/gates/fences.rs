@@ -360,3 +360,25 @@ fn logout_counts_at_a_gate_without_a_copy_of_the_seat() {
     let waiting = SLOTS..2 * SLOTS;
     assert_eq!(region.visit(waiting, 5).last(), Some(&1));
 }
+
+#[test]
+fn gate_that_starts_after_an_outage_holds_no_one_back() {
+    for is_met in [true, false] {
+        let mut region = full(3);
+        region.set_outage(true);
+        region.visit(0..2 * SLOTS, 200);
+        region.net.links.stood_ms = 200_000;
+        region.set_outage(false);
+        region.run(3_000);
+        region.add();
+        region.set_cut(3, !is_met);
+        region.avoided.extend((!is_met).then_some(3));
+        region.run(5_000);
+        // New users have seconds that cluster time has yet to reach.
+        region.log_out(SLOTS..2 * SLOTS);
+        (0..SLOTS).for_each(|nth| region.arrive(nth % 3));
+        region.log_out(0..SLOTS);
+        let newcomers = 2 * SLOTS..3 * SLOTS;
+        assert_eq!(region.visit(newcomers, 10).last(), Some(&SLOTS), "{is_met}");
+    }
+}
