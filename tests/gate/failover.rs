@@ -36,6 +36,8 @@ async fn three_gates_get_over_one_that_dies_or_is_replaced() {
     let began = Instant::now();
     region.site.kill_gate(0);
     region.check_recovery("killed", began).await;
+    let audit = region.site.cluster.json(&["audit", "--since", "1h"]);
+    assert!(audit.unwrap().to_string().contains("gate-0"));
     region.start_gate(0).await;
 
     let began = Instant::now();
@@ -153,7 +155,7 @@ async fn last_of_two_gates_goes_on_with_the_cluster_or_without() {
     region.wait_until_all_slots_are_used(Instant::now()).await;
     assert_eq!(region.users.take_harm(), (vec![], vec![]));
     region.set_outage(false);
-    // For all that the cluster knows, the other gate goes on alone in the same way.
+    // The cluster can't tell whether the killed gate goes on alone in the same way.
     let finding = "Gate \"gate-1\" of normandie (ent) has not reported";
     region.site.cluster.wait_for_finding(finding).await;
     region.users.set_held(false);

@@ -118,7 +118,7 @@ impl Shared {
         while page < pages || self.is_held.load(Relaxed) {
             page += self.step();
             let opened = match &mut socket {
-                None if visit % 3 == 0 => user.socket().await.map(|it| socket = Some(it)),
+                None if visit.is_multiple_of(3) => user.socket().await.map(|it| socket = Some(it)),
                 Some(socket) => {
                     socket.check_echo("still here").await;
                     open(&mut user, visit, IMAGE).await

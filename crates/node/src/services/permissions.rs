@@ -201,6 +201,13 @@ impl Context {
                 comment: caller.comment.clone().unwrap_or_default(),
             })
         });
+        // A renewal may have a gate declared stopped, which the audit trail must date.
+        let time = || Origin {
+            unix_ms: unix_time_ms(),
+            ..Origin::default()
+        };
+        let is_fenced = matches!(operation, Operation::RenewFenced(_));
+        let origin = origin.or_else(|| is_fenced.then(time).map(Box::new));
         Proposal::new(by, origin, operation)
     }
 

@@ -15,7 +15,10 @@ use crate::state::State;
 use crate::state::audit::Author;
 
 impl State {
-    pub(crate) fn renew_fenced(&mut self, command: &RenewFenced) -> Outcome {
+    pub(crate) fn renew_fenced(&mut self, sender: Author<'_>, command: &RenewFenced) -> Outcome {
+        // The renewal only lends its time to what the cluster decides.
+        let by = CallerId::CLUSTER;
+        let author = Author { by, ..sender };
         let RenewFenced { renewal, fence } = command;
         let index = self.leases.find(renewal.renew.lease)?;
         fence.check()?;
@@ -26,18 +29,18 @@ impl State {
         }
         self.leases[index].expect_queue_mut().fence = Some(Box::new(fence.clone()));
         for &epoch in &fence.stopped_epochs {
-            self.end_own_epoch(index, epoch);
+            self.end_own_epoch(author, index, epoch);
         }
         for stopped in self.fenced_gates(index) {
-            self.declare_stopped(stopped, self.leases[stopped].epoch);
+            self.declare_stopped(author, stopped, self.leases[stopped].epoch);
         }
         Ok(reply)
     }
 
     /// Ends an earlier epoch of a lease's holder, which knows that this epoch has stopped.
-    fn end_own_epoch(&mut self, index: LeaseIndex, epoch: u64) {
+    fn end_own_epoch(&mut self, author: Author<'_>, index: LeaseIndex, epoch: u64) {
         if epoch < self.leases[index].epoch {
-            self.declare_stopped(index, epoch);
+            self.declare_stopped(author, index, epoch);
             let (lease, pool) = self.lease_and_pool(index);
             pool.change_reserves(lease.region, |reserves| {
                 reserves.set_promise(&lease.holder, epoch, 0);
@@ -73,8 +76,8 @@ impl State {
         running.filter(|&it| is_fenced(&self.leases[it])).collect()
     }
 
-    /// Whether the holder has taken another lease in the same epoch. That one may have vouched for
-    /// other gates, and may have ended while this one is still closing.
+    /// Whether the holder has taken another lease in the same epoch. The newer lease may have
+    /// vouched for other gates, and may have ended while this one is still closing.
     fn is_replaced(&self, lease: &Lease) -> bool {
         let holder = self.pools[lease.pool].holders.get(&lease.holder);
         let leases = holder.iter().flat_map(|it| it.leases());
@@ -85,7 +88,7 @@ impl State {
 
     /// Passes on the slots that the holder of a lease has in an epoch. Its reserve stays, because
     /// a fence doesn't stop the use of that.
-    fn declare_stopped(&mut self, of: LeaseIndex, epoch: u64) {
+    fn declare_stopped(&mut self, author: Author<'_>, of: LeaseIndex, epoch: u64) {
         let lease = &self.leases[of];
         let pool = &self.pools[lease.pool];
         let event = AuditEvent::HolderRemoved {
@@ -114,8 +117,7 @@ impl State {
                 self.end_dead_lease(index);
             }
         }
-        let (by, origin) = (CallerId::CLUSTER, None);
-        self.record(Author { by, origin }, event);
+        self.record(author, event);
     }
 }
 

@@ -83,7 +83,7 @@ impl State {
         match operation {
             Operation::Command(command) => self.run(author, command),
             Operation::EditBudget(edit) => self.edit_budget(author, edit, checksum(operation)),
-            Operation::RenewFenced(renew) => self.renew_fenced(renew),
+            Operation::RenewFenced(renew) => self.renew_fenced(author, renew),
         }
     }
 

@@ -1,4 +1,4 @@
-//! What becomes of the slots and the reserve of a gate that has stopped.
+//! The slots and the reserve of a gate that has stopped.
 
 use quota::limits::PROMISE_MS;
 use quota::{Change, Refusal, Rules};

@@ -9,7 +9,7 @@ use super::front_ends::*;
 use crate::common::Report;
 use crate::common::gates::*;
 
-/// What a gate puts into its next fences. Its only witness is the other gate of its region.
+/// The content of a gate's next fences. Its only witness is the other gate of its region.
 #[derive(Debug, Clone, Copy)]
 pub struct Terms {
     needed: u32,
@@ -37,7 +37,7 @@ struct Renewal {
     fence: Option<Fence>,
 }
 
-/// Returns the usual events, and those that make gates lapse.
+/// Returns the usual events, and some that make gates lapse.
 pub fn gate_event() -> impl Strategy<Value = Event> {
     let needed = prop::sample::select(vec![0, 1, 1, 1, 2]);
     let terms = (needed, prop::bool::weighted(0.3), any::<bool>());
