@@ -479,7 +479,7 @@ fn redemption_id(invitation: u64, user: &User) -> u64 {
     invitation ^ u128::from_be_bytes(key) as u64
 }
 
-/// Waits until it shows whether a logout can outlast this gate. That takes at most 5 s.
+/// Waits until it shows whether a logout can outlast this gate, for at most 5 s.
 pub async fn is_heard_since(front_end: &FrontEnd, logout: Instant) -> bool {
     loop {
         if let Some(is_heard) = front_end.peers().is_heard_within(logout.elapsed()) {

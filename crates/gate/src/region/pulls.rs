@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use client::FrontEnd;
+use client::peers::Peer;
 use front_end::gates::{Obstacle, PULL_TIMEOUT, pause_after};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -73,15 +74,26 @@ impl Region {
 
     /// Pulls from a gate for as long as it is listed, and then returns it.
     async fn pull_from(self: Arc<Self>, issuer: u32) -> u32 {
+        let mut last = None;
         while let Some(front_end) = self.admission.front_end()
-            && let Some(pause) = self.pull(front_end, issuer).await
+            && let Some((peer, pause)) = self.pull(front_end, issuer).await
         {
+            last = Some(peer);
             sleep(pause).await;
+        }
+        if let Some(lost) = last.filter(|it| !it.is_reachable && !it.is_retiring)
+            && !self.is_cut()
+        {
+            let address = lost.address;
+            tracing::info!(
+                address,
+                "the region goes on without a gate that has stopped"
+            );
         }
         issuer
     }
 
-    async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<Duration> {
+    async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<(Peer, Duration)> {
         let peers = front_end.peers();
         let peer = peers
             .list()
@@ -110,6 +122,6 @@ impl Region {
             (Ok(_), false) => tracing::info!(address = peer.address, "another gate answers again"),
             _ => {}
         }
-        Some(pause_after(changes.as_ref().ok()))
+        Some((peer, pause_after(changes.as_ref().ok())))
     }
 }
