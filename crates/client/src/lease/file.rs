@@ -343,7 +343,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lease");
         let long = "a".repeat(100_000);
-        for text in ["keys", "preau-lease-2 {}", "p 1", &long] {
+        for text in ["keys", "preau-lease-3 {}", "p 1", &long] {
             std::fs::write(&path, text).unwrap();
             let opened = LeaseFile::open(&path);
             assert!(

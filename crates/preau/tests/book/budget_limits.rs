@@ -74,6 +74,8 @@ pub fn table_of_limits() -> String {
         "How long the last report of a queue counts, in ms" STALE_MS;
         "Silence of a front-end after which others can take over its users, in ms" SILENT_MS;
         "Gates of a region that act for each other" MAX_GATES;
+        "How long a gate may serve on one promise, in ms" PROMISE_MS;
+        "Logouts that a gate passes on after it was cut from the others" MAX_FENCE_LOGOUTS;
         "Claims, released and refused tokens in one report" MAX_CLAIMS_PER_REPORT;
         "Claimed tokens that a region remembers" MAX_CLAIMS;
         "How long a region remembers a claimed token, in seconds" CLAIM_REMEMBER_S;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use gate::{Config, Https, IdentityConfig, NodeTls, Portal, SessionApi};
+use gate::{Config, Https, IdentityConfig, NodeTls, Options, Portal, SessionApi};
 use serde_json::Value;
 
 use crate::commands::check_command;
@@ -10,7 +10,7 @@ use crate::pages::{page, pages};
 
 /// Checks a configuration file, or a part of one, without the files that it names.
 pub fn check_file(text: &str) -> Result<(), String> {
-    let config: Config = toml::from_str(text).map_err(|error| error.to_string())?;
+    let (config, _): (Config, Options) = input::toml::deserialize_split(text, Options::KEYS)?;
     if text.contains("pool = ") {
         config.validate().map_err(|error| error.to_string())?;
     }
@@ -80,7 +80,11 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
         .map(|cells| (cells[0].clone(), cells))
         .collect();
 
-    let config = complete();
+    let mut config = complete();
+    let options = serde_json::to_value(Options::default()).unwrap();
+    for &key in Options::KEYS {
+        config[key] = options[key].clone();
+    }
     let mut paths = Vec::new();
     add_paths("", &config, &mut paths);
     // These have no default. `complete` sets them.

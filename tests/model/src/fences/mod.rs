@@ -63,7 +63,7 @@ pub enum Origin {
     Old,
 }
 
-/// Which gates may go back to 0.2.0 and keep their lease. That release saves no promises.
+/// Which gates may go back to 0.2.0 and keep their lease. 0.2.0 saves no promises.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rollback {
     /// Peers, for good.
@@ -117,7 +117,7 @@ pub struct Ask {
     wants_pledge: bool,
 }
 
-/// What becomes of a request. Messages that are never late take one step, which saves states.
+/// The fate of a request. Messages that are never late take one step, which saves states.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     /// Later steps deliver the request and its answer, or don't.

@@ -33,7 +33,7 @@ impl Terms {
     }
 }
 
-/// What a peer's renewal says of the subject.
+/// A peer's last word on the subject.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stance {
     #[default]
@@ -49,7 +49,7 @@ pub struct Promise {
     pub is_pledge: bool,
 }
 
-/// What a peer's process remembers of the subject.
+/// A peer's memory of the subject.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Memory {
     /// Ticks until a promise has passed since the subject's last question.
