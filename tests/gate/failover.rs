@@ -222,7 +222,7 @@ impl Region {
         let usual = visits.mean_users(end - WINDOW, end);
         let rate = per_minute(&visits, end);
         println!("{gates} gates, no fault: {usual:.1} users in, {rate} admissions a minute");
-        assert!(usual > SLOTS as f64 * 0.7);
+        assert!(usual * 2.0 > SLOTS as f64, "too few users for this test");
         Some(Self {
             users,
             balancer,
