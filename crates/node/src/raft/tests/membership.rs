@@ -260,6 +260,22 @@ async fn leadership_moves_on_request_and_when_the_leader_stops() {
     cluster.stop().await;
 }
 
+/// Returns the error of a change at the leader. On a busy machine, leaders come and go.
+async fn error_at_leader(
+    cluster: &Cluster,
+    ids: &[u64],
+    change: impl AsyncFn(u64) -> Result<(), MemberError>,
+) -> MemberError {
+    for _ in 0..100 {
+        match change(cluster.leader_of(ids).await).await.unwrap_err() {
+            MemberError::Request(RequestError::NotLeader { .. }) => {}
+            error => return error,
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("no leader has stayed");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_changes_of_the_members_are_refused() {
     let cluster = Cluster::unfounded(3, |_| ()).await;
@@ -318,33 +334,27 @@ async fn invalid_changes_of_the_members_are_refused() {
     assert!(theirs.contains("node 1 at"), "{theirs}");
     assert!(theirs.contains("belongs to cluster"), "{theirs}");
 
-    let leader = cluster.leader_of(&[1, 2]).await;
-    let members = cluster.members(leader);
-    let other = members
-        .add_learner(leader, "a:1".into(), unrecorded())
-        .await;
-    assert!(refused(other).contains("is a member already"));
-    let taken = members
-        .add_learner(4, cluster.address(leader), unrecorded())
-        .await;
-    assert!(refused(taken).contains("correct the address of node 4"));
-    let bad = members
-        .add_learner(4, "a".into(), unrecorded())
-        .await
-        .unwrap_err()
-        .to_string();
+    let add = async |id, address: &str| {
+        let add = async |at| {
+            let members = cluster.members(at);
+            members.add_learner(id, address.into(), unrecorded()).await
+        };
+        error_at_leader(&cluster, &[1, 2], add).await
+    };
+    let refusal = |error| refused(Err::<(), _>(error));
+    assert!(refusal(add(1, "a:1").await).contains("is a member already"));
+    let taken = refusal(add(4, &cluster.address(1)).await);
+    assert!(taken.contains("correct the address of node 4"));
     assert_eq!(
-        bad,
+        add(4, "a").await.to_string(),
         "address: \"a\" given, expected host:port, such as 10.0.0.1:4501"
     );
-    assert_eq!(
-        members.promote(3, 0, unrecorded()).await,
-        Err(MemberError::NoSuchMember(3))
-    );
-    assert_eq!(
-        members.remove(3, unrecorded()).await,
-        Err(MemberError::NoSuchMember(3))
-    );
+    let promote = async |at| cluster.members(at).promote(3, 0, unrecorded()).await;
+    let remove = async |at| cluster.members(at).remove(3, unrecorded()).await;
+    let missing = MemberError::NoSuchMember(3);
+    assert_eq!(error_at_leader(&cluster, &[1, 2], promote).await, missing);
+    assert_eq!(error_at_leader(&cluster, &[1, 2], remove).await, missing);
+    let leader = cluster.leader_of(&[1, 2]).await;
     assert_eq!(cluster.replica(leader).status().members.len(), 2);
 
     // A member of another cluster can't join.
@@ -353,18 +363,10 @@ async fn invalid_changes_of_the_members_are_refused() {
         .found(String::new(), vec![here(3)])
         .await
         .unwrap();
-    let foreign = refused(
-        members
-            .add_learner(3, cluster.address(3), unrecorded())
-            .await,
-    );
+    let foreign = refusal(add(3, &cluster.address(3)).await);
     assert!(foreign.contains("node 3 at"), "{foreign}");
     assert!(foreign.contains("belongs to cluster"), "{foreign}");
-    let only = cluster.members(3);
-    eventually("node 3 to lead", || async {
-        cluster.member(3).leads().then_some(())
-    })
-    .await;
-    assert!(refused(only.remove(3, unrecorded()).await).contains("is the only voter"));
+    let only = refusal(error_at_leader(&cluster, &[3], remove).await);
+    assert!(only.contains("is the only voter"));
     cluster.stop().await;
 }
