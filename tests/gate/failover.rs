@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, settings};
 use crate::full::SETTINGS;
-use crate::harness::{Cluster, preau};
+use crate::harness::Cluster;
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::relay::Relay;
 use crate::site::Site;
@@ -107,10 +107,7 @@ async fn all_users_stay_in_when_gates_get_other_keys_or_stop_together() {
         return;
     };
     region.site.stop_gate(3).await;
-    let keys = region.site.cluster.file("other-keys");
-    std::fs::write(&keys, preau().args(["key", "new"]).output().unwrap().stdout).unwrap();
-    let change = |config: String| config.replace("/keys\"", "/other-keys\"");
-    region.site.reconfigure(3, change);
+    region.site.give_other_keys(3);
     let began = Instant::now();
     region.site.spawn_gate(3);
     region.check_recovery("other keys", began).await;
@@ -246,8 +243,7 @@ impl Region {
     /// Starts a gate without the disk of the one that it replaces.
     fn replace_gate(&mut self, nth: usize, name: &str) {
         std::fs::remove_file(self.site.cluster.file(&format!("gate-{nth}.lease"))).unwrap();
-        let (old, new) = (format!("\"gate-{nth}\""), format!("\"{name}\""));
-        self.site.reconfigure(nth, |it| it.replace(&old, &new));
+        self.site.set_gate_name(nth, name);
         self.site.spawn_gate(nth);
     }
 

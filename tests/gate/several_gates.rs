@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::full::{Full, SETTINGS, SLOTS};
-use crate::harness::{Cluster, eventually, preau};
+use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
 use crate::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
@@ -165,11 +165,8 @@ async fn each_proxy_balances_between_the_gates_and_passes_over_one_out_of_servic
     for is_running in [false, true] {
         if is_running {
             // With other keys the gate stays out of service, but accepts connections.
-            let keys = preau().args(["key", "new"]).output().unwrap().stdout;
-            std::fs::write(full.site.cluster.file("other-keys"), keys).unwrap();
+            full.site.give_other_keys(1);
             std::fs::remove_file(full.site.cluster.file("gate-1.lease")).unwrap();
-            let change = |config: String| config.replace("/keys\"", "/other-keys\"");
-            full.site.reconfigure(1, change);
             full.site.spawn_gate(1);
         }
         // Envoy goes by its health checks.

@@ -101,9 +101,7 @@ impl Site {
         );
         std::fs::write(cluster.file("budget.toml"), budget).unwrap();
         cluster.run(&["apply", "-f", cluster.file("budget.toml").to_str().unwrap()]);
-        let key = preau().args(["key", "new"]).output().unwrap();
-        assert!(key.status.success(), "{}", said(&key));
-        std::fs::write(cluster.file("keys"), key.stdout).unwrap();
+        std::fs::write(cluster.file("keys"), new_key()).unwrap();
         std::fs::write(cluster.file("identity"), IDENTITY_SECRET).unwrap();
 
         let mut this = Self {
@@ -281,14 +279,22 @@ impl Site {
 
     /// Gives a stopped gate the name of another one.
     pub fn rename_gate(&self, nth: usize, other: usize) {
-        let path = self.gate_file(nth, "toml");
-        let config = std::fs::read_to_string(&path).unwrap();
-        let (own, name) = (
-            format!("name = \"gate-{nth}\""),
-            format!("name = \"gate-{other}\""),
-        );
-        assert!(config.contains(&own));
-        std::fs::write(path, config.replace(&own, &name)).unwrap();
+        self.set_gate_name(nth, &format!("gate-{other}"));
+    }
+
+    /// Gives a stopped gate, which still has its first name, this one.
+    pub fn set_gate_name(&self, nth: usize, name: &str) {
+        let own = format!("name = \"gate-{nth}\"");
+        self.reconfigure(nth, |config| {
+            assert!(config.contains(&own));
+            config.replace(&own, &format!("name = \"{name}\""))
+        });
+    }
+
+    /// Gives a stopped gate keys that no other gate has.
+    pub fn give_other_keys(&self, nth: usize) {
+        std::fs::write(self.cluster.file("other-keys"), new_key()).unwrap();
+        self.reconfigure(nth, |config| config.replace("/keys\"", "/other-keys\""));
     }
 
     /// Waits until a gate has a lease.
@@ -328,6 +334,12 @@ impl Drop for Site {
             }
         }
     }
+}
+
+fn new_key() -> Vec<u8> {
+    let key = preau().args(["key", "new"]).output().unwrap();
+    assert!(key.status.success(), "{}", said(&key));
+    key.stdout
 }
 
 /// Starts a cluster with TLS, and returns it with the setting by which gates call it.

@@ -190,9 +190,7 @@ impl Logged for Batch {
     }
 
     fn played(&self, state: &mut State) -> String {
-        let mut text = String::new();
-        writeln!(text, "{}\n", hex(&self.encode().unwrap())).unwrap();
-        writeln!(text, "at {} ms", self.time_ms).unwrap();
+        let mut text = heading(&self.encode().unwrap(), self.time_ms);
         for (call, outcome) in self.calls.iter().zip(state.apply(self)) {
             let Call {
                 by,
@@ -214,14 +212,17 @@ impl Logged for LogEntry {
     }
 
     fn played(&self, state: &mut State) -> String {
-        let mut text = String::new();
-        writeln!(text, "{}\n", hex(&self.encode().unwrap())).unwrap();
-        writeln!(text, "at {} ms", self.time_ms).unwrap();
+        let mut text = heading(&self.encode().unwrap(), self.time_ms);
         for (proposal, outcome) in self.proposals.iter().zip(state.apply_entry(self)) {
             writeln!(text, "{:?}\n  -> {outcome:?}", proposal.operation).unwrap();
         }
         text
     }
+}
+
+/// Returns the text with which an entry begins in a golden log.
+fn heading(bytes: &[u8], time_ms: u64) -> String {
+    format!("{}\n\nat {time_ms} ms\n", hex(bytes))
 }
 
 fn written(entries: Vec<impl Logged>, state: &mut State) -> String {
