@@ -60,7 +60,7 @@ impl Region {
         sessions
     }
 
-    /// Ends a user's session or place. All gates are told now, so that no copy lets the user in.
+    /// Ends a user's session or place, and tells all gates now, so that no copy lets the user in.
     /// Returns `false` if this gate is cut off, and the portal should tell another one.
     pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
         front_end.leave_by_key(key);
