@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::v1;
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 use tonic_types::StatusExt as _;
@@ -77,14 +77,19 @@ fn assert_busy(status: &Status, limit: &str) {
 async fn a_connection_over_the_limit_is_closed() {
     let cluster = Cluster::start_with(1, |config| config.limits.connections = 16).await;
     let address = cluster.address(0).to_owned();
-    let mut idle = Vec::new();
-    for _ in 0..40 {
+    let (mut idle, end) = (Vec::new(), Instant::now() + PATIENCE);
+    // The node gives out places in any order, and may still count the connection that founded it.
+    // Only its answer shows that a connection has a place.
+    while idle.len() < 16 {
+        assert!(Instant::now() < end, "only {} places", idle.len());
         let stream = tokio::net::TcpStream::connect(&address).await;
         let mut stream = stream.expect("the kernel accepts");
         // The first bytes of HTTP/2. Without them, the connection would be closed soon.
         let preface = stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await;
         preface.expect("an open connection");
-        idle.push(stream);
+        if stream.read_u8().await.is_ok() {
+            idle.push(stream);
+        }
     }
     let status = cluster
         .cluster(0)
