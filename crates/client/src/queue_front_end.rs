@@ -14,6 +14,7 @@ use crate::queue::{Accuracy, Event, Modes, NoEntry, Session, UserKey};
 use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
 use crate::tokens::TokenError;
 use front_end::lease::{Admitter, Status};
+use front_end::queue::{Grace, Phase, Step};
 
 /// State of a front-end and its queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -209,6 +210,42 @@ impl FrontEnd {
     pub fn may_lend_late(&self, seat: &str) -> bool {
         let seat = self.queue.read(clock::now(), seat);
         seat.is_ok_and(|seat| self.queue.lock().gate.queue.may_submit_late(&seat))
+    }
+
+    /// Whether the user with this id waits for a new session, and not to go on with one.
+    #[doc(hidden)]
+    pub fn awaits_new_session(&self, id: u64) -> bool {
+        self.queue.lock().gate.queue.awaits_new_session(id)
+    }
+
+    /// Whether a portal should still take the submissions of a user whose session has run out.
+    #[doc(hidden)]
+    pub fn was_just_in(&self, key: UserKey) -> bool {
+        self.queue.lock().gate.queue.was_just_in(clock::now(), key)
+    }
+
+    /// Lets the limits of sessions wait for pages and work, as [steps](Self::take_step) tell.
+    #[doc(hidden)]
+    pub fn set_grace(&self, grace: Grace) {
+        self.queue.lock().gate.queue.set_grace(grace);
+    }
+
+    /// Notes a step of a user who is in, and returns the session's phase after it.
+    #[doc(hidden)]
+    pub fn take_step(&self, id: u64, step: Step) -> Option<Phase> {
+        self.queue.lock().gate.take_step(clock::now(), id, step)
+    }
+
+    /// Returns how a session stands to its time limit; `None` if its user isn't in.
+    #[doc(hidden)]
+    pub fn phase(&self, id: u64) -> Option<Phase> {
+        self.queue.lock().gate.phase(clock::now(), id)
+    }
+
+    /// Ends an own session whose limit only waits for the next page. Returns whether it was one.
+    #[doc(hidden)]
+    pub fn end_overtime(&self, id: u64) -> bool {
+        self.queue.lock().gate.queue.end_overtime(clock::now(), id)
     }
 
     /// Whether the user with this id is in.

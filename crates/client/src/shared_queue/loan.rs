@@ -14,6 +14,7 @@ pub struct Loan {
     id: u64,
     /// The ended session that this loan is for, until the loan has its slot.
     late_for: Option<u64>,
+    keeps_arrival: bool,
 }
 
 impl Loan {
@@ -24,6 +25,7 @@ impl Loan {
             id: inner.gate.queue.borrow(clock::now(), class)?,
             queue: Arc::clone(queue),
             late_for: None,
+            keeps_arrival: false,
         })
     }
 
@@ -34,12 +36,18 @@ impl Loan {
             id: queue.lock().gate.queue.borrow_late(now, &seat)?,
             queue: Arc::clone(queue),
             late_for: Some(seat.id),
+            keeps_arrival: false,
         })
     }
 
     /// Id of the loan, and of the session that it may become.
     pub fn id(&self) -> u64 {
         self.id
+    }
+
+    /// Lets a user who shows the seat after the loan's end queue by the loan's time of arrival.
+    pub fn keep_arrival(&mut self) {
+        self.keeps_arrival = true;
     }
 
     /// Returns the seat if the loan has a slot now. This counts as activity.
@@ -56,6 +64,9 @@ impl Loan {
 impl Drop for Loan {
     fn drop(&mut self) {
         let queue = &mut self.queue.lock().gate.queue;
+        if self.keeps_arrival {
+            queue.remember_loan(self.id);
+        }
         queue.end_loan(clock::now(), self.id);
         if let Some(seat_id) = self.late_for {
             queue.refund_late(seat_id);

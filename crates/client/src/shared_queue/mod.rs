@@ -277,11 +277,10 @@ impl SharedQueue {
                 place,
             }),
             UserState::Seated(session) => {
+                let end_s = inner.gate.queue.token_end_s(&session);
                 let term = SeatTerm {
                     start_s: session.start_s,
-                    max_s: session
-                        .ends_s
-                        .map(|ends| ends.saturating_sub(session.start_s)),
+                    max_s: end_s.map(|end_s| end_s.saturating_sub(session.start_s)),
                 };
                 Ok(QueueAnswer::Seated {
                     seat: sign(Some(term))?,

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::messages::{Changes, MAX_ROWS, Row, Version};
-use crate::queue::ms;
+use crate::queue::{Stay, ms};
 
 /// The copies, by issuer.
 #[derive(Debug, Default)]
@@ -97,6 +97,13 @@ impl Copies {
     pub fn revoke(&mut self, issuer: u32) {
         if let Some(copy) = self.0.get_mut(&issuer) {
             copy.until_ms = 0;
+        }
+    }
+
+    /// Changes what a seat's limits wait for, ahead of its issuer. It is honoured no longer by that.
+    pub fn set_stay(&mut self, id: u64, stay: Stay) {
+        for (row, _) in self.0.values_mut().filter_map(|it| it.seats.get_mut(&id)) {
+            (row.is_on_page, row.hold) = (stay.is_on_page, stay.hold);
         }
     }
 

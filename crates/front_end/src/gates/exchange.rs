@@ -44,6 +44,10 @@ impl Gate {
             applied: self.copies.0.get(&issuer).map(|copy| copy.version),
             honours: self.copies.issuers(now),
             active: first(&peer.active),
+            steps: match peer.has_failed {
+                true => Vec::new(),
+                false => self.steps_for(issuer),
+            },
             left: first(&peer.left),
             ended: first(&peer.ended),
             taken: first(&peer.taken),
@@ -105,6 +109,7 @@ impl Gate {
         if let Some(promise) = pull.ask.zip(changes.promise) {
             self.hold_promise((sent, now), issuer, promise);
         }
+        self.forget_steps(&pull.steps);
         self.try_to_join(now);
         for &stopped in &changes.revoked {
             self.copies.revoke(stopped);
@@ -197,6 +202,9 @@ impl Gate {
         }
         for &id in pull.active.iter().take(MAX_ROWS) {
             self.note_activity(now, id);
+        }
+        for &step in pull.steps.iter().take(MAX_ROWS) {
+            self.apply_step(step);
         }
     }
 
@@ -294,16 +302,15 @@ impl Gate {
         });
         let left_ms = left_s.map(|left_s| u64::from(left_s.saturating_sub(1)) * 1_000);
         let valid_ms = left_ms.map(|left_ms| self.less_drift(left_ms));
+        let (limit_s, stay) = (self.queue.limits.limit(user), self.queue.limits.stay(user));
         let row = Row {
             id,
             class: user.class,
             second: user.second,
             start_s: user.start,
-            ends_s: self
-                .queue
-                .limits
-                .session(&self.queue.users[at], now_s)
-                .ends_s,
+            ends_s: (limit_s != NONE).then_some(limit_s),
+            is_on_page: stay.is_on_page,
+            hold: stay.hold,
             valid_ms: valid_ms.map(|valid_ms| u32::try_from(valid_ms).unwrap_or(u32::MAX)),
         };
         Some((row, left_ms.map_or(u64::MAX, |left_ms| ms(now) + left_ms)))

@@ -3,6 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::queue::{Hold, Stay, Step};
+
 /// Most seats or ids in one list of a message. The queue is locked while it handles them.
 pub const MAX_ROWS: usize = 4_096;
 
@@ -18,6 +20,9 @@ pub struct Pull {
     pub(super) honours: Vec<u32>,
     /// Seated users who made a request.
     pub(super) active: Vec<u64>,
+    /// Those of their requests that change what their limits wait for.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) steps: Vec<TakenStep>,
     /// Seated users who logged out while their gate was out of reach.
     pub(super) left: Vec<u64>,
     /// Users in `left` whose seat is the recipient's.
@@ -28,6 +33,14 @@ pub struct Pull {
     pub(super) own_from: Option<u64>,
     /// Set if the sender has a fence.
     pub(super) ask: Option<Ask>,
+}
+
+/// A step of a seated user, at a millisecond of cluster time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TakenStep {
+    pub id: u64,
+    pub step: Step,
+    pub at_ms: u64,
 }
 
 /// Asks a witness for a promise.
@@ -104,9 +117,21 @@ pub struct Row {
     /// The user's arrival second.
     pub second: u32,
     pub start_s: u32,
+    /// The time limit, which may wait for the user's page or for a hold.
     pub ends_s: Option<u32>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_page: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Hold>,
     /// Time until the session ends at the earliest if the user stays idle, in milliseconds.
     pub valid_ms: Option<u32>,
+}
+
+impl Row {
+    pub fn stay(&self) -> Stay {
+        let (is_on_page, hold) = (self.is_on_page, self.hold);
+        Stay { is_on_page, hold }
+    }
 }
 
 /// For some arrival seconds of a class: how many of the waiting users arrived before each.

@@ -23,6 +23,7 @@ mod peers;
 mod promises;
 mod requests;
 mod search;
+mod steps;
 mod stopping;
 mod takeover;
 
@@ -39,6 +40,7 @@ use joining::{Earlier, Joining, Logouts};
 use new_seats::NewSeats;
 use peers::{Peer, Unlisted};
 use promises::Promises;
+use steps::Steps;
 
 pub use exchange::{PULL_TIMEOUT, pause_after};
 pub use fence::Obstacle;
@@ -71,6 +73,7 @@ pub struct Gate {
     /// Slots that may carry seats in other gates' copies, and until when.
     cover: (u64, Duration),
     new_seats: NewSeats,
+    steps: Steps,
     /// Whether the gate stops by itself when it is cut off from everything.
     is_fenced: bool,
     promises: Promises,
@@ -127,6 +130,7 @@ impl Gate {
             copies: Copies::default(),
             cover: (0, Duration::ZERO),
             new_seats: NewSeats::new(),
+            steps: Steps::new(),
             is_fenced: false,
             promises: Promises::default(),
             joining: None,
@@ -311,6 +315,7 @@ impl Gate {
             self.inherit(now, gate);
         }
         self.forget_new_seats(now);
+        self.settle_steps(now);
         let (copies, peers) = (&mut self.copies.0, &self.peers);
         copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);
     }

@@ -8,7 +8,7 @@ use quota::{KEPT_BY_CLAIMER, ListedGate};
 use super::messages::Row;
 use super::peers::Contact;
 use super::{Gate, SavedGates};
-use crate::queue::slab::State;
+use crate::queue::slab::{NONE, State};
 use crate::queue::{ForeignToken, MAX_USERS, Session, UserState, ms};
 use crate::tokens::Token;
 
@@ -64,12 +64,8 @@ impl Gate {
         if is_activity {
             self.pass_on_activity(now, id, issuer);
         }
-        let warned_s = now_s.saturating_add(self.queue.limits.rules.warning_s);
-        let session = Session {
-            start_s: row.start_s,
-            ends_s: row.ends_s,
-            notice: row.ends_s.is_some_and(|ends_s| ends_s <= warned_s),
-        };
+        let (limits, limit_s) = (&self.queue.limits, row.ends_s.unwrap_or(NONE));
+        let session = limits.describe(row.start_s, limit_s, row.stay(), now_s);
         Some((token_of(&row, issuer), session))
     }
 
@@ -102,6 +98,9 @@ impl Gate {
             && self.needs_new_slot(now, issuer)
         {
             self.take_over(now, token_of(&row, issuer));
+            if let Some(at) = self.queue.users.find(id) {
+                self.queue.set_stay(at, row.stay());
+            }
         }
         if self.queue.users.find(id).is_some() {
             self.queue.poll(now, id);
@@ -274,6 +273,7 @@ impl Gate {
             self.queue.readers.unexplained -= 1;
         }
         self.queue.users[at].start = self.queue.users[at].start.min(row.start_s);
+        self.queue.set_stay(at, row.stay());
         self.queue
             .seat_on_counted_slot(at, self.queue.clock.second(now).unwrap_or(0));
         if mutation::on("inherit-unchecked") {

@@ -213,6 +213,7 @@ impl Queue {
         }
         self.loans.count -= u64::from(self.users[at].is_loan);
         self.forget_shortened(at);
+        self.limits.holds.remove(&id);
         self.claims.withdraw(id);
         self.claims.forget(id);
         self.resumed.note_left(id, second);

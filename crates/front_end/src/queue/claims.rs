@@ -340,6 +340,8 @@ impl Queue {
         let class = usize::from(token.class).min(self.users.waiting.len() - 1) as u8;
         let mut entry = Entry::new(token.id, class, token.second.min(NONE - 1), seen);
         entry.start = token.start_s.map_or(NONE, |start| start.min(now_s));
+        // A seat doesn't say so, and its limit may have passed.
+        entry.is_on_page = token.start_s.is_some();
         let at = self.users.insert(entry);
         self.users.set_index(token.id, at);
         self.enqueue(at, seen);

@@ -1,9 +1,12 @@
 //! The limits of sessions, and the ends that follow from them.
 
+use std::collections::BTreeMap;
+
 use quota::SessionRules;
 
-use super::Session;
+use super::grace::{Grace, Hold, Stay};
 use super::slab::{Entry, NONE};
+use super::{EndReason, Session};
 
 /// The pool's session rules, and how far the queue has applied them.
 #[derive(Debug, Default)]
@@ -14,26 +17,74 @@ pub struct SessionLimits {
     pub noticed_until: u32,
     /// Sessions to which [`QueueGrant::shorten`](quota::QueueGrant::shorten) applies.
     pub shortened: u64,
+    /// Second in which `max_s` last fell. Earlier sessions get their warning from then on.
+    pub lowered_s: u32,
+    pub grace: Grace,
+    /// By id. Few sessions have one, so it is no part of their entry.
+    pub holds: BTreeMap<u64, Hold>,
 }
 
 impl SessionLimits {
     pub fn session(&self, user: &Entry, now_s: u32) -> Session {
-        let ends = self.ends(user);
+        self.describe(user.start, self.limit(user), self.stay(user), now_s)
+    }
+
+    /// Describes a session that has this time limit, here or at another gate.
+    pub fn describe(&self, start_s: u32, limit_s: u32, stay: Stay, now_s: u32) -> Session {
+        let (announced_s, last_s) = self.grace.ends(limit_s, stay);
+        let ends_s = match now_s < announced_s {
+            true => announced_s,
+            false => last_s,
+        };
+        let is_near = announced_s <= now_s.saturating_add(self.rules.warning_s);
         Session {
-            start_s: user.start,
-            ends_s: (ends != NONE).then_some(ends),
-            notice: ends != NONE && ends <= now_s.saturating_add(self.rules.warning_s),
+            start_s,
+            ends_s: (ends_s != NONE).then_some(ends_s),
+            notice: ends_s != NONE && (is_near || stay.is_logging_out()),
+        }
+    }
+
+    pub fn stay(&self, user: &Entry) -> Stay {
+        Stay {
+            is_on_page: user.is_on_page,
+            hold: self.holds.get(&user.id).copied(),
+        }
+    }
+
+    /// Second in which the session reaches `max_s`.
+    pub fn max_end(&self, user: &Entry) -> u32 {
+        let max_s = self.rules.max_s.unwrap_or(NONE);
+        let warned_s = match user.start < self.lowered_s {
+            true => self
+                .lowered_s
+                .saturating_add(self.rules.warning_s.min(max_s)),
+            false => 0,
+        };
+        user.start.saturating_add(max_s).max(warned_s)
+    }
+
+    /// Second in which the session reaches its time limit.
+    pub fn limit(&self, user: &Entry) -> u32 {
+        user.ends.min(self.max_end(user))
+    }
+
+    /// Names that limit.
+    pub fn reason(&self, user: &Entry) -> EndReason {
+        match user.ends <= self.max_end(user) {
+            true => EndReason::Waiting,
+            false => EndReason::Limit,
         }
     }
 
     /// Second in which the session ends, however active the user is.
     pub fn ends(&self, user: &Entry) -> u32 {
-        let limit = self.rules.max_s.unwrap_or(NONE);
-        user.ends.min(user.start.saturating_add(limit))
+        self.grace.ends(self.limit(user), self.stay(user)).1
     }
 
     pub fn idle_end(&self, user: &Entry) -> u32 {
-        user.seen.saturating_add(self.rules.idle_s.unwrap_or(NONE))
+        let idle_s = self.rules.idle_s.unwrap_or(NONE);
+        let held_s = self.stay(user).until_s();
+        user.seen.saturating_add(idle_s).max(held_s)
     }
 
     /// Second in which the session ends if its user stays idle.

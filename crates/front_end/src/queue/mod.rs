@@ -15,6 +15,7 @@ mod buckets;
 mod calls;
 mod claims;
 mod clock;
+mod grace;
 mod keyed_users;
 mod limits;
 mod loans;
@@ -44,6 +45,9 @@ use slab::{BySecond, Entry, NONE, State};
 pub use answers::{Arrival, EndReason, Event, NoEntry, Place, Session, User, UserState};
 pub(crate) use calls::ms;
 pub use claims::ForeignToken;
+#[doc(hidden)]
+pub use grace::{Grace, LOGOUT_PAGE_S, Phase, Step};
+pub(crate) use grace::{Hold, Stay};
 pub use keyed_users::UserKey;
 pub use modes::Modes;
 pub use renewal::Report;

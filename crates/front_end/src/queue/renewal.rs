@@ -107,7 +107,7 @@ impl Queue {
         self.reports
             .tally
             .subtract(&std::mem::take(&mut self.reports.sent_tally));
-        self.set_session_rules(grant);
+        self.set_session_rules(now, grant);
         match std::mem::replace(&mut self.claims.is_registered, true) {
             true => self.claim_taken_over(),
             false => self.reclaim_all(),

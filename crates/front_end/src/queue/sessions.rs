@@ -5,7 +5,7 @@ use std::time::Duration;
 use quota::QueueGrant;
 
 use super::slab::{Entry, NONE, State};
-use super::{EndReason, Event, Queue};
+use super::{EndReason, Event, Hold, Queue};
 
 /// No answer of the same cluster makes its time advance by this much at once.
 const JUMP: Duration = Duration::from_secs(10);
@@ -40,17 +40,18 @@ impl Queue {
     pub(super) fn check_deadline(&mut self, at: u32, now_s: u32) {
         let entry = self.users[at];
         if entry.state == State::Seated {
-            let why = if entry.ends <= now_s {
-                EndReason::Waiting
-            } else if self.limits.ends(&self.users[at]) <= now_s {
-                EndReason::Limit
-            } else if self.limits.idle_end(&self.users[at]) <= now_s {
-                EndReason::Idle
-            } else {
+            if now_s < self.limits.session_end(&entry) {
                 return self.set_session_deadline(at);
+            }
+            if self.limits.stay(&entry).is_logging_out() {
+                self.count_leaving(at);
+                return self.remove(at);
+            }
+            let why = match self.limits.ends(&entry) <= now_s {
+                true => self.limits.reason(&entry),
+                false => EndReason::Idle,
             };
-            self.timed_out.note_session(&entry, now_s);
-            return self.end(at, why);
+            return self.time_out(at, why, now_s);
         }
         let timeout_s = self.settings.poll_timeout_s.unwrap_or(NONE);
         let is_there = entry.seen.saturating_add(timeout_s) > now_s;
@@ -74,13 +75,16 @@ impl Queue {
     }
 
     /// Takes over the session rules of a grant. They apply to open sessions too.
-    pub(super) fn set_session_rules(&mut self, grant: &QueueGrant) {
+    pub(super) fn set_session_rules(&mut self, now: Duration, grant: &QueueGrant) {
         if self.limits.others_wait && !grant.others_wait {
             self.limits.noticed_until = 0;
         }
         self.limits.others_wait = grant.others_wait;
         if self.limits.rules == grant.session {
             return;
+        }
+        if grant.session.max_s.unwrap_or(NONE) < self.limits.rules.max_s.unwrap_or(NONE) {
+            self.limits.lowered_s = self.clock.second(now).unwrap_or(0);
         }
         self.limits.rules = grant.session;
         self.limits.noticed_until = 0;
@@ -172,10 +176,15 @@ impl Queue {
             self.users.set_deadline(at, later(due));
         }
         self.limits.noticed_until = later(self.limits.noticed_until);
+        self.limits.lowered_s = later(self.limits.lowered_s);
+        for hold in self.limits.holds.values_mut() {
+            let (Hold::Work { until_s, .. } | Hold::Logout { until_s, .. }) = hold;
+            *until_s = later(*until_s);
+        }
     }
 
     /// Ends this many sessions that no lease covers: first those of called users who have not entered yet, then the
-    /// newest.
+    /// newest. Users who are at work come last.
     pub fn end_newest(&mut self, sessions: u64) {
         let most = usize::try_from(sessions).unwrap_or(usize::MAX);
         if most == 0 {
@@ -185,10 +194,13 @@ impl Queue {
             .users
             .indices()
             .filter(|&at| self.users[at].state == State::Called);
-        let newest: Vec<u32> = called
-            .chain(self.users.newest_sessions())
-            .take(most)
-            .collect();
+        let now_s = self.waits.arrivals.second();
+        let newest = |is_at_work: bool| {
+            let (users, limits) = (&self.users, &self.limits);
+            let is_so = move |&at: &u32| (now_s < limits.stay(&users[at]).until_s()) == is_at_work;
+            users.newest_sessions().filter(is_so)
+        };
+        let newest = Vec::from_iter(called.chain(newest(false)).chain(newest(true)).take(most));
         for at in newest {
             self.end(at, EndReason::Uncovered);
         }
@@ -205,12 +217,7 @@ impl Queue {
             .start
             .saturating_add(limit.max(self.limits.rules.min_s))
             .max(now_s.saturating_add(self.limits.rules.warning_s));
-        if entry.ends != NONE
-            || ends
-                >= entry
-                    .start
-                    .saturating_add(self.limits.rules.max_s.unwrap_or(NONE))
-        {
+        if entry.ends != NONE || ends >= self.limits.max_end(entry) {
             return;
         }
         entry.ends = ends;
@@ -218,7 +225,7 @@ impl Queue {
         self.events.push(Event::Notice(self.users.user(at), ends));
     }
 
-    fn end(&mut self, at: u32, why: EndReason) {
+    pub(super) fn end(&mut self, at: u32, why: EndReason) {
         let user = self.users.user(at);
         self.count_leaving(at);
         self.remove(at);
@@ -246,7 +253,7 @@ impl Queue {
             .is_some_and(|at| self.users[at].state == State::Seated)
     }
 
-    fn set_session_deadline(&mut self, at: u32) {
+    pub(super) fn set_session_deadline(&mut self, at: u32) {
         self.users
             .set_deadline(at, self.limits.session_end(&self.users[at]));
         self.readers.note_change(self.users[at].id);

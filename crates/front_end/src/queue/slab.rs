@@ -42,6 +42,8 @@ pub struct Entry {
     pub has_missed: bool,
     /// Whether the entry stands for one request, whose token has not come back.
     pub is_loan: bool,
+    /// Whether a browser has opened a page in this session.
+    pub is_on_page: bool,
 }
 
 /// State of an entry.
@@ -89,6 +91,7 @@ impl Entry {
             shortened: false,
             has_missed: false,
             is_loan: false,
+            is_on_page: false,
         }
     }
 

@@ -1,18 +1,23 @@
 //! Users whose place or session ran out of time, and what they may still do.
 //!
-//! A ticket whose telephone was locked rejoins the queue. A session that ended may hand in its
-//! work. Only users in this list may do so, so a token that was given up or used is worth nothing.
+//! A ticket whose telephone was locked rejoins the queue, and so does a loan whose browser was away
+//! for a login. A session that ended may hand in its work. Only users in these lists may do so, so
+//! a token that was given up or used is worth nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::slab::Entry;
-use super::{MAX_USERS, Queue};
+use super::slab::{Entry, NONE, State};
+use super::{MAX_USERS, Queue, UserKey};
 use crate::tokens::{TOKEN_LIFE_S, Token};
 
 /// Submissions for which an ended session may borrow a slot ahead of later arrivals.
 const LATE_SUBMISSIONS: u8 = 3;
-/// Users in each of the two generations of the list.
+/// Time for which a portal takes a user's submissions after it has learnt of their session's end.
+const JUST_IN_S: u32 = 600;
+/// Time for which the seat of an ended loan keeps its arrival second.
+const LOAN_RETURNS_S: u32 = 1_800;
+/// Users in each of the two generations of a list.
 const GENERATION: usize = 1 << 19;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,16 +25,55 @@ enum Right {
     Rejoin,
     /// Number of submissions that are left.
     Submit(u8),
+    /// For a user with a key: any submissions before this second.
+    SubmitUntil(u32),
+}
+
+/// A bounded list of users and their rights.
+#[derive(Debug, Default)]
+struct Rights {
+    newer: BTreeMap<u64, Right>,
+    older: BTreeMap<u64, Right>,
+    /// Second in which `newer` began.
+    since_s: u32,
+}
+
+impl Rights {
+    fn note(&mut self, id: u64, right: Right, now_s: u32, life_s: u32) {
+        if self.newer.len() >= GENERATION || now_s.saturating_sub(self.since_s) >= life_s {
+            self.older = std::mem::take(&mut self.newer);
+            self.since_s = now_s;
+        }
+        self.newer.insert(id, right);
+    }
+
+    fn get(&mut self, id: u64) -> Option<&mut Right> {
+        self.newer.get_mut(&id).or_else(|| self.older.get_mut(&id))
+    }
+
+    fn of_key(&mut self, key: UserKey) -> impl Iterator<Item = &mut Right> {
+        let both = self.newer.range_mut(key.ids());
+        both.chain(self.older.range_mut(key.ids())).map(|it| it.1)
+    }
+
+    /// Removes a user who may rejoin the queue, and returns whether there was one.
+    fn take_place(&mut self, id: u64) -> bool {
+        let may_rejoin = self.get(id).is_some_and(|right| *right == Right::Rejoin);
+        if may_rejoin {
+            self.newer.remove(&id);
+            self.older.remove(&id);
+        }
+        may_rejoin
+    }
 }
 
 /// Users whose place or session ran out of time.
 #[derive(Debug, Default)]
 pub(super) struct TimedOut {
     is_enabled: bool,
-    newer: BTreeMap<u64, Right>,
-    older: BTreeMap<u64, Right>,
-    /// Second in which `newer` began.
-    since_s: u32,
+    users: Rights,
+    /// Apart from the users, so that a flood pushes none of them out.
+    loans: Rights,
 }
 
 impl TimedOut {
@@ -42,42 +86,29 @@ impl TimedOut {
     }
 
     fn note(&mut self, user: &Entry, right: Right, now_s: u32) {
-        if !self.is_enabled || user.is_loan {
-            return;
+        if self.is_enabled && !user.is_loan {
+            self.users.note(user.id, right, now_s, TOKEN_LIFE_S);
         }
-        if self.newer.len() >= GENERATION || now_s.saturating_sub(self.since_s) >= TOKEN_LIFE_S {
-            self.older = std::mem::take(&mut self.newer);
-            self.since_s = now_s;
-        }
-        self.newer.insert(user.id, right);
-    }
-
-    fn right(&mut self, id: u64) -> Option<&mut Right> {
-        self.newer.get_mut(&id).or_else(|| self.older.get_mut(&id))
     }
 
     fn submissions(&mut self, id: u64) -> Option<&mut u8> {
-        match self.right(id)? {
+        match self.users.get(id)? {
             Right::Submit(left) => Some(left),
-            Right::Rejoin => None,
+            Right::Rejoin | Right::SubmitUntil(_) => None,
         }
     }
 
-    /// Removes a ticket from the list, and returns whether it was there.
+    /// Removes a ticket or a loan from its list, and returns whether it was there.
     pub fn take_ticket(&mut self, id: u64) -> bool {
-        let may_rejoin = self.right(id).is_some_and(|right| *right == Right::Rejoin);
-        if may_rejoin {
-            self.newer.remove(&id);
-            self.older.remove(&id);
-        }
-        may_rejoin
+        self.users.take_place(id) || self.loans.take_place(id)
     }
 
-    /// Forgets all tickets, because other front-ends may have taken them without asking.
+    /// Forgets all tickets and loans, because other front-ends may have taken them without asking.
     pub fn forget_tickets(&mut self) {
-        for generation in [&mut self.newer, &mut self.older] {
+        for generation in [&mut self.users.newer, &mut self.users.older] {
             generation.retain(|_, right| *right != Right::Rejoin);
         }
+        self.loans = Rights::default();
     }
 }
 
@@ -88,21 +119,58 @@ impl Queue {
         self.timed_out.is_enabled = true;
     }
 
-    /// Puts a user who had stopped polling back into the queue, by the ticket's arrival second.
-    /// The user keeps their id, so all copies of the ticket share one place.
-    pub(crate) fn rejoin(&mut self, now: Duration, ticket: &Token) {
+    /// Lets the seat of a loan that is about to end keep its arrival second.
+    #[doc(hidden)]
+    pub fn remember_loan(&mut self, id: u64) {
+        let user = self.users.find(id).map(|at| &self.users[at]);
+        if let Some(user) = user.filter(|it| it.is_loan && it.state == State::Seated) {
+            let loans = &mut self.timed_out.loans;
+            loans.note(id, Right::Rejoin, user.seen, LOAN_RETURNS_S);
+        }
+    }
+
+    /// Puts a user who had stopped polling, or whose loan has ended, into the queue by their
+    /// token's arrival second. The user keeps their id, so all copies of the token share one place.
+    pub(crate) fn rejoin(&mut self, now: Duration, token: &Token) {
         let fits =
-            usize::from(ticket.class) < self.users.waiting.len() && self.users.len() < MAX_USERS;
-        if ticket.seat.is_none()
-            && self.users.find(ticket.id).is_none()
-            && let Some(now_s) = self.clock.second(now).filter(|_| fits)
-            && self.timed_out.take_ticket(ticket.id)
-        {
-            self.reports.tally.count_arrived(ticket.class);
-            self.users.set_index(ticket.id, self.users.next());
-            let entry = Entry::new(ticket.id, ticket.class, ticket.second, now_s);
+            usize::from(token.class) < self.users.waiting.len() && self.users.len() < MAX_USERS;
+        let is_unknown = fits && self.users.find(token.id).is_none();
+        let Some(now_s) = self.clock.second(now).filter(|_| is_unknown) else {
+            return;
+        };
+        let is_recent = now_s.saturating_sub(token.issued_s) < LOAN_RETURNS_S;
+        let may_rejoin = match token.seat {
+            None => self.timed_out.users.take_place(token.id),
+            Some(_) => is_recent && self.timed_out.loans.take_place(token.id),
+        };
+        if may_rejoin {
+            self.reports.tally.count_arrived(token.class);
+            self.users.set_index(token.id, self.users.next());
+            let entry = Entry::new(token.id, token.class, token.second, now_s);
             self.insert_waiting(now, entry);
         }
+    }
+
+    /// Whether a user waits for a new session, and not to go on with one.
+    #[doc(hidden)]
+    pub fn awaits_new_session(&self, id: u64) -> bool {
+        let user = self.users.find(id).map(|at| &self.users[at]);
+        user.is_some_and(|user| user.start == NONE)
+    }
+
+    /// Whether a portal should still take the submissions of a user who is no longer in. The time
+    /// for them begins with the first such question: until then, the user knew of no end.
+    #[doc(hidden)]
+    pub fn was_just_in(&mut self, now: Duration, key: UserKey) -> bool {
+        let now_s = self.clock.second(now).unwrap_or(0);
+        let mut was_in = false;
+        for right in self.timed_out.users.of_key(key) {
+            if let Right::Submit(_) = right {
+                *right = Right::SubmitUntil(now_s.saturating_add(JUST_IN_S));
+            }
+            was_in |= matches!(*right, Right::SubmitUntil(until_s) if now_s < until_s);
+        }
+        was_in
     }
 
     /// Whether the user of an ended session can ask for a slot to hand in work.
