@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
-/// Text fields of requests. In JSON, `null` stands for an empty one.
-const TEXTS: [&str; 5] = [
+/// Fields of requests. In JSON, `null` stands for an empty one.
+const FIELDS: [&str; 6] = [
     "AcquireRequest.user",
     "AcquireRequest.class",
     "AcquireRequest.return_path",
     "AcquireRequest.token",
     "ReleaseRequest.user",
+    "TouchRequest.users",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -23,12 +24,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let json = "#[derive(serde::Serialize, serde::Deserialize)] \
                 #[serde(default, deny_unknown_fields)]";
-    let nullable = "#[serde(deserialize_with = \"super::text_or_null\")]";
+    let nullable = "#[serde(deserialize_with = \"super::empty_if_null\")]";
     let builder = tonic_prost_build::configure()
         .build_client(false)
         .message_attribute(".preau.v1", json)
-        .field_attribute("return_path", "#[serde(alias = \"returnPath\")]");
-    let builder = TEXTS.iter().fold(builder, |builder, field| {
+        .field_attribute("return_path", "#[serde(alias = \"returnPath\")]")
+        .field_attribute("at_work", "#[serde(alias = \"atWork\")]");
+    let builder = FIELDS.iter().fold(builder, |builder, field| {
         builder.field_attribute(format!(".preau.v1.{field}"), nullable)
     });
     builder.compile_fds(protox::compile(files, roots)?)?;

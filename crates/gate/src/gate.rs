@@ -113,6 +113,7 @@ impl Gate {
     }
 
     async fn open(config: Config, options: Options) -> Result<Self, StartError> {
+        options.validate()?;
         let Parts {
             node_tls,
             nodes,
@@ -121,7 +122,7 @@ impl Gate {
             upstream,
             health_address,
             api,
-        } = Parts::new(&config)?;
+        } = Parts::new(&config, &options)?;
         let lease_file = config
             .lease_file
             .as_deref()
@@ -247,7 +248,7 @@ impl Gate {
     /// # Errors
     /// If a setting or a file is unusable.
     pub fn check(config: &Config) -> Result<(), StartError> {
-        Parts::new(config).map(drop)
+        Parts::new(config, &Options::default()).map(drop)
     }
 
     /// Returns the address for users.
@@ -335,7 +336,7 @@ impl ApiParts {
 }
 
 impl Parts {
-    fn new(config: &Config) -> Result<Self, StartError> {
+    fn new(config: &Config, options: &Options) -> Result<Self, StartError> {
         config.validate()?;
         if let Some(keys) = &config.keys {
             KeyFile::open(keys)?;
@@ -344,7 +345,7 @@ impl Parts {
         let page = page.framed_by(&config.frame_origins);
         let node_tls = lease::node_tls(config)?;
         let nodes = (!config.nodes.is_empty()).then(|| lease::nodes(config, node_tls.clone()));
-        let room = WaitingRoom::new(config, page, RequestReader::new(config)?);
+        let room = WaitingRoom::new(config, options, page, RequestReader::new(config)?);
         let api = config.session_api.as_ref();
         let load = |https| Certificate::load(https, ["https.cert", "https.key"]);
         Ok(Self {

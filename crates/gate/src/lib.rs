@@ -38,7 +38,8 @@
 //! | `config/` | settings |
 //!
 //! Each of them uses only those below it, and the small files beside them: `address.rs`,
-//! `metrics.rs`, `rate_limits.rs`, `return_path.rs`, `tasks.rs` and `user_status.rs`.
+//! `metrics.rs`, `path_log.rs`, `rate_limits.rs`, `return_path.rs`, `tasks.rs` and
+//! `user_status.rs`.
 
 mod address;
 mod admission;
@@ -50,6 +51,7 @@ mod gate;
 mod lease;
 mod metrics;
 mod page;
+mod path_log;
 mod proxy;
 mod rate_limits;
 mod region;

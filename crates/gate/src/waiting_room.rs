@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, REFERRER_POLICY, SET_COOKIE,
@@ -12,13 +13,17 @@ use axum::response::{IntoResponse as _, Response};
 use client::tokens::INVITATION_LIFE_S;
 
 use crate::address::truncated;
-use crate::admission::{Admission, Answer, Question, Reply, StatusCache, TokenChange};
-use crate::config::Config;
+use crate::admission::{
+    Admission, Answer, Basis, Decision, Question, Reply, StatusCache, TokenChange,
+};
+use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::page::{Page, Submission};
+use crate::path_log::PathLog;
 use crate::region::Region;
 use crate::request::{
-    PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites, peer,
+    PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites,
+    has_browser_name, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::server::HangUp;
@@ -43,13 +48,20 @@ pub struct WaitingRoom {
     pub requests: RequestReader,
     /// Answers to users, for the metrics.
     pub answers: AnswerCounts,
+    refused_paths: PathLog,
+    started: Instant,
 }
 
 impl WaitingRoom {
     /// Creates a waiting room without a lease.
-    pub fn new(config: &Config, page: Page, requests: RequestReader) -> Arc<Self> {
+    pub fn new(
+        config: &Config,
+        options: &Options,
+        page: Page,
+        requests: RequestReader,
+    ) -> Arc<Self> {
         let status_cache = Arc::default();
-        let admission = Arc::new(Admission::new(config, Arc::clone(&status_cache)));
+        let admission = Arc::new(Admission::new(config, options, Arc::clone(&status_cache)));
         Arc::new(Self {
             pool: config.pool.clone(),
             region_name: config.region.clone(),
@@ -59,6 +71,8 @@ impl WaitingRoom {
             page,
             requests,
             answers: AnswerCounts::default(),
+            refused_paths: PathLog::default(),
+            started: Instant::now(),
         })
     }
 
@@ -107,11 +121,8 @@ impl WaitingRoom {
     ) -> Reply {
         let mut reply = match self.admission.pass_seated(user, wanted) {
             Some(decision) => Reply::from(decision),
-            None => {
-                let (wanted, explains) = (Cow::Borrowed(wanted), entry != EntryPoint::Auth);
-                // Boxed, so that the requests of seated users don't carry its large state.
-                Box::pin(self.region.ask(user, Question::Decide { wanted, explains })).await
-            }
+            // Boxed, so that the requests of seated users don't carry its large state.
+            None => Box::pin(self.ask(entry, user, wanted)).await,
         };
         if reply.answer.is_in() {
             self.record_as(entry, reply.basis.name(&reply.answer), &reply.answer, user);
@@ -120,6 +131,37 @@ impl WaitingRoom {
             reply.basis.detach();
         }
         reply
+    }
+
+    async fn ask(&self, entry: EntryPoint, user: &mut User, wanted: &PortalRequest) -> Reply {
+        let explains = entry != EntryPoint::Auth;
+        let question = Question::Decide {
+            wanted: Cow::Borrowed(wanted),
+            explains,
+        };
+        if wanted.is_speculation && self.admission.observer.is_none() {
+            // The browser asks again if its user wants the page, and only that may count as a step.
+            if !matches!(wanted.action, Some(Action::Background | Action::Bypass)) {
+                return Decision::from(Answer::Invitation(None)).into();
+            }
+            return self.region.ask(&mut user.as_stranger(), question).await;
+        }
+        let reply = self.region.ask(user, question).await;
+        // An open account on a shared computer is worse than a slot that stays taken.
+        let is_cut = reply.answer.state_name() == State::Unreachable.name();
+        match is_cut && wanted.is_logout_page && wanted.step.is_some() {
+            true => Decision::pass(Basis::Bypass).into(),
+            false => reply,
+        }
+    }
+
+    /// Returns the reply for a request that [`WaitingRoom::decide`] has just refused.
+    pub async fn explain(&self, user: &mut User, wanted: &PortalRequest) -> Reply {
+        if wanted.is_speculation {
+            return Decision::from(Answer::Invitation(None)).into();
+        }
+        let question = Question::Explain(Cow::Borrowed(wanted));
+        self.region.ask(user, question).await
     }
 
     fn record_as(&self, entry: EntryPoint, state: &'static str, answer: &Answer, user: &User) {
@@ -146,9 +188,19 @@ impl WaitingRoom {
         wanted: &PortalRequest,
         headers: &HeaderMap,
     ) -> Response {
+        if wanted.is_speculation {
+            return responses::refuse_speculation();
+        }
         let answer = &reply.answer;
         self.record(entry, answer, user);
         let path = &wanted.path;
+        let is_program = wanted.is_program() || !has_browser_name(headers);
+        if is_program && user.tokens.is_empty() && user.credential.is_none() && !answer.is_in() {
+            self.log_refused(path);
+        }
+        // If the browser has hidden its cookie, it would do so after a new login too.
+        let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
+        let new_login = wanted.new_login().filter(|_| shows_cookie);
         let page = |status: &UserStatus, submission| {
             let language = self.page.language(None, accepted_languages(headers));
             let html = self.page.html_after(submission, status, language, path);
@@ -164,9 +216,20 @@ impl WaitingRoom {
                 };
             }
             (RequestKind::Other, answer) => responses::turn_away(&self.admission, answer),
+            // The answer would expire in the queue. The provider still knows the user at their turn.
+            _ if new_login.is_some() => enter_queue(new_login.as_deref().unwrap_or(path)),
             (RequestKind::Page, Answer::Invitation(_)) => enter_queue(path),
             (RequestKind::Page, Answer::Status(status, _)) => {
-                page(status, reply.is_delivered.then_some(Submission::Delivered))
+                let is_logout = wanted.action == Some(Action::Logout);
+                let news = [
+                    (is_logout, Submission::RefusedLogout),
+                    (reply.is_delivered, Submission::Delivered),
+                    (reply.is_overtime, Submission::Unfinished),
+                ];
+                page(
+                    status,
+                    news.into_iter().find_map(|(is_so, it)| is_so.then_some(it)),
+                )
             }
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
             (RequestKind::Form, answer) => {
@@ -188,6 +251,16 @@ impl WaitingRoom {
         response
     }
 
+    fn log_refused(&self, path: &str) {
+        if let Some(path) = self.refused_paths.due(path, self.started.elapsed()) {
+            tracing::warn!(
+                path,
+                "refused a program without cookies; if a server of yours calls this path, give it \
+                 a bypass rule"
+            );
+        }
+    }
+
     /// Returns the status of a user whose page is about to get them a place.
     pub fn joining() -> UserStatus {
         UserStatus {
@@ -206,7 +279,13 @@ impl WaitingRoom {
         headers: &HeaderMap,
     ) -> Response {
         let language = self.page.language(language, accepted_languages(headers));
-        self.page_response(code, status, self.page.html(status, language, path))
+        let is_logout = self.requests.is_logout(headers, path) && !status.state.is_in();
+        let news = is_logout.then_some(Submission::RefusedLogout);
+        self.page_response(
+            code,
+            status,
+            self.page.html_after(news, status, language, path),
+        )
     }
 
     fn page_response(&self, code: StatusCode, status: &UserStatus, html: String) -> Response {
@@ -233,6 +312,8 @@ impl WaitingRoom {
         }
         let cookies = &self.requests.cookies;
         let cookie = match answer {
+            // Proxies pass on only one cookie. The user's old token is good for the rest.
+            _ if user.drops_pass && answer.is_in() => cookies.set_pass("", 0, user.over_https),
             Answer::Invitation(None) => {
                 let invitation = self.admission.new_invitation()?;
                 cookies.set(&invitation, INVITATION_LIFE_S, user.over_https)
@@ -279,7 +360,12 @@ impl WaitingRoom {
     /// Creates a waiting room for tests.
     pub fn for_test(config: &Config) -> Arc<Self> {
         let page = Page::new(&config.page, config.poll_timeout_s).unwrap();
-        Self::new(config, page, RequestReader::new(config).unwrap())
+        Self::new(
+            config,
+            &Options::default(),
+            page,
+            RequestReader::new(config).unwrap(),
+        )
     }
 }
 

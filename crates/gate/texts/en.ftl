@@ -46,13 +46,15 @@ lost-title = You are no longer in the queue
 lost-what = You left the queue, or you let your turn pass for { $time }.
 lost-then = If you still want to use { $service }, join the queue again.
 
-over-title = Your session is over
+over-title = Your turn is over
 over-what = Your place on { $service } can go to someone else.
 over-then = To come back, join the queue again. If there is room, you will get in at once.
+no-logout = This page does not log you out. If you are still logged in on a shared computer, close all of the browser’s windows before you leave.
+logout-refused = You are not logged out yet. Wait for your turn, or close all of the browser’s windows before you leave this computer.
 
 seated-title = Your session is open
 seated-what = You can use { $service }.
-seated-then = When you have finished, please end your session, so that someone else can get in.
+seated-then = When you have finished, please log out or give up your place, so that someone else can get in.
 
 ending-title = Your session ends soon
 ending-what = Save what you are doing on { $service } now.
@@ -123,6 +125,7 @@ kept-elsewhere-turn = It is your turn. Reload this page with your browser’s bu
 kept-without-script = Without JavaScript, this page can’t do that by itself. Wait for your turn in another tab, then reload this one and agree to send the data again.
 kept-queue = Wait in a new tab
 delivered = What you sent was passed on to { $service }. You don’t need to send it again.
+unfinished = If you have work open in another tab, finish it first: it can still be saved, but not after you have joined the queue again.
 unsaved = Keep this page open: your latest changes may not be saved.
 idle-title = Are you still there?
 idle-what = Without activity, your session ends in { $time }.
@@ -140,9 +143,9 @@ pass-wrong = This code does not work. Check what you typed. If it is right, the 
 leave-queue = Leave the queue
 leave-queue-sure = You will lose your place. If you come back, you will be at the end of the queue.
 leave-queue-yes = Yes, leave the queue
-leave-session = End my session
-leave-session-sure = Have you saved your work? You may have to wait if you want to come back.
-leave-session-yes = Yes, end my session
+leave-session = Give up my place
+leave-session-sure = Have you saved your work? You may have to wait if you want to come back. This does not log you out: log out first.
+leave-session-yes = Yes, give up my place
 my-session = My session
 close = Close this message
 

@@ -47,13 +47,15 @@ lost-title = Vous n’êtes plus dans la file
 lost-what = Vous avez quitté la file, ou vous avez laissé passer votre tour pendant { $time }.
 lost-then = Si vous voulez toujours aller sur { $service }, reprenez la file.
 
-over-title = Votre session est terminée
+over-title = Votre tour est terminé
 over-what = Votre place sur { $service } peut servir à quelqu’un d’autre.
 over-then = Pour revenir, reprenez la file. S’il reste de la place, vous entrerez tout de suite.
+no-logout = Cette page ne vous déconnecte pas. Si votre compte est encore ouvert sur un ordinateur partagé, fermez toutes les fenêtres du navigateur avant de partir.
+logout-refused = Votre compte est encore ouvert. Attendez votre tour, ou fermez toutes les fenêtres du navigateur avant de quitter cet ordinateur.
 
 seated-title = Votre session est ouverte
 seated-what = Vous pouvez utiliser { $service }.
-seated-then = Quand vous aurez fini, terminez votre session : quelqu’un d’autre pourra entrer.
+seated-then = Quand vous aurez fini, déconnectez-vous ou libérez votre place : quelqu’un d’autre pourra entrer.
 
 ending-title = Votre session se termine bientôt
 ending-what = Enregistrez dès maintenant ce que vous faites sur { $service }.
@@ -127,6 +129,7 @@ kept-elsewhere-turn = C’est votre tour. Rechargez cette page avec le bouton de
 kept-without-script = Sans JavaScript, cette page ne peut pas le faire seule. Attendez votre tour dans un autre onglet, puis rechargez celui-ci et acceptez de renvoyer les données.
 kept-queue = Attendre dans un nouvel onglet
 delivered = Votre envoi a été transmis à { $service }. Inutile de le refaire.
+unfinished = Si un travail est ouvert dans un autre onglet, terminez-le d’abord : il peut encore être enregistré, mais plus une fois que vous aurez repris la file.
 unsaved = Gardez cette page ouverte : vos dernières modifications ne sont peut-être pas enregistrées.
 idle-title = Êtes-vous toujours là ?
 idle-what = Sans activité, votre session se termine dans { $time }.
@@ -144,9 +147,9 @@ pass-wrong = Ce code ne fonctionne pas. Vérifiez votre saisie. Si elle est just
 leave-queue = Quitter la file
 leave-queue-sure = Vous perdrez votre place. Si vous revenez, vous serez à la fin de la file.
 leave-queue-yes = Oui, quitter la file
-leave-session = Terminer ma session
-leave-session-sure = Avez-vous enregistré votre travail ? Pour revenir, il faudra peut-être attendre.
-leave-session-yes = Oui, terminer ma session
+leave-session = Libérer ma place
+leave-session-sure = Avez-vous enregistré votre travail ? Pour revenir, il faudra peut-être attendre. Cela ne vous déconnecte pas : déconnectez-vous d’abord.
+leave-session-yes = Oui, libérer ma place
 my-session = Ma session
 close = Fermer ce message
 

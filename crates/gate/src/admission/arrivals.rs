@@ -74,7 +74,11 @@ impl Admission {
                 if !self.admits_newcomer("", user) {
                     return answer;
                 }
-                self.succeed(front_end, id, user)
+                let place = self.succeed(front_end, id, user);
+                if let Ok(QueueAnswer::Waiting { ticket, .. }) = &place {
+                    self.pass_on_late_seat(user, id, ticket);
+                }
+                place
             }
             found => return found.into_answer(),
         };

@@ -5,19 +5,18 @@ use std::time::{Duration, Instant};
 use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, QueueAnswer};
 
+use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
 use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
-use super::{Activity, Admission, Answer, Asks, Found};
+use super::{Activity, Admission, Answer, Asks, Found, passes_anywhere};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
 
 /// Time for which a request keeps a borrowed slot if the gate can't see its end.
 const ASSUMED_REQUEST: Duration = Duration::from_secs(1);
-/// Redirects by which a script's submission keeps waiting for a slot. Browsers follow 20.
-const MAX_REPEATS: u64 = 7;
 
 /// Decision about a request to the portal. It passes if the answer [is in](Answer::is_in).
 #[derive(Debug)]
@@ -87,13 +86,14 @@ impl Admission {
     /// gives the same decision as [`Admission::decide`].
     pub fn pass_seated(&self, user: &User, wanted: &PortalRequest) -> Option<Decision> {
         let (front_end, token) = (self.front_end.get()?, user.tokens.first()?);
-        let is_plain = matches!(wanted.action, None | Some(Action::Background))
+        let is_ordinary = wanted.action.is_none() && !wanted.is_speculation;
+        let is_plain = (is_ordinary || wanted.action == Some(Action::Background))
             && user.credential.is_none()
             && Kind::of(token) == Some(Kind::Seat);
         let id = unverified_id(token).filter(|&id| is_plain && front_end.is_seated(id))?;
         // The gate renews the token that it remembers for a person.
         let is_theirs = |person| self.places.get(person).is_some_and(|it| it.1 == *token);
-        if !user.person.as_ref().is_none_or(is_theirs) {
+        if !user.person.as_ref().is_none_or(is_theirs) || !passes_anywhere(front_end, id, wanted) {
             return None;
         }
         let class = self.class(front_end, user);
@@ -109,6 +109,7 @@ impl Admission {
         self.remember_new(front_end, user, &answer);
         let device = user.device;
         self.hints.set(Hint::Seat { device }, id);
+        self.note_request(front_end, id, wanted);
         Some(answer.into())
     }
 
@@ -123,7 +124,7 @@ impl Admission {
         }
         let deadline = Instant::now() + HOLD;
         let kept = self.add_kept_token(user, wanted);
-        let found = self.find_place(user, activity(wanted)).await;
+        let found = self.find_for(user, wanted, activity(wanted)).await;
         let decision = match (found, self.front_end.get()) {
             (Found::Place(answer, token), _) if answer.is_in() => {
                 user.set_token(token);
@@ -138,18 +139,17 @@ impl Admission {
         self.keep_token(user, kept, &decision.answer);
         let seat = match decision.basis {
             Basis::Session if decision.answer.is_in() => decision.answer.token_of(user),
-            Basis::Loan(_) if wanted.kind == RequestKind::Page => decision.answer.new_token(),
+            Basis::Loan(_) if wanted.kind != RequestKind::Other => decision.answer.new_token(),
             _ => None,
         };
-        if let Some(id) = seat.and_then(|seat| unverified_id(seat)) {
-            self.hints.set(
-                Hint::Seat {
-                    device: user.device,
-                },
-                id,
-            );
+        let id = seat.and_then(|seat| unverified_id(seat));
+        if let Some((front_end, id)) = self.front_end.get().zip(id) {
+            let device = user.device;
+            self.hints.set(Hint::Seat { device }, id);
+            self.note_request(front_end, id, wanted);
             // Another site must not send a user back to the queue.
-            if wanted.action == Some(Action::Logout) && !wanted.is_cross_site {
+            let logs_out = wanted.action == Some(Action::Logout) && !wanted.is_cross_site;
+            if logs_out && wanted.step.is_none() {
                 Box::pin(self.leave(user)).await;
             }
         }
@@ -161,6 +161,10 @@ impl Admission {
         self.add_kept_token(user, wanted);
         match wanted.kind {
             RequestKind::Form => self.check_or_arrive(user).await,
+            RequestKind::Page if self.observer.is_none() => {
+                let found = self.find_for(user, wanted, activity(wanted)).await;
+                self.limit_strangers(user, found).into_answer()
+            }
             _ => self.check(user, activity(wanted)).await,
         }
     }
@@ -205,15 +209,8 @@ impl Admission {
         if wanted.is_logout_page {
             return Decision::pass(Basis::Bypass);
         }
-        if let Some(seat) = late_seat(user, wanted) {
-            self.hints.take(Hint::Delivered { seat });
-            if let Some(slot) = self.lender.lend_late(front_end, seat, deadline).await {
-                self.hints.take(Hint::Repeats { seat });
-                if wanted.kind == RequestKind::Form {
-                    self.hints.set(Hint::Delivered { seat }, 1);
-                }
-                return Decision::pass(Basis::Loan(slot));
-            }
+        if let Some(slot) = self.lend_late(front_end, user, wanted, deadline).await {
+            return Decision::pass(Basis::Loan(slot));
         }
         // The browser keeps a form until its user's turn, so the user needs a place.
         match wanted.kind {
@@ -235,7 +232,8 @@ impl Admission {
         {
             return None;
         }
-        let may_begin = activity(wanted) == Activity::User;
+        // The page after a logout would otherwise begin a session that stays.
+        let may_begin = activity(wanted) == Activity::User || wanted.step == Some(Step::Logout);
         let gets_cookie = wanted.kind != RequestKind::Other && !user.skip_cookie;
         let is_known = user.credential.is_some() || user.person.is_some();
         let awaits_cookie = may_begin && (gets_cookie || is_known);
@@ -277,31 +275,6 @@ impl Admission {
             self.hints.set(Hint::Form { device, path }, id);
         }
     }
-
-    /// Whether a refused submission may still get a slot if its client keeps the ended seat.
-    pub fn may_submit_late(&self, user: &User, wanted: &PortalRequest) -> bool {
-        let both = self.front_end.get().zip(late_seat(user, wanted));
-        both.is_some_and(|(front_end, seat)| front_end.may_lend_late(seat))
-    }
-
-    /// Counts a redirect that lets a script's submission wait longer; `false` after too many.
-    pub fn count_repeat(&self, user: &User, wanted: &PortalRequest) -> bool {
-        let Some(seat) = late_seat(user, wanted).filter(|_| wanted.is_same_origin) else {
-            return false;
-        };
-        let repeats = self.hints.take(Hint::Repeats { seat }).unwrap_or(0);
-        if repeats < MAX_REPEATS {
-            self.hints.set(Hint::Repeats { seat }, repeats + 1);
-        }
-        repeats < MAX_REPEATS
-    }
-
-    /// Whether the user has yet to learn that their form reached the portal after the session's
-    /// end.
-    pub fn take_delivery(&self, user: &User) -> bool {
-        let seat = user.tokens.first();
-        seat.is_some_and(|seat| self.hints.take(Hint::Delivered { seat }).is_some())
-    }
 }
 
 /// Logouts and background requests begin no session.
@@ -310,13 +283,4 @@ fn activity(wanted: &PortalRequest) -> Activity {
         None => Activity::User,
         Some(_) => Activity::Background,
     }
-}
-
-/// Returns the seat with which a request hands in work, or logs out of a shared computer.
-fn late_seat<'a>(user: &'a User, wanted: &PortalRequest) -> Option<&'a str> {
-    let is_urgent = wanted
-        .action
-        .map_or(wanted.is_submission, |action| action == Action::Logout);
-    let seat = user.tokens.first()?.as_str();
-    (is_urgent && Kind::of(seat) == Some(Kind::Seat)).then_some(seat)
 }

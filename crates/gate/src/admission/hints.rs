@@ -14,6 +14,8 @@ pub enum Hint<'a> {
     Seat { device: u64 },
     /// The id of the session whose device is about to send another site's form again.
     Form { device: u64, path: &'a str },
+    /// The second until which pages answer a form of the session with this id.
+    Submitted { id: u64 },
     /// How often a script has repeated a submission with this ended seat.
     Repeats { seat: &'a str },
     /// The last form with this ended seat has reached the portal.

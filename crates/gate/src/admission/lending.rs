@@ -70,6 +70,10 @@ impl Lender {
             }
         };
         let seat = hold(&self.held_strangers, deadline, look).await??;
+        // The portal may send the browser to a login elsewhere, for longer than the loan lasts.
+        if let Some(loan) = loan.as_mut().filter(|_| awaits_cookie) {
+            loan.keep_arrival();
+        }
         let shortage = awaits_cookie.then(|| Arc::clone(&self.shortage));
         Some((Borrowed { loan, shortage }, seat))
     }

@@ -9,8 +9,10 @@ mod decision;
 mod hints;
 mod invitations;
 mod keyed_hash;
+mod late_work;
 mod lending;
 mod observer;
+mod overtime;
 mod places;
 mod polls;
 mod portal;
@@ -27,9 +29,10 @@ use client::peers::Owner;
 use client::tokens::{Kind, TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer};
 
+use front_end::queue::Grace;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Config;
+use crate::config::{Action, Config, Options};
 use crate::rate_limits::{AddressLimiter, RateLimiter};
 use crate::request::User;
 use crate::request::identity::Person;
@@ -46,6 +49,7 @@ use token_map::TokenMap;
 pub use answer::{Answer, TokenChange};
 pub use decision::{Basis, Decision};
 pub use observer::{Observed, Observer};
+pub use overtime::passes_anywhere;
 pub use polls::max_pause_s;
 pub use questions::{Question, Reply, Standing};
 pub use status_cache::{CachedStatus, Openings, StatusCache};
@@ -81,10 +85,13 @@ pub struct Admission {
     parts: RateLimiter,
     /// The new token of each user whose place was gone, by the old id.
     successors: TokenMap,
+    /// The ended seat that each such ticket has replaced, by the new id.
+    ended_seats: TokenMap,
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
     hints: Hints,
     lender: Lender,
+    grace: Grace,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
     started: Instant,
@@ -146,12 +153,15 @@ impl Found {
 
 impl Admission {
     /// Creates an admission without a lease. It tells all users that the coordinator is out of reach.
-    pub fn new(config: &Config, status_cache: Arc<StatusCache>) -> Self {
+    pub fn new(config: &Config, options: &Options, status_cache: Arc<StatusCache>) -> Self {
         let (limits, rates) = (&config.limits, &config.limits.rates);
         let polls = PollSchedule::new(limits.polls_per_s, config.poll_timeout_s);
+        let (page_s, work_s) = (options.grace_s, options.work_s);
+        let has_work = config.rules.iter().any(|rule| rule.action == Action::Work);
+        let overtime_s = page_s.max(if has_work { work_s } else { 0 });
         Self {
             front_end: OnceLock::new(),
-            statuses: Statuses::new(Arc::clone(&status_cache), polls),
+            statuses: Statuses::new(Arc::clone(&status_cache), polls, overtime_s),
             status_cache,
             default_class: config.class.clone(),
             new_users: AddressLimiter::new(rates),
@@ -162,9 +172,11 @@ impl Admission {
             places: PersonPlaces::default(),
             parts: RateLimiter::new(PARTS.0, PARTS.1),
             successors: TokenMap::default(),
+            ended_seats: TokenMap::default(),
             by_credential: TokenMap::default(),
             hints: Hints::default(),
             lender: Lender::default(),
+            grace: Grace { page_s, work_s },
             observer: config.observe.then(|| Observer::new(config.trial)),
             started: Instant::now(),
         }
@@ -173,6 +185,7 @@ impl Admission {
     /// Begins to admit users, because the coordinator has granted a lease.
     pub fn open(&self, front_end: FrontEnd) -> &FrontEnd {
         front_end.remember_timed_out();
+        front_end.set_grace(self.grace);
         self.front_end.get_or_init(|| front_end)
     }
 
@@ -300,7 +313,8 @@ impl Admission {
             }
             return Found::NoPlace(Observer::answer(user));
         }
-        self.limit_strangers(user, self.find_place(user, activity).await)
+        let found = self.find_place(user, activity).await;
+        self.limit_strangers(user, self.hide_logout(found))
     }
 
     async fn find_place(&self, user: &User, activity: Activity) -> Found {
@@ -421,17 +435,20 @@ impl Admission {
         }
         // A user with a seat gets a slot before everyone in the queue, as soon as the coordinator has confirmed the
         // seat.
-        let is_pending = |answer: &_| {
-            is_seat
-                && matches!(
-                    answer,
-                    Ok(QueueAnswer::Checking | QueueAnswer::Waiting { .. })
-                )
+        // The seat of a loan that has ended is as good as a ticket.
+        let is_new = |id| asks.front_end.awaits_new_session(id);
+        let is_on_hold = || is_seat && !unverified_id(token).is_some_and(is_new);
+        let is_pending = |answer: &_| match answer {
+            Ok(QueueAnswer::Checking) => is_seat,
+            Ok(QueueAnswer::Waiting { .. }) => is_on_hold(),
+            _ => false,
         };
         let status = match retry_while(is_pending, || asks.poll(token)).await {
             // No slot is free yet, for example because the lease of a gate that has died hasn't expired. The user keeps
             // the seat, and the session continues later.
-            Ok(QueueAnswer::Waiting { place, .. }) if is_seat => self.statuses.seat_on_hold(place),
+            Ok(QueueAnswer::Waiting { place, .. }) if is_on_hold() => {
+                self.statuses.seat_on_hold(place)
+            }
             Ok(answer) => {
                 let in_browser = in_browser.map(String::as_str);
                 return Some(self.statuses.for_queue_answer(answer, in_browser));

@@ -1,22 +1,22 @@
 //! Counts what a gate would have done, while it lets every request through.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use client::tokens::TOKEN_LIFE_S;
+use front_end::queue::{LOGOUT_PAGE_S, Step};
 
 use super::answer::{Answer, TokenChange};
 use super::hints::{Hint, Hints};
 use crate::config::{Action, Trial};
+use crate::path_log::PathLog;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
 
 /// Maximum number of sessions that the gate tells apart.
 const MAX_SESSIONS: usize = 1 << 21;
-/// Maximum number of kinds of request that the log names.
-const MAX_LOGGED: usize = 200;
 /// Start of an observer's tokens. A gate that enforces takes them for invalid invitations.
 const TOKEN_START: &str = "EwAA";
 
@@ -26,6 +26,7 @@ pub struct Observer {
     trial: Trial,
     hasher: RandomState,
     devices: Hints,
+    paths: PathLog,
     started: Instant,
     sessions: Mutex<Sessions>,
 }
@@ -50,7 +51,8 @@ struct Sessions {
     ends: HashMap<u64, u64>,
     /// The same, the earliest first.
     by_end: BTreeSet<(u64, u64)>,
-    logged: BTreeSet<(&'static str, String)>,
+    /// Sessions that the pages after their logout don't extend.
+    logging_out: HashSet<u64>,
     observed: Observed,
 }
 
@@ -61,6 +63,7 @@ impl Observer {
             trial,
             hasher: RandomState::new(),
             devices: Hints::default(),
+            paths: PathLog::default(),
             started: Instant::now(),
             sessions: Mutex::new(Sessions {
                 capacity: trial.capacity,
@@ -113,12 +116,25 @@ impl Observer {
             .entry([wanted.label, outcome])
             .or_default() += 1;
         match (id, wanted.action) {
+            _ if wanted.is_speculation => {}
             (Some(id), None) => {
                 sessions.extend(id, self.idle_end_s());
                 self.devices.set(device, id);
             }
-            (Some(id), Some(Action::Logout)) => drop(sessions.end(id)),
-            (None, _) if matches!(outcome, "borrowed" | "refused") => sessions.log(wanted),
+            (Some(id), Some(Action::Logout)) if is_in && wanted.step == Some(Step::Logout) => {
+                sessions.set_end(
+                    id,
+                    self.started.elapsed().as_secs() + u64::from(LOGOUT_PAGE_S),
+                );
+                sessions.logging_out.insert(id);
+            }
+            (Some(id), Some(Action::Logout)) if !wanted.is_cross_site => drop(sessions.end(id)),
+            (None, _) if matches!(outcome, "borrowed" | "refused") => {
+                if let Some(path) = self.paths.due(&wanted.path, self.started.elapsed()) {
+                    let kind = wanted.label;
+                    tracing::info!(kind, path, "a full portal would refuse such requests");
+                }
+            }
             _ => {}
         }
         match wanted.action {
@@ -196,6 +212,9 @@ impl Sessions {
 
     /// Extends a session, or begins it.
     fn extend(&mut self, id: u64, end_s: u64) {
+        if self.logging_out.contains(&id) {
+            return;
+        }
         if !self.ends.contains_key(&id) {
             if self.ends.len() >= MAX_SESSIONS {
                 return;
@@ -216,19 +235,7 @@ impl Sessions {
     fn end(&mut self, id: u64) -> Option<u64> {
         let end_s = self.ends.remove(&id)?;
         self.by_end.remove(&(end_s, id));
+        self.logging_out.remove(&id);
         Some(end_s)
-    }
-
-    /// Logs a kind of request once. Of the path it names one segment: the rest may hold secrets.
-    fn log(&mut self, wanted: &PortalRequest) {
-        let segment = wanted
-            .path
-            .split(['/', '?', ';'])
-            .nth(1)
-            .unwrap_or_default();
-        let (kind, path) = (wanted.label, format!("/{segment:.40}"));
-        if self.logged.len() < MAX_LOGGED && self.logged.insert((kind, path.clone())) {
-            tracing::info!(kind, path, "a full portal would refuse such requests");
-        }
     }
 }

@@ -74,6 +74,12 @@ pub struct Reply {
     /// For a user with a key who is in: for how many seconds they are sure of their slot.
     #[serde(default)]
     pub covered_s: u64,
+    /// For a user with a key who isn't in: whether they have just been. 0.2.0 doesn't say.
+    #[serde(default)]
+    pub was_just_in: Option<bool>,
+    /// Whether the user's session is past its time limit, and waits for their page or work.
+    #[serde(default)]
+    pub is_overtime: bool,
 }
 
 /// The place of a person or an app at this very gate. The best one is the least.
@@ -98,6 +104,8 @@ impl From<Decision> for Reply {
             idle: None,
             is_new_place: false,
             covered_s: 0,
+            was_just_in: None,
+            is_overtime: false,
         }
     }
 }
@@ -125,6 +133,7 @@ impl Admission {
                 }
                 (RequestKind::Page, Answer::Status(..)) => {
                     reply.is_delivered = self.take_delivery(user);
+                    reply.is_overtime = self.is_in_overtime(user);
                 }
                 _ => {}
             }
@@ -137,7 +146,7 @@ impl Admission {
         if user.tokens.is_empty() {
             user.tokens.extend(self.token_by_key(user));
         }
-        let answer = match question {
+        let mut answer = match question {
             Question::Explain(wanted) | Question::Decide { wanted, .. } => {
                 self.explain(user, wanted).await
             }
@@ -153,13 +162,27 @@ impl Admission {
             }
             Question::Leave => self.leave(user).await.into(),
         };
+        if let Some((front_end, step)) = self.front_end.get().zip(user.step)
+            && let Some(id) = self.session_id(user, &answer)
+        {
+            front_end.take_step(id, step);
+            // The step may have moved the session's end.
+            if let Some(token) = answer.new_token() {
+                user.set_token(token.clone());
+            }
+            answer = self.check(user, Activity::User).await;
+        }
         let (idle, covered_s) = match user.key {
             Some(_) => (None, self.covered_s(user, &answer).unwrap_or(0)),
             None => (self.idle_left(user, &answer), 0),
         };
+        let keyed = self.front_end.get().zip(user.key);
+        let keyed = keyed.filter(|_| matches!(question, Question::Enter) && !answer.is_in());
         Reply {
             idle,
             covered_s,
+            was_just_in: keyed.map(|(front_end, key)| front_end.was_just_in(key)),
+            is_overtime: answer.is_in() && self.is_in_overtime(user),
             ..Decision::from(answer).into()
         }
     }

@@ -38,16 +38,19 @@ pub struct Statuses {
     polls: PollSchedule,
     /// Books one poll per token and second, however often the user polls.
     bookings: RateLimiter,
+    /// Longest time by which a session can outlast the end that its user knows of, in seconds.
+    overtime_s: u32,
     started: Instant,
 }
 
 impl Statuses {
     /// Creates statuses that follow the lease and the queue.
-    pub fn new(cache: Arc<StatusCache>, polls: PollSchedule) -> Self {
+    pub fn new(cache: Arc<StatusCache>, polls: PollSchedule, overtime_s: u32) -> Self {
         Self {
             cache,
             polls,
             bookings: RateLimiter::new(1, 1),
+            overtime_s,
             started: Instant::now(),
         }
     }
@@ -64,7 +67,8 @@ impl Statuses {
         match answer {
             QueueAnswer::Seated { seat, session } => {
                 let status = self.seated(session);
-                let keep_s = status.left_s.map(|left| left.saturating_add(KEEP_SEAT_S));
+                let after_s = self.overtime_s + KEEP_SEAT_S;
+                let keep_s = status.left_s.map(|left| left.saturating_add(after_s));
                 let keep_s = keep_s.unwrap_or(TOKEN_LIFE_S).min(TOKEN_LIFE_S);
                 Answer::Status(status, change(seat, keep_s))
             }

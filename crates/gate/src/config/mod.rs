@@ -13,6 +13,7 @@ mod session_api;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
+use client::tokens::TOKEN_LIFE_S;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
@@ -111,16 +112,34 @@ pub struct Options {
     /// Whether the gate pauses when it reaches neither the cluster nor other gates. Only then can
     /// the cluster declare it stopped, without an operator.
     pub fencing: bool,
+    /// Longest time for which a time limit waits for the user's next page, in seconds.
+    pub grace_s: u32,
+    /// Longest time for which the limits wait for a user on a path of a `work` rule, in seconds.
+    pub work_s: u32,
 }
 
 impl Options {
     /// Their keys in the gate's file.
-    pub const KEYS: &[&str] = &["fencing"];
+    pub const KEYS: &[&str] = &["fencing", "grace_s", "work_s"];
+
+    /// Checks the settings.
+    ///
+    /// # Errors
+    /// The first one that can't be used.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        check_range("grace_s", self.grace_s.into(), 0..=3_600)?;
+        // A silent user's token must outlast their work.
+        check_range("work_s", self.work_s.into(), 0..=TOKEN_LIFE_S.into())
+    }
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { fencing: true }
+        Self {
+            fencing: true,
+            grace_s: 600,
+            work_s: 7_200,
+        }
     }
 }
 

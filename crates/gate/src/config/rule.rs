@@ -21,8 +21,12 @@ pub enum Action {
     Bypass,
     /// The request needs a slot, but neither begins a session nor keeps one alive.
     Background,
-    /// The request ends its user's session.
+    /// The request ends its user's session, after the redirects that follow it.
     Logout,
+    /// The request is part of a user's work, such as a quiz, for which their session's limits wait.
+    Work,
+    /// The request brings an identity provider's answer, which would expire in the queue.
+    Login,
 }
 
 /// A rule for the requests that meet all of its conditions.

@@ -17,6 +17,22 @@ pub enum Submission {
     KeptFromElsewhere,
     /// It has reached the portal.
     Delivered,
+    /// It is a logout, which has not reached the portal.
+    RefusedLogout,
+    /// It may be open in another tab, and the session waits for it.
+    Unfinished,
+}
+
+impl Submission {
+    /// Returns the name of the text for a page that keeps no form.
+    pub(super) fn news(self) -> Option<&'static str> {
+        match self {
+            Self::Kept | Self::KeptFromElsewhere => None,
+            Self::Delivered => Some("delivered"),
+            Self::RefusedLogout => Some("logout-refused"),
+            Self::Unfinished => Some("unfinished"),
+        }
+    }
 }
 
 /// Texts of a page that keeps a form.
@@ -49,7 +65,7 @@ impl Page {
         let (from, waiting, turn) = match submission {
             Submission::Kept => ("here", "kept", "kept-turn"),
             Submission::KeptFromElsewhere => ("elsewhere", "kept-elsewhere", "kept-elsewhere-turn"),
-            Submission::Delivered => return None,
+            _ => return None,
         };
         Some(KeptTexts {
             from,

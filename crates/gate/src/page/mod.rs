@@ -79,8 +79,8 @@ struct PageTemplate<'a> {
     links_js: &'a str,
     /// Set if the page keeps a form. Nothing may then lead away from it.
     kept: Option<KeptTexts>,
-    /// Says that the user's form has reached the portal.
-    delivered: Option<String>,
+    /// Name and text of what has become of the user's form or logout.
+    fate: Option<(&'static str, String)>,
     /// Address of the polls.
     ask: String,
     /// Query by which forms pass on a path that is too long for their body; else empty.
@@ -213,7 +213,9 @@ impl Page {
         let is_linked = to.starts_with(TO_PORTAL);
         let template = PageTemplate {
             links_js: &self.assets.links_js,
-            delivered: (submission == Some(Submission::Delivered)).then(|| text("delivered")),
+            fate: submission
+                .and_then(Submission::news)
+                .map(|id| (id, text(id))),
             ask: match &kept {
                 Some(kept) => address("/preau/turn?", to, &[("lang", &lang), ("join", kept.from)]),
                 None if is_linked => address("/preau/turn?", to, &[("lang", &lang)]),
@@ -307,8 +309,8 @@ impl Page {
             State::Checking | State::Called | State::Working => &[],
             State::Unreachable | State::NoEntry | State::Full | State::TooMany => again.as_slice(),
             State::NoCookies => &["no-cookies-how", "no-cookies-private", "no-cookies-only"],
-            State::Lost => &["lost-then"],
-            State::Over => &["over-then"],
+            State::Lost => &["no-logout", "lost-then"],
+            State::Over => &["no-logout", "over-then"],
             State::Seated => &["seated-then"],
             State::Ending => &["ending-then"],
         };

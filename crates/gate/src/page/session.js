@@ -137,5 +137,7 @@
   window.addEventListener('blur', function () { listen(window); }, false);
   listen(window);
   // A user who opens a page is there. The first poll turns a borrowed slot into their session.
-  later(1 + Math.random() * 2);
+  function begin() { later(1 + Math.random() * 2); }
+  if (document.prerendering) document.addEventListener('prerenderingchange', begin, false);
+  else begin();
 }());

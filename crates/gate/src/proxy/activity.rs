@@ -11,6 +11,7 @@ use tokio::time::{Sleep, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::admission::{Basis, Question};
+use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::server::{Observer, Part};
 use crate::waiting_room::WaitingRoom;
@@ -78,6 +79,9 @@ pub fn keep_active(request: Admitted, tunnel: CancellationToken) -> DropGuard {
     let done = CancellationToken::new();
     let guard = done.clone().drop_guard();
     // The request is at the portal already. It needs no place in the queue, and no late loan.
+    // A logout or a page counts once, however long the portal takes for it.
+    wanted.action = wanted.action.map(|_| Action::Background);
+    wanted.step = None;
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
         // An heir may get the slot of a gate that is out of service, long before the next look.

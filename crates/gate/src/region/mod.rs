@@ -23,12 +23,13 @@ use std::time::{Duration, Instant};
 
 use client::FrontEnd;
 use client::queue::ForeignToken;
+use client::tokens::unverified_id;
 use front_end::gates::{Obstacle, StopStep};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply};
+use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -168,7 +169,11 @@ impl Region {
         match wanted.action {
             Some(Action::Bypass) => true,
             Some(Action::Logout) => false,
-            _ => self.admission.is_plainly_in(front_end, user),
+            _ => {
+                let id = user.tokens.first().and_then(|seat| unverified_id(seat));
+                self.admission.is_plainly_in(front_end, user)
+                    && id.is_none_or(|id| passes_anywhere(front_end, id, wanted))
+            }
         }
     }
 

@@ -10,6 +10,13 @@ use axum::http::header::{
 pub static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 static FETCH_DEST: HeaderName = HeaderName::from_static("sec-fetch-dest");
 static FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
+static FETCH_USER: HeaderName = HeaderName::from_static("sec-fetch-user");
+/// The standard header of a speculative request, and those of older browsers.
+static PURPOSES: [HeaderName; 3] = [
+    HeaderName::from_static("sec-purpose"),
+    HeaderName::from_static("purpose"),
+    HeaderName::from_static("x-moz"),
+];
 
 /// Values of `Sec-Fetch-Dest` for parts of a page.
 const PAGE_ASSETS: [&str; 8] = [
@@ -86,6 +93,18 @@ pub fn is_navigation(headers: &HeaderMap) -> bool {
         Some(mode) => mode.contains("navigate"),
         None => text(headers, &ACCEPT).is_some_and(|types| types.contains("text/html")),
     }
+}
+
+/// Whether a page loads a frame by itself, and not because its user has followed a link in it.
+pub fn is_embedded(headers: &HeaderMap) -> bool {
+    let dest = headers.get(&FETCH_DEST);
+    dest.is_some_and(|dest| dest != "document") && !headers.contains_key(&FETCH_USER)
+}
+
+/// Whether a browser fetches or renders something that its user may never ask for.
+pub fn is_speculation(headers: &HeaderMap) -> bool {
+    let mut purposes = PURPOSES.iter().filter_map(|name| headers.get(name));
+    purposes.any(|purpose| purpose.as_bytes().starts_with(b"prefetch"))
 }
 
 /// Returns the value of a header, if it is ASCII.

@@ -5,6 +5,7 @@ mod cookies;
 pub mod identity;
 mod portal_request;
 mod rules;
+mod sister_hosts;
 mod user;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -15,8 +16,9 @@ use axum::http::header::{AUTHORIZATION, HOST, USER_AGENT};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, Method};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
+use front_end::queue::Step;
 
-pub use browser_headers::{accepted_languages, is_cross_origin};
+pub use browser_headers::{accepted_languages, is_cross_origin, is_speculation};
 pub use cookies::{Cookies, across_sites};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 use ring::digest;
@@ -24,10 +26,11 @@ pub use rules::{Target, plain_path};
 pub use user::User;
 
 use crate::address::TrustedProxies;
-use crate::config::{ClassRule, Config, Credential, Rule};
+use crate::config::{Action, ClassRule, Config, Credential, Rule};
 use browser_headers::{FETCH_SITE, is_cross_site_form, is_page_asset, text};
 use cookies::cookie_values;
 use identity::{IdentityError, LimitedIdentity};
+use sister_hosts::SisterHosts;
 
 /// Header in which an app sends its token with requests to the portal.
 static TOKEN_HEADER: HeaderName = HeaderName::from_static("x-preau-ticket");
@@ -61,6 +64,8 @@ pub struct RequestReader {
     is_framed: bool,
     rules: Vec<Rule>,
     credentials: Vec<Credential>,
+    /// Set while the gate observes, unless its cookie has a domain.
+    sister_hosts: Option<SisterHosts>,
 }
 
 impl RequestReader {
@@ -83,6 +88,7 @@ impl RequestReader {
             is_framed: !config.frame_origins.is_empty(),
             rules: config.rules.clone(),
             credentials: config.credentials.clone(),
+            sister_hosts: (config.observe && config.cookie.domain.is_none()).then(Default::default),
         })
     }
 
@@ -120,6 +126,8 @@ impl RequestReader {
             device: device(address, headers),
             credential: None,
             key: None,
+            step: None,
+            drops_pass: false,
         }
     }
 
@@ -147,11 +155,32 @@ impl RequestReader {
             return (user, PortalRequest::new(&Method::GET, b"/", headers));
         };
         let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
-        let rule = target.rule(&self.rules, user.address);
-        wanted.action = rule.map(|rule| rule.action);
-        wanted.is_logout_page = rule.is_some_and(Rule::is_logout_page);
+        if let Some(rule) = target.rule(&self.rules, user.address) {
+            wanted.apply(rule, headers);
+        }
         user.class = self.class_at(target.host, &wanted.path);
+        user.skip_cookie |= wanted.is_speculation;
+        user.drops_pass = wanted.step == Some(Step::Logout) && user.pass.is_some();
+        if let Some(hosts) = self.sister_hosts.as_ref().filter(|_| wanted.step.is_some())
+            && let Some(domain) = hosts.note(user.device, target.host)
+        {
+            tracing::warn!(
+                "a browser opens several hosts of {domain}, and would queue and take a slot at \
+                 each; set cookie.domain = \"{domain}\""
+            );
+        }
         (user, wanted)
+    }
+
+    /// Whether a user who opens this path logs out.
+    pub fn is_logout(&self, headers: &HeaderMap, path: &str) -> bool {
+        let target = Target {
+            method: Method::GET,
+            host: text(headers, &X_FORWARDED_HOST).unwrap_or_else(|| host(headers)),
+            uri: path.as_bytes(),
+        };
+        let rule = target.rule(&self.rules, None);
+        rule.is_some_and(|rule| rule.action == Action::Logout)
     }
 
     fn credential(&self, target: Option<&Target<'_>>, headers: &HeaderMap) -> Option<u128> {
@@ -213,6 +242,11 @@ pub fn host(headers: &HeaderMap) -> &str {
 fn is_plain_http(schemes: &str) -> bool {
     let first = schemes.split(',').next().unwrap_or_default().trim();
     first.eq_ignore_ascii_case("http") || first.eq_ignore_ascii_case("ws")
+}
+
+/// Whether a client calls itself a browser. Java's, for one, asks for HTML as browsers do.
+pub fn has_browser_name(headers: &HeaderMap) -> bool {
+    text(headers, &USER_AGENT).is_some_and(|name| name.starts_with("Mozilla/"))
 }
 
 /// Whether a proxy has passed a request on, and so may pass it to another gate.

@@ -5,13 +5,18 @@ use std::fmt::Write as _;
 use axum::http::header::REFERER;
 use axum::http::{HeaderMap, Method};
 
+use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
-use super::browser_headers::{is_anonymous_part, is_cross_site, is_navigation, is_same_origin};
-use crate::config::Action;
+use super::browser_headers::{
+    FETCH_SITE, is_anonymous_part, is_cross_site, is_embedded, is_navigation, is_same_origin,
+    is_speculation,
+};
+use crate::config::{Action, Rule};
 
 /// Longest path with query to which the gate sends a browser back, in bytes.
 pub const MAX_PATH_BYTES: usize = 8 << 10;
+const PROGRAM: &str = "program";
 
 /// A request to the portal, as the gate or a proxy received it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -20,7 +25,7 @@ pub struct PortalRequest {
     pub path: String,
     /// Kind of the request.
     pub kind: RequestKind,
-    /// Action of the operator's rule for the request.
+    /// Action of the operator's rule for the request. It is one that gates of 0.2.0 know.
     pub action: Option<Action>,
     /// Whether the request is for a page that does nothing but log its user out.
     pub is_logout_page: bool,
@@ -32,6 +37,15 @@ pub struct PortalRequest {
     pub is_cross_site: bool,
     /// Whether a page reads something without any credentials.
     pub is_anonymous_part: bool,
+    /// What the request changes about the limits of its session.
+    #[serde(default)]
+    pub step: Option<Step>,
+    /// Whether the request brings an identity provider's answer, by a rule.
+    #[serde(skip)]
+    pub is_login: bool,
+    /// Whether the browser makes the request on speculation.
+    #[serde(skip)]
+    pub is_speculation: bool,
     /// Kind of client and request, in metrics.
     #[serde(skip)]
     pub label: &'static str,
@@ -59,10 +73,15 @@ impl PortalRequest {
         let kind = RequestKind::of(method, headers);
         let is_read = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let is_cross_site = is_cross_site(headers);
+        let is_speculation = is_speculation(headers);
+        let opens_page = kind == RequestKind::Page && !is_speculation && !is_embedded(headers);
         Self {
+            step: opens_page.then_some(Step::Page),
+            is_login: false,
+            is_speculation,
             path: local_path(&path).unwrap_or("/").to_owned(),
             kind,
-            action: None,
+            action: is_speculation.then_some(Action::Background),
             is_logout_page: false,
             is_submission: matches!(
                 *method,
@@ -77,9 +96,43 @@ impl PortalRequest {
                 RequestKind::Form => "form",
                 RequestKind::Other if method == Method::OPTIONS => "preflight",
                 RequestKind::Other if headers.contains_key(REFERER) => "page-part",
-                RequestKind::Other => "program",
+                RequestKind::Other => PROGRAM,
             },
         }
+    }
+
+    /// Applies the operator's rule for the request.
+    pub fn apply(&mut self, rule: &Rule, headers: &HeaderMap) {
+        self.is_logout_page = rule.is_logout_page();
+        // Only browsers follow a logout to other hosts. Another site must not end a session.
+        let has_chain = !self.is_program() || headers.contains_key(&FETCH_SITE);
+        (self.action, self.step) = match rule.action {
+            action @ (Action::Bypass | Action::Background) => (Some(action), None),
+            Action::Logout if self.is_cross_site => (Some(Action::Logout), self.step),
+            Action::Logout => (Some(Action::Logout), has_chain.then_some(Step::Logout)),
+            Action::Work => (None, Some(Step::Work)),
+            Action::Login => (None, None),
+        };
+        self.is_login = rule.action == Action::Login;
+    }
+
+    /// Whether the request is no page, no form and no part of a page.
+    pub fn is_program(&self) -> bool {
+        self.label == PROGRAM
+    }
+
+    /// Returns the path at which a new login begins, if the request brings the answer to one.
+    pub fn new_login(&self) -> Option<String> {
+        if self.is_login {
+            return Some("/".into());
+        }
+        // A CAS server adds its ticket to any page's address.
+        let (path, query) = self.path.split_once('?')?;
+        let is_ticket = |pair: &&str| pair.starts_with("ticket=ST-");
+        let (tickets, others): (Vec<_>, Vec<_>) = query.split('&').partition(is_ticket);
+        let mark = if others.is_empty() { "" } else { "?" };
+        let is_answer = self.kind == RequestKind::Page && !tickets.is_empty();
+        is_answer.then(|| format!("{path}{mark}{}", others.join("&")))
     }
 }
 

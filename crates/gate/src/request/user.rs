@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use client::UserKey;
+use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
 use super::identity::Person;
@@ -36,6 +37,12 @@ pub struct User {
     /// The key by which a portal has named the user in the session API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<UserKey>,
+    /// The step of that user, if the portal has named one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<Step>,
+    /// Whether the answer deletes the pass, because the next user of the browser has no right to it.
+    #[serde(skip)]
+    pub drops_pass: bool,
 }
 
 impl User {
@@ -44,6 +51,15 @@ impl User {
         Self {
             tokens: Vec::new(),
             ..self
+        }
+    }
+
+    /// The same client, as one of whom the gate knows nothing.
+    pub fn as_stranger(&self) -> Self {
+        Self {
+            person: None,
+            credential: None,
+            ..self.clone().without_tokens()
         }
     }
 

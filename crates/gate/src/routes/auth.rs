@@ -3,7 +3,6 @@
 //! nginx and HAProxy read only the status of `/preau/auth`. If it isn't 2xx, they pass on the answer of `/preau/wait`.
 //! Traefik and Caddy ask `/preau/forward`, and pass on its answer if it isn't 2xx.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::Router;
@@ -13,7 +12,7 @@ use axum::http::{HeaderName, StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{any, get};
 
-use crate::admission::{Answer, Question};
+use crate::admission::Answer;
 use crate::metrics::EntryPoint;
 use crate::request::{PortalRequest, TargetHeaders, User, X_FORWARDED_HOST, peer};
 use crate::responses::no_store;
@@ -66,10 +65,7 @@ async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Respons
     let Some((mut user, wanted, parts)) = read(&room, request, &ORIGINAL).await else {
         return missing(&ORIGINAL.uri);
     };
-    let reply = room
-        .region
-        .ask(&mut user, Question::Explain(Cow::Borrowed(&wanted)))
-        .await;
+    let reply = room.explain(&mut user, &wanted).await;
     room.turn_away(EntryPoint::Wait, &reply, &user, &wanted, &parts.headers)
 }
 

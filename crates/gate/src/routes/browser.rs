@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
 use axum::http::{Method, StatusCode, request};
+use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -16,8 +17,10 @@ use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::page::{Banner, SESSION_JS, StatusText};
-use crate::request::{User, accepted_languages, is_cross_origin};
-use crate::responses::{ENTER_PATH, enter_queue, no_store, repeat_request, see_other};
+use crate::request::{User, accepted_languages, is_cross_origin, is_speculation};
+use crate::responses::{
+    ENTER_PATH, enter_queue, no_store, refuse_speculation, repeat_request, see_other,
+};
 use crate::return_path::TO_PORTAL;
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::WaitingRoom;
@@ -38,6 +41,12 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route(PASS_PATH, get(take_pass).post(take_pass))
         .route(BACK_PATH, get(take_pass).post(take_pass))
         .route(SESSION_PATH, get(session))
+        .route_layer(from_fn(
+            async |request: Request, next: Next| match is_speculation(request.headers()) {
+                true => refuse_speculation(),
+                false => next.run(request).await,
+            },
+        ))
         .route("/preau/return/{*link}", get(link::back_to_portal))
         .route("/preau/session.js", get(session_js))
 }
@@ -173,11 +182,15 @@ async fn queue_again(
     }
     let to = parameters.to();
     let mut user = room.user(&parts);
-    let mut answer = room
-        .region
-        .ask(&mut user, Question::Check(Activity::User))
-        .await
-        .answer;
+    let check = Question::Check(Activity::User);
+    let Reply {
+        mut answer,
+        is_overtime,
+        ..
+    } = room.region.ask(&mut user, check).await;
+    if is_overtime {
+        answer = room.region.ask(&mut user, Question::Leave).await.answer;
+    }
     let was_gone = answer.is_gone();
     if was_gone {
         user = user.without_tokens();

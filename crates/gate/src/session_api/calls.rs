@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use client::tokens::Kind;
 use client::{FrontEnd, UserKey};
+use front_end::queue::Step;
 use tonic::{Request, Response, Status};
 
 use super::v1::session_service_server::SessionService;
@@ -49,7 +51,13 @@ impl Calls {
         let Some(front_end) = self.front_end().await? else {
             return Ok(describe(&UserStatus::new(State::Seated), u64::MAX));
         };
+        let had_seat = Kind::of(&request.token) == Some(Kind::Seat);
+        let step = request.at_work.map(|is_at_work| match is_at_work {
+            true => Step::Work,
+            false => Step::EndOfWork,
+        });
         let mut user = User {
+            step,
             class: class(front_end, request.class)?,
             tokens: vec![request.token],
             ..User::default()
@@ -65,6 +73,7 @@ impl Calls {
             _ => return Err(no_lease()),
         };
         let mut response = describe(status, reply.covered_s);
+        response.may_submit |= had_seat || reply.was_just_in.unwrap_or(true);
         let token = reply.answer.token_of(&user);
         if !response.admitted {
             let portal = origin(portal.url.as_deref());
@@ -174,6 +183,7 @@ fn describe(status: &UserStatus, covered_s: u64) -> AcquireResponse {
     let admitted = status.state.is_in();
     AcquireResponse {
         admitted,
+        may_submit: admitted,
         state: status.state.name().into(),
         ask_in_s: match admitted {
             true => (covered_s / UNSEEN_PART).min(MAX_ASK_IN_S) as u32,

@@ -11,7 +11,7 @@ use axum::body::Body;
 use axum::http::Request;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::Response;
-use serde::{Deserialize as _, Deserializer};
+use serde::{Deserialize, Deserializer};
 use tower::ServiceExt as _;
 
 use crate::config::SessionApi;
@@ -75,7 +75,11 @@ impl Handler for Server {
     }
 }
 
-/// Reads a text field of a request, as the JSON mapping of Protobuf does.
-fn text_or_null<'de, D: Deserializer<'de>>(json: D) -> Result<String, D::Error> {
+/// Reads a field of a request, as the JSON mapping of Protobuf does.
+fn empty_if_null<'de, T, D>(json: D) -> Result<T, D::Error>
+where
+    T: Deserialize<'de> + Default,
+    D: Deserializer<'de>,
+{
     Option::deserialize(json).map(Option::unwrap_or_default)
 }

@@ -7,12 +7,14 @@ use gate::{Config, Options};
 /// # Errors
 /// The parser's message with the line, and how to mend the usual slips.
 pub fn parse(text: &str) -> Result<(Config, Options), String> {
-    input::toml::deserialize_split(text, Options::KEYS).map_err(|error| {
-        match hint(error.lines().next().unwrap_or_default()) {
-            Some(hint) => format!("{error}\nhint: {hint}"),
-            None => error,
-        }
-    })
+    let with_hint = |error: String| match hint(error.lines().next().unwrap_or_default()) {
+        Some(hint) => format!("{error}\nhint: {hint}"),
+        None => error,
+    };
+    let (config, options): (Config, Options) =
+        input::toml::deserialize_split(text, Options::KEYS).map_err(with_hint)?;
+    options.validate().map_err(|error| error.to_string())?;
+    Ok((config, options))
 }
 
 fn hint(message: &str) -> Option<&'static str> {

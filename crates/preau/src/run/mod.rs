@@ -103,7 +103,7 @@ struct Started {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let mut config = args.gate_config()?;
+    let (mut config, options) = args.gate_config()?;
     let data = Data::open(args.data.as_deref())?;
     let last = data.last_start()?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, args.node_port(last.as_ref())?));
@@ -126,7 +126,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     })?;
     let serve = async {
         let (gate, _console) = tokio::select! {
-            parts = start(args, config, (&data, last), address, output) => parts?,
+            parts = start(args, (config, options), (&data, last), address, output) => parts?,
             _ = signals.next() => return Ok(()),
         };
         notify_ready();
@@ -143,7 +143,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 /// Loads the budget into the running node, starts the gate and the console, and says so.
 async fn start(
     args: &Args,
-    config: gate::Config,
+    (config, options): (gate::Config, gate::Options),
     (data, last): (&Data, Option<LastStart>),
     node: SocketAddr,
     output: Output,
@@ -159,7 +159,7 @@ async fn start(
         capacity: args.capacity,
     })?;
     let takes_lease = !config.observe;
-    let gate = gate_command::start(config, gate::Options::default()).await?;
+    let gate = gate_command::start(config, options).await?;
     if takes_lease {
         budget::wait_for_lease(&cluster, &pool).await?;
     }
@@ -180,8 +180,8 @@ async fn start(
 
 impl Args {
     /// Reads the gate's file, if there is one, and applies the flags and the default names.
-    fn gate_config(&self) -> Result<gate::Config, Failure> {
-        let (mut config, _) = gate_command::read_config(self.config.as_deref())?;
+    fn gate_config(&self) -> Result<(gate::Config, gate::Options), Failure> {
+        let (mut config, options) = gate_command::read_config(self.config.as_deref())?;
         if !config.nodes.is_empty() || config.tls.is_some() || config.cluster.is_some() {
             let why = "--config: a file with nodes, cluster or tls given, expected none of them";
             return Err(Failure::usage(why).hint("For a gate of a cluster, use `preau gate`."));
@@ -195,7 +195,7 @@ impl Args {
         config.upstream = self.upstream.clone().or(config.upstream);
         config.listen = self.listen.unwrap_or(config.listen);
         config.admin = self.admin.unwrap_or(config.admin);
-        Ok(config)
+        Ok((config, options))
     }
 
     /// The cluster knows its only node by its address, so the port stays that of the first start.

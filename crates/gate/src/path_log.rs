@@ -1,0 +1,83 @@
+//! Names the paths of refused programs in the log, so that the operator can write their rules.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// Time before the log names the same path again.
+const REPEAT_AFTER: Duration = Duration::from_secs(600);
+/// Most paths in that time. A scanner can so hide others for a while, but not fill the log.
+const MAX_PATHS: usize = 100;
+const MAX_PATH_CHARS: usize = 200;
+/// A word of this length with a digit, or of twice the length, may be a token.
+const SECRET_CHARS: usize = 16;
+
+/// The paths that the log has named lately.
+#[derive(Debug, Default)]
+pub struct PathLog(Mutex<BTreeMap<String, Duration>>);
+
+impl PathLog {
+    /// Returns a path as the log may show it, if it is time to.
+    pub fn due(&self, path: &str, now: Duration) -> Option<String> {
+        let path = without_secrets(path);
+        let mut named = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        named.retain(|_, at| now < *at + REPEAT_AFTER);
+        let is_due = named.len() < MAX_PATHS && !named.contains_key(&path);
+        is_due.then(|| {
+            named.insert(path.clone(), now);
+            path
+        })
+    }
+}
+
+/// Drops the query and path parameters, and masks the segments that look like tokens.
+fn without_secrets(path: &str) -> String {
+    let is_secret = |word: &str| {
+        let has_digit = word.contains(|c: char| c.is_ascii_digit());
+        word.len()
+            >= if has_digit {
+                SECRET_CHARS
+            } else {
+                2 * SECRET_CHARS
+            }
+    };
+    let path = path.split(['?', ';']).next().unwrap_or_default();
+    let segments = path.split('/').map(|segment| {
+        let mut words = segment.split('.');
+        if words.any(is_secret) { "…" } else { segment }
+    });
+    let path = Vec::from_iter(segments).join("/");
+    path.chars().take(MAX_PATH_CHARS).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn log_has_the_whole_path_but_no_secret() {
+        let saml = "/simplesaml/module.php/saml/sp/saml2-logout.php/default-sp";
+        for (path, shown) in [
+            (
+                "/cas/p3/serviceValidate?ticket=ST-1",
+                "/cas/p3/serviceValidate",
+            ),
+            (saml, saml),
+            ("/cas/login;jsessionid=A1", "/cas/login"),
+            ("/file.php/0f3a9c01d2b44e7a8/a.pdf", "/file.php/…/a.pdf"),
+            ("/ical/123e4567-e89b-12d3-a456-426614174000.ics", "/ical/…"),
+        ] {
+            assert_eq!(without_secrets(path), shown);
+        }
+    }
+
+    #[test]
+    fn log_names_a_path_once_in_ten_minutes_and_a_scan_in_part() {
+        let (log, at) = (PathLog::default(), Duration::from_secs);
+        assert_eq!(log.due("/token?a", at(0)), Some("/token".into()));
+        assert_eq!(log.due("/token?b", at(599)), None);
+        let named = (0..1_000).filter_map(|nth| log.due(&format!("/{nth}"), at(599)));
+        assert_eq!(named.count(), MAX_PATHS - 1);
+        assert!(log.due("/token", at(600)).is_some());
+    }
+}
