@@ -38,8 +38,8 @@ run_java() {
 serve_php() {
     # PHP has no start at which bad options could fail, so this builds a connector once.
     php -d display_errors=stderr -d log_errors=0 "$dir/wiki/connector.php"
-    # A restarted portal has forgotten its gate and its pause, like the other two.
-    rm -f "$base"/tmp/preau-*
+    # A restarted portal has forgotten its gate, its pause and its answers, like the other two.
+    rm -rf "$base"/tmp/preau-*
     # Workers would outlive this process.
     unset PHP_CLI_SERVER_WORKERS
     exec php -d sys_temp_dir="$base/tmp" -d session.save_path="$base/tmp" \

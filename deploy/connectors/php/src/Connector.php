@@ -16,7 +16,7 @@ use Throwable;
  *
  * @phpstan-type Answer array{admitted: bool, state: string, ask_in_s: int, left_s: ?int,
  *     ahead: ?int, wait_p50_s: ?int, wait_p90_s: ?int, wait_url: string, reason: string,
- *     token: string}
+ *     token: string, may_submit?: bool}
  * @phpstan-type Refusal array{status: int, headers: array<string, string>, body: string}
  */
 final class Connector
@@ -25,6 +25,13 @@ final class Connector
     private const TOUCH_BATCH = 1000;
     /** How long calls fail at once after no gate has answered. */
     private const PAUSE_MS = 2000;
+    /** A timeout that fires this much too late shows that the process was stalled. */
+    private const STALL_MS = 250;
+    /** The last answers fill at most 16³ files with 32 users each. */
+    private const FILE_DIGITS = 3;
+    private const USERS_PER_FILE = 32;
+    /** Requests without any user after which the guard suspects its `user` callback. */
+    private const ANONYMOUS_REQUESTS = 20;
     private const UNAVAILABLE_RETRY_S = 5;
     private const UNAVAILABLE_TEXT =
         "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n"
@@ -32,6 +39,24 @@ final class Connector
     private const WAITING_TEXT =
         "Le portail est complet. Rechargez la page pour voir votre place.\n"
         . "The portal is full. Reload the page to see your place.\n";
+    private const KEPT_PAGE = <<<'END'
+        <!doctype html>
+        <html lang="fr"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+        <title>Le portail est complet</title>
+        <h1>Le portail est complet</h1>
+        <p>Votre envoi n’est pas encore enregistré. Il est conservé dans cet onglet : gardez-le
+        ouvert. <a href="{url}" target="_blank" rel="noopener">Attendez dans un nouvel onglet</a>.
+        À votre tour, rechargez cet onglet-ci et confirmez l’envoi.</p>
+        <p lang="en">The portal is full. What you sent is not saved yet. It is kept in this tab:
+        leave it open. <a href="{url}" target="_blank" rel="noopener">Wait in a new tab</a>.
+        At your turn, reload this tab and confirm.</p>
+        END;
+    /** In ASCII, since the portal has chosen the page's encoding. */
+    private const LATE_REDIRECT = <<<'END'
+        <p lang="fr">Le portail est complet. <a href="{url}">Voir votre place</a></p>
+        <p lang="en">The portal is full. <a href="{url}">See your place</a></p>
+        <meta http-equiv="refresh" content="0; url={url}">
+        END;
 
     /** @var list<string> */
     private readonly array $gates;
@@ -49,7 +74,7 @@ final class Connector
      * @param ?string $caFile PEM certificates to trust instead of the system's.
      * @param int $connectTimeoutMs Time to connect to one gate.
      * @param int $timeoutMs Time for a whole call to one gate.
-     * @param ?string $stateDir Where requests share the current gate and the pause.
+     * @param ?string $stateDir Where requests share the current gate, the pause and last answers.
      * @param ?callable(string): mixed $log Receives failures. Default: `error_log`.
      * @throws InvalidArgumentException
      */
@@ -58,7 +83,7 @@ final class Connector
         string $secretFile,
         private readonly string $whenUnavailable,
         ?string $caFile = null,
-        int $connectTimeoutMs = 1000,
+        private readonly int $connectTimeoutMs = 1000,
         private readonly int $timeoutMs = 5000,
         ?string $stateDir = null,
         ?callable $log = null,
@@ -119,34 +144,52 @@ final class Connector
      *
      * Call it before any output, and after `session_start()` if the portal has sessions.
      *
-     * @param callable(): (string|int|null) $user Returns the user's id; without one, all passes.
+     * @param callable(): (string|int|false|null) $user Returns the user's id. Without one (null,
+     *     false, 0, "0" or ""), the request passes.
      * @param ?callable(): ?string $userClass Returns the name of the user's class.
+     * @param ?callable(): bool $atWork Returns whether the request is part of work, such as a quiz.
      */
-    public function guard(callable $user, ?callable $userClass = null): void
-    {
+    public function guard(
+        callable $user,
+        ?callable $userClass = null,
+        ?callable $atWork = null,
+    ): void {
         $id = $user();
-        if ($id === null || $id === '') {
+        $this->watchUsers((bool) $id);
+        if (!$id) {
             return;
         }
-        $last = $_SESSION['preau'] ?? null;
-        $refusal = $this->check($id, $_SERVER, $last, $userClass ? $userClass() ?? '' : '');
-        if (isset($_SESSION)) {
-            $_SESSION['preau'] = $last;
+        // The session is only read. With a handler that takes no lock, a write at the end of a
+        // slow page would bring back a session that a logout has destroyed.
+        $key = self::userKey($id);
+        $session = self::sessionHash();
+        $last = $this->loadAnswers($key)[$key] ?? null;
+        if ($last === null) {
+            // Version 0.2.0 kept the last answer in the session.
+            $last = $_SESSION['preau'] ?? null;
+        } elseif ($last['session'] !== $session) {
+            // The user may have logged out on another server.
+            $last['admitted'] = false;
         }
-        if ($refusal === null) {
-            return;
+        $before = $last;
+        $class = $userClass ? $userClass() ?? '' : '';
+        $refusal = $this->check($id, $_SERVER, $last, $class, $atWork ? (bool) $atWork() : null);
+        if ($last !== $before) {
+            $this->saveAnswer(['session' => $session] + $last);
         }
-        foreach ($refusal['headers'] as $name => $value) {
-            header("$name: $value", true, $refusal['status']);
+        if ($refusal !== null) {
+            $this->send($refusal);
+            exit;
         }
-        exit($refusal['body']);
     }
 
     /**
      * Decides like `guard`, for frameworks that have their own sessions and responses.
      *
      * @param array<string, mixed> $server The request, in the form of `$_SERVER`.
-     * @param mixed $last The last answer: null at first. Keep what it becomes in the session.
+     * @param mixed $last The last answer: null at first. Keep what it becomes in a cache, by
+     *     session id. In the session itself, it could undo a logout.
+     * @param ?bool $atWork Whether the request is part of work; null if the portal marks none.
      * @return ?Refusal The response to send, or null if the request passes.
      */
     public function check(
@@ -154,18 +197,30 @@ final class Connector
         array $server,
         mixed &$last,
         string $userClass = '',
+        ?bool $atWork = null,
     ): ?array {
+        if (!$user) {
+            return null;
+        }
         $key = self::userKey($user);
         $known = is_array($last) && ($last['key'] ?? null) === $key;
         $wasIn = $known && $last['admitted'];
         // Only an admission is reused: a user who comes back from the waiting page may be in now.
-        if ($wasIn && self::nowMs() < $last['untilMs']) {
+        $isIn = $wasIn && self::nowMs() < $last['untilMs'];
+        if (self::isSpeculative($server)) {
+            return $isIn && !$atWork ? null : self::refusal(503, [], '');
+        }
+        // A quiz loads images and frames from other paths. Only another page ends the work.
+        $atWork = $atWork || self::isTopPage($server) ? $atWork : null;
+        if ($isIn && ($atWork === null || $atWork === ($last['atWork'] ?? null))) {
             return null;
         }
         $submission = !in_array($server['REQUEST_METHOD'] ?? '', ['GET', 'HEAD', 'OPTIONS'], true);
-        $returnPath = $server['REQUEST_URI'] ?? '/';
+        // The waiting page leads back with a GET, which a form's address may not take.
+        $returnPath = $submission ? '/' : $server['REQUEST_URI'] ?? '/';
+        $token = $known ? $last['token'] : '';
         try {
-            $answer = $this->acquire($user, $userClass, $returnPath, $known ? $last['token'] : '');
+            $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork);
         } catch (RuntimeException) {
             $retry = ['Retry-After' => (string) self::UNAVAILABLE_RETRY_S];
             return $submission || $wasIn || $this->whenUnavailable === 'admit'
@@ -177,20 +232,36 @@ final class Connector
             'token' => $answer['token'],
             'admitted' => $answer['admitted'],
             'untilMs' => self::nowMs() + $answer['ask_in_s'] * 1000,
+            'atWork' => $atWork,
         ];
-        if ($answer['admitted'] || $submission) {
+        if ($answer['admitted'] || ($submission && ($wasIn || ($answer['may_submit'] ?? true)))) {
             return null;
         }
         $retry = ['Retry-After' => (string) max(1, $answer['ask_in_s'])];
-        return $answer['wait_url'] !== '' && self::isPage($server)
-            ? self::refusal(303, ['Location' => $answer['wait_url']], '')
-            : self::refusal(429, $retry, self::WAITING_TEXT);
+        if ($answer['wait_url'] === '' || !self::isPage($server)) {
+            return self::refusal(429, $retry, self::WAITING_TEXT);
+        }
+        if (!$submission) {
+            return self::refusal(303, ['Location' => $answer['wait_url']], '');
+        }
+        // After a redirect, the browser would forget the form.
+        $page = self::withUrl(self::KEPT_PAGE, $answer['wait_url']);
+        return self::refusal(503, $retry + ['Content-Type' => 'text/html; charset=utf-8'], $page);
     }
 
-    /** Forgets the last answer in `$_SESSION` and releases the user. Never throws. */
+    /** Forgets the guard's last answer and releases the user. Never throws. */
     public function logout(string|int|null $user): bool
     {
-        unset($_SESSION['preau']);
+        if (!$user) {
+            return false;
+        }
+        try {
+            // An empty answer also hides one that version 0.2.0 has left in the session.
+            $empty = ['session' => '', 'token' => '', 'admitted' => false, 'untilMs' => 0];
+            $this->saveAnswer(['key' => self::userKey($user)] + $empty);
+        } catch (Throwable) {
+            // The portal's log or error handler has thrown. The slot must still be freed.
+        }
         return $this->release($user);
     }
 
@@ -205,13 +276,14 @@ final class Connector
         string $userClass = '',
         string $returnPath = '/',
         string $token = '',
+        ?bool $atWork = null,
     ): array {
         $request = [
             'user' => self::userKey($user),
             'class' => $userClass,
             'return_path' => $returnPath,
             'token' => $token,
-        ];
+        ] + ($atWork === null ? [] : ['at_work' => $atWork]);
         return (array) $this->call('Acquire', $request, self::isAnswer(...));
     }
 
@@ -273,12 +345,12 @@ final class Connector
         }
         // The return path comes from the user, who may send any bytes.
         $body = json_encode($request, JSON_INVALID_UTF8_SUBSTITUTE | JSON_UNESCAPED_SLASHES);
-        $invalid = false;
+        $invalid = $badClass = false;
         for ($tried = 0; $tried < $count; $tried++) {
             $index = ($first + $tried) % $count;
             $url = "{$this->gates[$index]}/preau.v1.SessionService/$method";
             curl_setopt_array($this->curl, [CURLOPT_URL => $url, CURLOPT_POSTFIELDS => $body]);
-            $text = curl_exec($this->curl);
+            $text = $this->post();
             $problem = curl_error($this->curl);
             if (is_string($text)) {
                 $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
@@ -290,17 +362,114 @@ final class Connector
                 $invalid = $invalid || $status === 400;
                 $message = is_string($answer->message ?? null) ? $answer->message : null;
                 $problem = "HTTP $status: " . ($message ?? 'unreadable answer');
+                $badClass = $badClass || str_starts_with($problem, 'HTTP 400: class');
             }
             $problem = preg_replace('/[\x00-\x1f\x7f]/', ' ', substr($problem, 0, 300));
             ($this->log)("preau: $url failed: $problem");
         }
         // One user's invalid request must not cut off all other users.
         $this->saveState($first, $invalid ? 0 : self::nowMs() + self::PAUSE_MS);
+        // Gates of version 0.2.0 don't know this field.
+        if ($invalid && !$badClass && isset($request['at_work'])) {
+            unset($request['at_work']);
+            return $this->call($method, $request, $isReadable);
+        }
         // An unknown class is no outage, in which the user might pass the queue.
         if ($invalid && ($request['class'] ?? '') !== '') {
             return $this->call($method, ['class' => ''] + $request, $isReadable);
         }
         throw new RuntimeException('no gate answers');
+    }
+
+    /** Sends the prepared request. A timeout while this process was stalled doesn't count. */
+    private function post(): string|bool
+    {
+        $startNs = hrtime(true);
+        $text = curl_exec($this->curl);
+        $connected = curl_getinfo($this->curl, CURLINFO_PRETRANSFER_TIME) > 0;
+        $limitMs = $connected ? $this->timeoutMs : min($this->connectTimeoutMs, $this->timeoutMs);
+        $stalled = curl_errno($this->curl) === CURLE_OPERATION_TIMEDOUT
+            && (hrtime(true) - $startNs) / 1e6 > $limitMs + self::STALL_MS;
+        return $stalled ? curl_exec($this->curl) : $text;
+    }
+
+    /** @param Refusal $refusal */
+    private function send(array $refusal): void
+    {
+        if (headers_sent($file, $line)) {
+            ($this->log)("preau: output began at $file:$line; call guard before any output");
+            $url = $refusal['headers']['Location'] ?? null;
+            echo $url === null ? $refusal['body'] : self::withUrl(self::LATE_REDIRECT, $url);
+            return;
+        }
+        foreach ($refusal['headers'] as $name => $value) {
+            header("$name: $value", true, $refusal['status']);
+        }
+        echo $refusal['body'];
+    }
+
+    /** Logs once if the first requests all lack a user: the guard then protects nothing. */
+    private function watchUsers(bool $hasUser): void
+    {
+        $folder = $this->privateFolder();
+        if ($folder === null) {
+            return;
+        }
+        $count = (int) self::read("$folder/anonymous");
+        if ($count >= self::ANONYMOUS_REQUESTS) {
+            return;
+        }
+        $count = $hasUser ? self::ANONYMOUS_REQUESTS : $count + 1;
+        $this->write("$folder/anonymous", (string) $count);
+        if (!$hasUser && $count === self::ANONYMOUS_REQUESTS) {
+            ($this->log)("preau: no user in the first $count requests; check the callback `user`");
+        }
+    }
+
+    /**
+     * Reads the file that holds a user's last answer, among others.
+     *
+     * @return array<string, array<string, mixed>> Last answers by user key, the newest first.
+     */
+    private function loadAnswers(string $key): array
+    {
+        $file = $this->answerFile($key);
+        $answers = $file === null ? null : json_decode(self::read($file), true);
+        return is_array($answers) ? $answers : [];
+    }
+
+    /** @param array<string, mixed> $last */
+    private function saveAnswer(array $last): void
+    {
+        $file = $this->answerFile($last['key']);
+        if ($file === null) {
+            ($this->log)("preau: {$this->stateFile}.d is no private folder; set stateDir");
+            return;
+        }
+        // Two requests at once can lose an update, which costs a call to a gate.
+        $answers = [$last['key'] => $last] + $this->loadAnswers($last['key']);
+        $this->write($file, (string) json_encode(array_slice($answers, 0, self::USERS_PER_FILE)));
+    }
+
+    private function answerFile(string $key): ?string
+    {
+        $folder = $this->privateFolder();
+        return $folder === null ? null : "$folder/" . substr($key, 0, self::FILE_DIGITS);
+    }
+
+    /** Returns null if another account could read tokens in the folder, or plant admissions. */
+    private function privateFolder(): ?string
+    {
+        $folder = "{$this->stateFile}.d";
+        clearstatcache(true, $folder);
+        if (!is_dir($folder)) {
+            @mkdir($folder, 0700);
+        }
+        $stat = is_dir($folder) && !is_link($folder) ? @stat($folder) : false;
+        $trusted = $stat !== false
+            && $stat['uid'] === (self::account() ?? $stat['uid'])
+            && (($stat['mode'] & 0077) === 0 || PHP_OS_FAMILY === 'Windows');
+        return $trusted ? $folder : null;
     }
 
     /**
@@ -327,11 +496,20 @@ final class Connector
             return;
         }
         $this->state = [$gate, $pausedUntil];
-        // A rename is atomic for readers, and follows no symbolic link.
-        $draft = @tempnam(dirname($this->stateFile), 'preau-');
-        $written = $draft !== false && @file_put_contents($draft, "$gate $pausedUntil");
-        if (!($written && @rename($draft, $this->stateFile))) {
-            ($this->log)("preau: can't write {$this->stateFile}; set the option stateDir");
+        $this->write($this->stateFile, "$gate $pausedUntil");
+    }
+
+    private static function read(string $file): string
+    {
+        return is_file($file) ? (string) @file_get_contents($file) : '';
+    }
+
+    private function write(string $file, string $text): void
+    {
+        // A rename is atomic for readers, and follows no symbolic link. The draft has mode 0600.
+        $draft = @tempnam(dirname($file), 'preau-');
+        if (!($draft !== false && @file_put_contents($draft, $text) && @rename($draft, $file))) {
+            ($this->log)("preau: can't write $file; set the option stateDir");
             if ($draft !== false) {
                 @unlink($draft);
             }
@@ -341,6 +519,11 @@ final class Connector
     private static function account(): ?int
     {
         return function_exists('posix_geteuid') ? posix_geteuid() : null;
+    }
+
+    private static function sessionHash(): string
+    {
+        return hash('sha256', function_exists('session_id') ? (string) session_id() : '');
     }
 
     private static function nowMs(): int
@@ -364,6 +547,26 @@ final class Connector
             ? $server['HTTP_SEC_FETCH_MODE'] === 'navigate'
             : str_contains($server['HTTP_ACCEPT'] ?? '', 'text/html');
         return $navigates && $server['REQUEST_METHOD'] !== 'OPTIONS';
+    }
+
+    /** @param array<string, mixed> $server */
+    private static function isTopPage(array $server): bool
+    {
+        return ($server['REQUEST_METHOD'] ?? '') === 'GET'
+            && ($server['HTTP_SEC_FETCH_DEST'] ?? 'document') === 'document'
+            && self::isPage($server);
+    }
+
+    /** @param array<string, mixed> $server */
+    private static function isSpeculative(array $server): bool
+    {
+        return str_starts_with($server['HTTP_SEC_PURPOSE'] ?? '', 'prefetch')
+            || str_starts_with($server['HTTP_PURPOSE'] ?? '', 'prefetch');
+    }
+
+    private static function withUrl(string $html, string $url): string
+    {
+        return str_replace('{url}', htmlspecialchars($url), $html);
     }
 
     /**
