@@ -57,21 +57,29 @@ pub async fn install() -> Option<PathBuf> {
 }
 
 /// Starts a portal that calls all gates of a site, and waits until it answers.
-pub async fn start(dir: &Path, site: &Site, (name, port): (&str, u16), policy: &str) -> Server {
-    let ca = Some(site.cluster.file("certs/ca.pem")).filter(|ca| ca.exists());
+pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Server {
+    let gates = Vec::from_iter(site.gates().iter().map(|gate| gate.api_port));
+    start_before(dir, &gates, |name| site.cluster.file(name), portal, policy).await
+}
+
+/// Like [`start`], with the ports of the session API. `file` locates the secret and the log.
+pub async fn start_before(
+    dir: &Path,
+    gates: &[u16],
+    file: impl Fn(&str) -> PathBuf,
+    (name, port): (&str, u16),
+    policy: &str,
+) -> Server {
+    let ca = Some(file("certs/ca.pem")).filter(|ca| ca.exists());
     let scheme = if ca.is_some() { "https" } else { "http" };
-    let gates = site.gates().iter();
-    let gates = gates.map(|gate| format!("{scheme}://127.0.0.1:{}", gate.api_port));
-    let log = site.cluster.file(&format!("{name}.log"));
+    let gates = gates.iter().map(|it| format!("{scheme}://127.0.0.1:{it}"));
+    let log = file(&format!("{name}.log"));
     let mut command = Command::new(script("run.sh"));
     command
         .arg(dir)
         .args([name, &port.to_string()])
         .env("PREAU_GATES", Vec::from_iter(gates).join(","))
-        .env(
-            "PREAU_SECRET_FILE",
-            site.cluster.file(&format!("{name}.secret")),
-        )
+        .env("PREAU_SECRET_FILE", file(&format!("{name}.secret")))
         .env("PREAU_WHEN_UNAVAILABLE", policy)
         .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)))
         .stdout(Stdio::null())

@@ -1,18 +1,23 @@
 //! One conformance suite for all connectors: Tomcat, PHP and Node before two gates and a cluster
-//! with TLS, with the shipped lease and limits.
+//! with TLS, with the shipped lease and limits. A scripted gate gives the rarer answers.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use axum::http::{Method, Uri};
+use axum::http::{Method, StatusCode, Uri};
 use bytes::Bytes;
 use futures_util::future::join_all;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::sync::RwLock;
 use tokio::time::sleep;
 
 use crate::browser::Server;
-use crate::connected_portal::{install, settings, start};
-use crate::harness::{eventually, free_port};
+use crate::connected_portal::{PORTAL, SECRET, install, settings, start, start_before};
+use crate::harness::{Cluster, eventually, free_port};
 use crate::site::{Site, secure_cluster};
 use crate::user::{APP, Answer, BROWSER, User};
 
@@ -72,7 +77,7 @@ impl Pupil {
         assert_eq!(page.body, format!("page of {}", self.name), "{page:?}");
     }
 
-    /// Opens a page of a full portal. Scripts get no redirect, and work is never refused.
+    /// Opens a page of a full portal. Scripts and forms get no redirect.
     async fn check_waits(&mut self) {
         let page = self.get(PAGE).await;
         assert_eq!(page.status, 303, "{}: {page:?}", self.name);
@@ -80,7 +85,20 @@ impl Pupil {
         self.wait_path = url.path_and_query().unwrap().to_string();
         let script = self.send(Method::GET, PAGE, APP, Bytes::new()).await;
         assert!(script.status == 429 && !script.header("retry-after").is_empty());
-        self.check_saves().await;
+        let form = self.post(BROWSER).await;
+        assert!(form.status == 503 && form.header("location").is_empty());
+        assert!(text(&form).contains("target=\"_blank\""), "{form:?}");
+        assert_eq!(self.post(APP).await.status, 429);
+    }
+
+    async fn post(&mut self, kind: &[(&str, &str)]) -> Answer {
+        self.send(Method::POST, "/save", kind, "essay".into()).await
+    }
+
+    /// Opens a page with one more header.
+    async fn get_with(&mut self, path: &str, header: (&str, &str)) -> Answer {
+        let headers = [BROWSER, &[header]].concat();
+        self.send(Method::GET, path, &headers, Bytes::new()).await
     }
 
     async fn check_saves(&mut self) {
@@ -132,6 +150,10 @@ impl Pupil {
     }
 }
 
+fn text(answer: &Answer) -> &str {
+    std::str::from_utf8(&answer.body).unwrap()
+}
+
 /// Three portals that refuse users when no gate answers, and three slots.
 struct Region {
     site: Site,
@@ -142,6 +164,10 @@ struct Region {
 
 impl Region {
     async fn start() -> Option<Self> {
+        Self::with_limits("idle_s = 900").await
+    }
+
+    async fn with_limits(session: &str) -> Option<Self> {
         let dir = install().await?;
         let ((cluster, tls), ports) = (secure_cluster().await, KINDS.map(|_| free_port()));
         cluster.new_cert(&["api", "--host=127.0.0.1"]);
@@ -153,8 +179,8 @@ impl Region {
             &https,
             &Vec::from_iter(KINDS.into_iter().zip(urls)),
         );
-        let pool = "[pool.session]\nidle_s = 900";
-        let site = Site::start_with(cluster, pool, &(tls + &api), 3, 2).await;
+        let pool = format!("[pool.session]\n{session}");
+        let site = Site::start_with(cluster, &pool, &(tls + &api), 3, 2).await;
         site.wait_until_met().await;
         let mut region = Self {
             site,
@@ -302,4 +328,306 @@ async fn connectors_outlast_a_killed_gate_and_do_as_told_without_any() {
     for port in region.ports {
         Pupil::log_in(port, "new").await.check_is_in().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts Tomcat, PHP and Node"]
+async fn connectors_keep_a_pupil_at_work_past_her_limit() {
+    let Some(region) = Region::with_limits("idle_s = 8").await else {
+        return;
+    };
+    let (gate, all) = (region.site.gate(0).port, KINDS.iter().zip(region.ports));
+    let mut seated = join_all(all.map(async |(kind, port)| {
+        let mut pupil = Pupil::enter(port, kind, gate).await;
+        assert_eq!(pupil.get("/quiz").await.status, 200);
+        pupil
+    }))
+    .await;
+    let mut waiting = region.queue().await;
+    // Twice the idle limit. A slower machine only makes the pupils think for longer.
+    sleep(Duration::from_secs(16)).await;
+    assert_eq!(waiting[0].reload(gate).await, Err("waiting".into()));
+    for pupil in &mut seated {
+        assert_eq!(pupil.get("/quiz").await.status, 200, "{}", pupil.name);
+        pupil.check_saves().await;
+    }
+    seated[0].get("/logout").await;
+    waiting[0].await_turn(gate).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn touch_reads_null_as_no_users() {
+    let cluster = Cluster::start(&[]).await;
+    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let site = Site::start_with(cluster, "", &api, 1, 1).await;
+    let secret = format!("Bearer portal-{SECRET}");
+    let (mut portal, headers) = (
+        User::new(site.gate(0).api_port),
+        [("authorization", &*secret)],
+    );
+    let (path, body) = ("/preau.v1.SessionService/Touch", r#"{"users": null}"#);
+    let answer = portal.send(Method::POST, path, &headers, body.into()).await;
+    assert_eq!(answer.unwrap().body, r#"{"ending":[]}"#);
+}
+
+/// A gate that gives the answer that the test has set, and records the calls of Acquire.
+#[derive(Default)]
+struct ScriptedGate {
+    answer: Mutex<Value>,
+    /// A field that the gate refuses with a 400.
+    refused: Mutex<&'static str>,
+    calls: Mutex<Vec<Value>>,
+    /// Answers to Acquire wait while the test holds this lock.
+    hold: RwLock<()>,
+}
+
+impl ScriptedGate {
+    /// Needs escaping in HTML.
+    const WAIT_URL: &str = "http://127.0.0.1/wait?a=\"<b>$&";
+
+    async fn serve(self: Arc<Self>, listener: TcpListener) {
+        let router = axum::Router::new().fallback(move |uri: Uri, body: Bytes| {
+            let gate = self.clone();
+            async move {
+                match uri.path().ends_with("/Acquire") {
+                    true => gate.acquire(serde_json::from_slice(&body).unwrap()).await,
+                    false => (StatusCode::OK, "{}".into()),
+                }
+            }
+        });
+        axum::serve(listener, router).await.unwrap();
+    }
+
+    async fn acquire(&self, call: Value) -> (StatusCode, String) {
+        let field = *self.refused.lock().unwrap();
+        if call.get(field).is_some_and(|value| value != "") {
+            let error = json!({ "message": format!("{field}: unknown") });
+            return (StatusCode::BAD_REQUEST, error.to_string());
+        }
+        self.calls.lock().unwrap().push(call);
+        drop(self.hold.read().await);
+        (StatusCode::OK, self.answer.lock().unwrap().to_string())
+    }
+
+    fn admit_for(&self, seconds: u32) {
+        *self.answer.lock().unwrap() =
+            json!({ "admitted": true, "ask_in_s": seconds, "token": "seat", "wait_url": "" });
+    }
+
+    /// A gate of version 0.2.0 omits `may_submit`.
+    fn refuse(&self, may_submit: Option<bool>) {
+        let mut answer =
+            json!({ "admitted": false, "ask_in_s": 1, "token": "", "wait_url": Self::WAIT_URL });
+        if let Some(may_submit) = may_submit {
+            answer["may_submit"] = may_submit.into();
+        }
+        *self.answer.lock().unwrap() = answer;
+    }
+
+    async fn await_call(&self) {
+        let call = || async { self.take_calls().pop().ok_or(String::new()) };
+        eventually("a call of Acquire", call).await;
+    }
+
+    /// Returns `at_work` of the calls since the last look.
+    fn take_calls(&self) -> Vec<Option<bool>> {
+        let calls = std::mem::take(&mut *self.calls.lock().unwrap());
+        Vec::from_iter(calls.iter().map(|call| call["at_work"].as_bool()))
+    }
+}
+
+/// One portal that admits users when its scripted gate doesn't answer.
+struct Scripted {
+    gate: Arc<ScriptedGate>,
+    port: u16,
+    log: PathBuf,
+    server: Server,
+    _files: tempfile::TempDir,
+}
+
+impl Scripted {
+    async fn start(kind: &str) -> Option<Self> {
+        let (dir, files) = (install().await?, tempfile::tempdir().unwrap());
+        let file = |name: &str| files.path().join(name);
+        std::fs::write(file(&format!("{kind}.secret")), SECRET).unwrap();
+        let (gate, port) = (Arc::<ScriptedGate>::default(), free_port());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let gates = [listener.local_addr().unwrap().port()];
+        tokio::spawn(gate.clone().serve(listener));
+        Some(Self {
+            gate,
+            port,
+            log: file(&format!("{kind}.log")),
+            server: start_before(&dir, &gates, file, (kind, port), "admit").await,
+            _files: files,
+        })
+    }
+
+    fn logged(&self, words: &str) -> usize {
+        let log = std::fs::read_to_string(&self.log).unwrap();
+        log.matches(words).count()
+    }
+
+    async fn check_zero_is_no_user(&self) {
+        self.gate.refuse(Some(false));
+        let mut visitor = Pupil::log_in(self.port, "0").await;
+        for _ in 0..45 {
+            assert_eq!(visitor.get(PAGE).await.status, 200);
+        }
+        assert_eq!(self.gate.take_calls(), []);
+        assert_eq!(self.logged("no user in the first 20 requests"), 1);
+    }
+
+    async fn check_session_is_only_read(&self) {
+        self.gate.admit_for(3_600);
+        let mut pupil = Pupil::log_in(self.port, "reader").await;
+        pupil.check_is_in().await;
+        assert_eq!(pupil.get("/session").await.body, "user");
+        assert_eq!(self.gate.take_calls().len(), 1);
+        // The admission doesn't hold for another session.
+        self.gate.refuse(Some(false));
+        let mut at_home = Pupil::log_in(self.port, "reader").await;
+        assert_eq!(at_home.get(PAGE).await.status, 303);
+    }
+
+    async fn check_submissions(&self) {
+        let mut pupil = Pupil::log_in(self.port, "writer").await;
+        self.gate.refuse(Some(false));
+        let form = pupil.post(BROWSER).await;
+        assert!(form.status == 503 && form.header("content-type").starts_with("text/html"));
+        assert!(text(&form).contains("href=\"http://127.0.0.1/wait?a=&"));
+        assert!(!text(&form).contains("<b>") && !text(&form).contains("{url}"));
+        for may_submit in [Some(true), None] {
+            self.gate.refuse(may_submit);
+            pupil.check_saves().await;
+        }
+        // The gate has forgotten a user whom the portal knows to have been in.
+        self.gate.admit_for(0);
+        pupil.check_is_in().await;
+        self.gate.refuse(Some(false));
+        pupil.check_saves().await;
+        assert_eq!(pupil.post(APP).await.status, 429);
+    }
+
+    async fn check_work(&self) {
+        self.gate.admit_for(3_600);
+        self.gate.take_calls();
+        let mut pupil = Pupil::log_in(self.port, "candidate").await;
+        for path in [PAGE, PAGE, "/quiz", "/quiz"] {
+            assert_eq!(pupil.get(path).await.status, 200);
+        }
+        pupil.get_with(PAGE, ("sec-fetch-dest", "iframe")).await;
+        pupil.send(Method::GET, PAGE, APP, Bytes::new()).await;
+        pupil.check_saves().await;
+        assert_eq!(self.gate.take_calls(), [Some(false), Some(true)]);
+        pupil.check_is_in().await;
+        assert_eq!(self.gate.take_calls(), [Some(false)]);
+
+        // Neither an older gate nor an unknown class is an outage.
+        self.gate.refuse(Some(false));
+        let mut teacher = Pupil::log_in(self.port, "prof-1").await;
+        for (field, at_work) in [("at_work", None), ("class", Some(true))] {
+            *self.gate.refused.lock().unwrap() = field;
+            assert_eq!(teacher.get("/quiz").await.status, 303);
+            assert_eq!(self.gate.take_calls(), [at_work]);
+        }
+        *self.gate.refused.lock().unwrap() = "";
+    }
+
+    async fn check_speculation(&self) {
+        self.gate.admit_for(3_600);
+        let mut pupil = Pupil::log_in(self.port, "hoverer").await;
+        let prerender = ("sec-purpose", "prefetch;prerender");
+        for header in [prerender, ("purpose", "prefetch")] {
+            let page = pupil.get_with(PAGE, header).await;
+            assert!(page.status == 503 && page.body.is_empty());
+            assert_eq!(page.header("cache-control"), "no-store");
+        }
+        pupil.check_is_in().await;
+        assert_eq!(pupil.get_with(PAGE, prerender).await.status, 200);
+        assert_eq!(pupil.get_with("/quiz", prerender).await.status, 503);
+        assert_eq!(self.gate.take_calls().len(), 1);
+    }
+
+    /// Stops the portal during a call, for longer than the call's timeout.
+    async fn check_stall_is_no_outage(&self, kind: &str) {
+        self.gate.refuse(Some(false));
+        let mut newcomer = Pupil::log_in(self.port, "new").await;
+        let (pid, hold) = (
+            Pid::from_child(&self.server.0),
+            self.gate.hold.write().await,
+        );
+        let page = tokio::spawn(async move { newcomer.get(PAGE).await.status });
+        self.gate.await_call().await;
+        kill_process(pid, Signal::STOP).unwrap();
+        sleep(Duration::from_millis(5_500)).await;
+        kill_process(pid, Signal::CONT).unwrap();
+        // Node goes on waiting, and the others call again.
+        if kind != "node" {
+            self.gate.await_call().await;
+        }
+        drop(hold);
+        assert_eq!(page.await.unwrap(), 303);
+        self.gate.take_calls();
+    }
+
+    async fn check_logout_during_a_slow_page(&self) {
+        self.gate.admit_for(3_600);
+        let mut pupil = Pupil::log_in(self.port, "leaver").await;
+        let (mut other_tab, hold) = (pupil.clone(), self.gate.hold.write().await);
+        let slow = tokio::spawn(async move { other_tab.get(PAGE).await.status });
+        self.gate.await_call().await;
+        pupil.get("/logout").await;
+        drop(hold);
+        assert_eq!(slow.await.unwrap(), 200);
+        assert_eq!(pupil.get(PAGE).await.body, "page of nobody");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts Tomcat, PHP and Node"]
+async fn connectors_follow_a_scripted_gate_alike() {
+    for kind in KINDS {
+        let Some(portal) = Scripted::start(kind).await else {
+            return;
+        };
+        eprintln!("checking {kind}");
+        portal.check_zero_is_no_user().await;
+        portal.check_session_is_only_read().await;
+        portal.check_submissions().await;
+        portal.check_work().await;
+        portal.check_speculation().await;
+        portal.check_stall_is_no_outage(kind).await;
+        // PHP's own server runs one request at a time.
+        if kind != "php" {
+            portal.check_logout_during_a_slow_page().await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the connectors' packages"]
+async fn busy_node_portal_lets_no_newcomer_in() {
+    let Some(portal) = Scripted::start("node").await else {
+        return;
+    };
+    portal.gate.refuse(Some(false));
+    let mut newcomer = Pupil::log_in(portal.port, "new").await;
+    assert_eq!(newcomer.get("/course?busy=1").await.status, 303);
+    assert_eq!(portal.logged("failed"), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the connectors' packages"]
+async fn php_guard_after_output_leads_to_the_waiting_page() {
+    let Some(portal) = Scripted::start("php").await else {
+        return;
+    };
+    portal.gate.refuse(Some(false));
+    let page = Pupil::log_in(portal.port, "new").await.get("/late").await;
+    for start in ["<a href=\"", "content=\"0; url="] {
+        let link = format!("{start}http://127.0.0.1/wait?a=&quot;");
+        assert!(text(&page).contains(&link), "{page:?}");
+    }
+    assert_eq!(portal.logged("output began at"), 1);
 }

@@ -12,6 +12,12 @@ const TOUCH_BATCH = 1000;
 const PAUSE_MS = 2000;
 /** Gates close an idle connection after about 10 s. Closing it first avoids most stale ones. */
 const IDLE_MS = 5000;
+/** Steps in which a timeout is counted. A TLS call needs fewer turns of the event loop. */
+const TIMEOUT_TICKS = 20;
+/** Most users whose last answer a guard keeps. */
+const MAX_RECENT_USERS = 100_000;
+/** Requests without any user after which a guard suspects its `user` callback. */
+const ANONYMOUS_REQUESTS = 20;
 const UNAVAILABLE_RETRY_S = 5;
 const UNAVAILABLE_TEXT =
   "Le portail est momentanément indisponible. Réessayez dans quelques instants.\n" +
@@ -19,6 +25,19 @@ const UNAVAILABLE_TEXT =
 const WAITING_TEXT =
   "Le portail est complet. Rechargez la page pour voir votre place.\n" +
   "The portal is full. Reload the page to see your place.\n";
+const KEPT_PAGE = `<!doctype html>
+<html lang="fr"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+<title>Le portail est complet</title>
+<h1>Le portail est complet</h1>
+<p>Votre envoi n’est pas encore enregistré. Il est conservé dans cet onglet : gardez-le
+ouvert. <a href="{url}" target="_blank" rel="noopener">Attendez dans un nouvel onglet</a>.
+À votre tour, rechargez cet onglet-ci et confirmez l’envoi.</p>
+<p lang="en">The portal is full. What you sent is not saved yet. It is kept in this tab:
+leave it open. <a href="{url}" target="_blank" rel="noopener">Wait in a new tab</a>.
+At your turn, reload this tab and confirm.</p>`;
+
+/** @type {WeakMap<Client, (line: string) => void>} Lets a guard use its client's log. */
+const logs = new WeakMap();
 
 /**
  * @typedef {string | number} UserId The portal's own id of a user.
@@ -42,8 +61,14 @@ const WAITING_TEXT =
  * @property {string} wait_url
  * @property {string} reason
  * @property {string} token
+ * @property {boolean} [may_submit] Gates of version 0.2.0 omit it.
  *
- * @typedef {{ key: string, token: string, admitted: boolean, untilMs: number }} LastAnswer
+ * @typedef {object} LastAnswer
+ * @property {string} token
+ * @property {boolean} admitted
+ * @property {number} untilMs
+ * @property {unknown} [sessionId]
+ * @property {boolean} [atWork] What the call told the gate.
  */
 
 /** The error of a call that no gate has answered. */
@@ -81,6 +106,7 @@ class Client {
     this.#connectTimeoutMs = milliseconds("connectTimeoutMs", connectTimeoutMs ?? 1000);
     this.#timeoutMs = milliseconds("timeoutMs", timeoutMs ?? 5000);
     this.#log = callback("log", log ?? console.warn);
+    logs.set(this, this.#log);
     const reuse = { keepAlive: true, timeout: IDLE_MS };
     this.#agents = { http: new http.Agent(reuse), https: new https.Agent(reuse) };
     this.#current = randomInt(gates.length);
@@ -89,12 +115,12 @@ class Client {
   /**
    * Lets a user in, or gives them a place in the queue. Rejects with `UnavailableError`.
    * @param {UserId} user
-   * @param {{ userClass?: string, returnPath?: string, token?: string }} [details]
+   * @param {{ userClass?: string, returnPath?: string, token?: string, atWork?: boolean }} [details]
    * @returns {Promise<Answer>}
    */
-  async acquire(user, { userClass = "", returnPath = "/", token = "" } = {}) {
+  async acquire(user, { userClass = "", returnPath = "/", token = "", atWork } = {}) {
     const request = { user: userKey(user), class: userClass, return_path: returnPath, token };
-    return this.#call("Acquire", request, isAnswer);
+    return this.#call("Acquire", { ...request, at_work: atWork }, isAnswer);
   }
 
   /**
@@ -145,13 +171,15 @@ class Client {
       // Only this call probes the gates, so that one page pays the timeouts and not all.
       this.#pausedUntil = performance.now() + count * this.#timeoutMs;
     }
-    let invalid = false;
+    let [invalid, badClass] = [false, false];
     for (let tried = 0; tried < count; tried++) {
       const index = (first + tried) % count;
       const url = `${this.#gates[index]}/preau.v1.SessionService/${method}`;
+      const deadline = new AbortController();
+      const stopCountdown = countdown(this.#timeoutMs, () => deadline.abort());
       let problem;
       try {
-        const { status, text } = await this.#post(url, body, performance.now() + this.#timeoutMs);
+        const { status, text } = await this.#post(url, body, deadline.signal);
         const answer = parseObject(text);
         if (status === 200 && answer && isReadable(answer)) {
           this.#current = index;
@@ -160,14 +188,21 @@ class Client {
         }
         invalid ||= status === 400;
         problem = `HTTP ${status}: ${answer?.message ?? "unreadable answer"}`;
+        badClass ||= problem.startsWith("HTTP 400: class");
       } catch (error) {
         const { message, code } = /** @type {NodeJS.ErrnoException} */ (error);
-        problem = message || String(code);
+        problem = deadline.signal.aborted ? "timed out" : message || String(code);
+      } finally {
+        stopCountdown();
       }
       this.#log(`preau: ${url} failed: ${problem.replace(/\p{Cc}/gu, " ").slice(0, 300)}`);
     }
     // One user's invalid request must not cut off all other users.
     this.#pausedUntil = invalid ? 0 : performance.now() + PAUSE_MS;
+    // Gates of version 0.2.0 don't know this field.
+    if (invalid && !badClass && request.at_work !== undefined) {
+      return this.#call(method, { ...request, at_work: undefined }, isReadable);
+    }
     // An unknown class is no outage, in which the user might pass the queue.
     if (invalid && request.class) return this.#call(method, { ...request, class: "" }, isReadable);
     throw new UnavailableError("no gate answers");
@@ -176,7 +211,7 @@ class Client {
   /**
    * @param {string} url
    * @param {string} body
-   * @param {number} deadline
+   * @param {AbortSignal} deadline
    * @returns {Promise<{ status: number | undefined, text: string }>}
    */
   #post(url, body, deadline, reuse = true) {
@@ -187,15 +222,15 @@ class Client {
         headers: { "Content-Type": "application/json", Authorization: `Bearer ${this.#secret}` },
         agent: reuse && this.#agents[secure ? "https" : "http"],
         ca: this.#ca,
+        signal: deadline,
       });
-      const giveUp = (/** @type {string} */ why) => request.destroy(new Error(why));
-      const whole = setTimeout(giveUp, deadline - performance.now(), "timed out");
-      const connect = setTimeout(giveUp, this.#connectTimeoutMs, "timed out while connecting");
+      const giveUp = () => request.destroy(new Error("timed out while connecting"));
+      const stopCountdown = countdown(this.#connectTimeoutMs, giveUp);
       request.on("socket", (socket) => {
-        if (request.reusedSocket) clearTimeout(connect);
-        else socket.once(secure ? "secureConnect" : "connect", () => clearTimeout(connect));
+        if (request.reusedSocket) stopCountdown();
+        else socket.once(secure ? "secureConnect" : "connect", stopCountdown);
       });
-      request.on("close", () => [whole, connect].forEach(clearTimeout));
+      request.on("close", stopCountdown);
       request.on("error", (/** @type {NodeJS.ErrnoException} */ error) => {
         const stale = request.reusedSocket && ["ECONNRESET", "EPIPE"].includes(error.code ?? "");
         // The other idle connections may be stale too, so the second attempt opens a new one.
@@ -219,9 +254,11 @@ class Client {
  * @property {Client} client
  * @property {"admit" | "refuse"} whenUnavailable What happens to a user when no gate answers.
  * @property {(req: Request) => UserId | null | undefined | Promise<UserId | null | undefined>} user
- *   Returns the user's id. A request without one passes.
+ *   Returns the user's id. Without one (also 0, "0", false or ""), the request passes.
  * @property {(req: Request) => string | undefined | Promise<string | undefined>} [userClass]
- * @property {(req: Request) => object | undefined} [session] Default: `req.session`.
+ * @property {(req: Request) => boolean | Promise<boolean>} [atWork]
+ *   Returns whether the request is part of work, such as a quiz.
+ * @property {(req: Request) => object | undefined} [session] Only read. Default: `req.session`.
  */
 
 /**
@@ -230,16 +267,40 @@ class Client {
  * @param {GuardOptions<Request>} options
  */
 function guard(options) {
-  const { client, whenUnavailable, user, userClass, session, ...unknown } = options;
-  refuseUnknown(unknown, "client, whenUnavailable, user, userClass or session");
+  const { client, whenUnavailable, user, userClass, atWork, session, ...unknown } = options;
+  refuseUnknown(unknown, "client, whenUnavailable, user, userClass, atWork or session");
   if (!(client instanceof Client)) throw badOption("client", client, "pass a `new Client(…)`");
   if (whenUnavailable !== "admit" && whenUnavailable !== "refuse") {
     throw badOption("whenUnavailable", whenUnavailable, 'choose "admit" or "refuse"');
   }
   const userOf = callback("user", user);
   const classOf = callback("userClass", userClass ?? (() => ""));
-  /** @type {(req: Request) => { preau?: LastAnswer } | undefined} */
+  const workOf = atWork === undefined ? undefined : callback("atWork", atWork);
+  /** @type {(req: Request) => { id?: unknown, preau?: LastAnswer & { key: string } } | void} */
   const sessionOf = callback("session", session ?? ((/** @type {any} */ req) => req.session));
+  /**
+   * Last answers by user key, the oldest first. They stay out of the session: express-session
+   * saves a changed one when a slow page ends, even if a logout has destroyed it meanwhile.
+   * @type {Map<string, LastAnswer>}
+   */
+  const answers = new Map();
+  let anonymous = 0;
+
+  /** @type {(key: string, last: LastAnswer) => void} */
+  function remember(key, last) {
+    answers.delete(key);
+    answers.set(key, last);
+    if (answers.size > MAX_RECENT_USERS) answers.delete(answers.keys().next().value ?? "");
+  }
+
+  /** @type {(key: string, store: ReturnType<typeof sessionOf>) => LastAnswer | undefined} */
+  function recall(key, store) {
+    const last = answers.get(key);
+    // Version 0.2.0 kept the last answer in the session.
+    if (!last) return store && store.preau?.key === key ? store.preau : undefined;
+    // A user with another session may have logged out on another server.
+    return last.sessionId === store?.id ? last : { ...last, admitted: false };
+  }
 
   /**
    * Returns whether the request passes. If it doesn't, the response has been sent.
@@ -248,44 +309,61 @@ function guard(options) {
    */
   async function passes(req, res) {
     const id = await userOf(req);
-    if (id === undefined || id === null || id === "") return true;
+    if (!id || id === "0") {
+      if (++anonymous === ANONYMOUS_REQUESTS) {
+        const cure = "check the callback `user`";
+        logs.get(client)?.(`preau: no user in the first ${anonymous} requests; ${cure}`);
+      }
+      return true;
+    }
+    anonymous = Infinity;
+    const works = workOf && Boolean(await workOf(req));
     const [key, store] = [userKey(id), sessionOf(req)];
-    const last = store?.preau?.key === key ? store.preau : undefined;
+    const last = recall(key, store);
     // Only an admission is reused: a user who comes back from the waiting page may be in by now.
-    if (last?.admitted && Date.now() < last.untilMs) return true;
+    const isIn = last?.admitted && Date.now() < last.untilMs;
+    if (isSpeculative(req)) return (isIn && !works) || turnAway(res, 503, {}, "");
+    // A quiz loads images and frames from other paths. Only another page ends the work.
+    const atWork = works || isTopPage(req) ? works : undefined;
+    if (isIn && (atWork === undefined || atWork === last.atWork)) return true;
 
     const submission = !["GET", "HEAD", "OPTIONS"].includes(req.method ?? "");
-    const returnPath = req.originalUrl ?? req.url;
-    const details = { userClass: (await classOf(req)) ?? "", returnPath, token: last?.token };
+    // The waiting page leads back with a GET, which a form's address may not take.
+    const returnPath = submission ? "/" : (req.originalUrl ?? req.url);
+    const userClass = (await classOf(req)) ?? "";
     let answer;
     try {
-      answer = await client.acquire(id, details);
+      answer = await client.acquire(id, { userClass, returnPath, token: last?.token, atWork });
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error;
       if (submission || last?.admitted || whenUnavailable === "admit") return true;
       return turnAway(res, 503, { "Retry-After": UNAVAILABLE_RETRY_S }, UNAVAILABLE_TEXT);
     }
-    const { admitted, token, ask_in_s, wait_url } = answer;
-    if (store) store.preau = { key, token, admitted, untilMs: Date.now() + ask_in_s * 1000 };
-    if (admitted || submission) return true;
-    return wait_url && isPage(req)
-      ? turnAway(res, 303, { Location: wait_url }, "")
-      : turnAway(res, 429, { "Retry-After": Math.max(1, ask_in_s) }, WAITING_TEXT);
+    const { admitted, token, ask_in_s, wait_url, may_submit } = answer;
+    const untilMs = Date.now() + ask_in_s * 1000;
+    remember(key, { token, admitted, untilMs, sessionId: store?.id, atWork });
+    if (admitted || (submission && (last?.admitted || may_submit !== false))) return true;
+    const retry = { "Retry-After": Math.max(1, ask_in_s) };
+    if (!wait_url || !isPage(req)) return turnAway(res, 429, retry, WAITING_TEXT);
+    if (!submission) return turnAway(res, 303, { Location: wait_url }, "");
+    // After a redirect, the browser would forget the form.
+    const url = wait_url.replace(/[&"'<>]/g, (sign) => `&#${sign.charCodeAt(0)};`);
+    const page = KEPT_PAGE.replaceAll("{url}", () => url);
+    return turnAway(res, 503, { ...retry, "Content-Type": "text/html; charset=utf-8" }, page);
   }
 
   /** @type {(req: Request, res: http.ServerResponse, next: (error?: unknown) => void) => void} */
   const middleware = (req, res, next) => void passes(req, res).then((ok) => ok && next(), next);
   return Object.assign(middleware, {
     /**
-     * Forgets the session's last answer and releases the user. Never rejects.
+     * Forgets the user's last answer and releases them. Never rejects.
      * @param {Request} req
      * @param {UserId | null | undefined} id
      */
     async logout(req, id) {
-      try {
-        delete sessionOf(req)?.preau;
-      } catch {
-        // The portal may have destroyed its session already. The slot must still be freed.
+      // An empty answer also hides one that version 0.2.0 has left in the session.
+      if (id && ["string", "number"].includes(typeof id)) {
+        remember(userKey(id), { token: "", admitted: false, untilMs: 0 });
       }
       return client.release(id);
     },
@@ -298,6 +376,30 @@ function isPage({ method, headers }) {
   const mode = headers["sec-fetch-mode"];
   const navigates = mode ? mode === "navigate" : headers.accept?.includes("text/html");
   return method !== "OPTIONS" && navigates;
+}
+
+/** @param {http.IncomingMessage} req */
+function isTopPage(req) {
+  const destination = req.headers["sec-fetch-dest"] ?? "document";
+  return req.method === "GET" && destination === "document" && isPage(req);
+}
+
+/** @param {http.IncomingMessage} req */
+function isSpeculative({ headers }) {
+  return [headers["sec-purpose"], headers.purpose].some((it) => String(it).startsWith("prefetch"));
+}
+
+/**
+ * Calls `expire` after `ms`, and returns a function that cancels this.
+ *
+ * After a stall, Node runs timers before it reads sockets, so one `setTimeout` would take a busy
+ * portal for a dead gate. Here a stall counts as one tick.
+ * @type {(ms: number, expire: () => void) => () => void}
+ */
+function countdown(ms, expire) {
+  let ticks = TIMEOUT_TICKS;
+  const timer = setInterval(() => --ticks === 0 && expire(), Math.ceil(ms / TIMEOUT_TICKS));
+  return () => clearInterval(timer);
 }
 
 /**

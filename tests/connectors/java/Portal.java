@@ -13,6 +13,7 @@ import jakarta.servlet.http.HttpServletResponse;
 import jakarta.servlet.http.HttpSession;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -61,6 +62,11 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       protected String userClass(HttpServletRequest request) {
         return loggedInUser(request).startsWith("prof-") ? "teachers" : null;
       }
+
+      @Override
+      protected Boolean atWork(HttpServletRequest request) {
+        return request.getServletPath().equals("/quiz");
+      }
     };
     FilterRegistration.Dynamic filter = context.addFilter("preau", guard);
     filter.setAsyncSupported(true);
@@ -92,6 +98,9 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       case "/logout":
         request.getSession().invalidate();
         break;
+      case "/session":
+        out.print(String.join(",", Collections.list(request.getSession().getAttributeNames())));
+        break;
       case "/touch":
         touch(request.getParameterValues("user"), response);
         break;
@@ -107,6 +116,7 @@ public final class Portal extends HttpServlet implements ServletContextListener 
         break;
       case "/":
       case "/course":
+      case "/quiz":
         out.print("page of " + Objects.toString(loggedInUser(request), "nobody"));
         break;
       default:

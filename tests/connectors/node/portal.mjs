@@ -12,6 +12,13 @@ app.use(
   session({ name: `node${port}`, secret: randomUUID(), resave: false, saveUninitialized: false }),
 );
 
+// Lets a test see a busy portal: the event loop stalls once the guard has begun its call.
+app.use((req, res, next) => {
+  const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200);
+  if (req.query.busy) setImmediate(stall);
+  next();
+});
+
 // ANCHOR: connect
 import { Client, guard } from "preau-connector";
 
@@ -25,6 +32,7 @@ const preau = guard({
   whenUnavailable: process.env.PREAU_WHEN_UNAVAILABLE,
   user: (req) => (EXEMPT.includes(req.path) ? undefined : req.session.user),
   userClass: (req) => (req.session.user.startsWith("prof-") ? "teachers" : undefined),
+  atWork: (req) => req.path === "/quiz",
 });
 app.use(preau);
 
@@ -43,8 +51,11 @@ app.get("/login", (req, res) => {
     res.end();
   });
 });
-app.get(["/", "/course"], (req, res) => {
+app.get(["/", "/course", "/quiz"], (req, res) => {
   res.type("text").send(`page of ${req.session.user ?? "nobody"}`);
+});
+app.get("/session", (req, res) => {
+  res.send(Object.keys(req.session).filter((name) => name !== "cookie").join());
 });
 app.all("/save", async (req, res) => res.type("text").send(await buffer(req)));
 app.get("/touch", async (req, res) => {

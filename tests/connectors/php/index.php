@@ -11,6 +11,12 @@ if ($path === '/login' || isset($_COOKIE[session_name()])) {
     session_start();
 }
 
+// Lets a test see a guard that comes after the output.
+if ($path === '/late') {
+    echo '<h1>Portal</h1>';
+    flush();
+}
+
 // ANCHOR: connect
 require __DIR__ . '/vendor/autoload.php';
 
@@ -24,6 +30,7 @@ $user = $_SESSION['user'] ?? null;
 $preau->guard(
     user: fn () => in_array($path, EXEMPT, true) ? null : $user,
     userClass: fn () => str_starts_with($user, 'prof-') ? 'teachers' : null,
+    atWork: fn () => $path === '/quiz',
 );
 
 if ($path === '/logout' && $user !== null) {
@@ -43,7 +50,11 @@ switch ($path) {
         break;
     case '/':
     case '/course':
+    case '/quiz':
         echo 'page of ', $user ?? 'nobody';
+        break;
+    case '/session':
+        echo implode(',', array_keys($_SESSION));
         break;
     case '/save':
         readfile('php://input');

@@ -41,12 +41,26 @@ public final class Client {
   /** Lets a user in, or gives them a place in the queue. All but the user may be null. */
   public CompletableFuture<Answer> acquire(
       String user, String userClass, String returnPath, String token) {
+    return decide(user, userClass, returnPath, token, null).thenApply(Decision::answer);
+  }
+
+  /**
+   * Like {@link #acquire}, for a portal that takes submissions or marks work.
+   *
+   * @param atWork true during work such as a quiz, false on another page, or null for no change
+   */
+  public CompletableFuture<Decision> decide(
+      String user, String userClass, String returnPath, String token, Boolean atWork) {
     var request = new JsonObject();
     request.addProperty("user", userKey(user));
     request.addProperty("class", Objects.toString(userClass, ""));
     request.addProperty("return_path", Objects.toString(returnPath, "/"));
     request.addProperty("token", Objects.toString(token, ""));
-    return gates.call("Acquire", request, Client::readAnswer);
+    if (atWork != null) {
+      request.addProperty("at_work", atWork);
+    }
+    return gates.call("Acquire", request, json ->
+        new Decision(readAnswer(json), !new JsonPrimitive(false).equals(json.get("may_submit"))));
   }
 
   /**

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.net.ConnectException;
 import java.net.URI;
 import java.net.http.HttpClient;
+import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpTimeoutException;
@@ -14,6 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import javax.net.ssl.SSLHandshakeException;
 
@@ -22,10 +24,13 @@ final class Gates {
   private static final System.Logger LOG = System.getLogger("preau");
   /** How long calls fail at once after no gate has answered. */
   private static final long PAUSE_NS = TimeUnit.SECONDS.toNanos(2);
+  /** A timeout that fires this much too late shows that the JVM was stalled. */
+  private static final long STALL_NS = TimeUnit.MILLISECONDS.toNanos(250);
 
   private final List<String> addresses;
   private final String authorization;
   private final long timeoutNs;
+  private final long connectTimeoutNs;
   private final HttpClient http;
   private volatile int current;
   private boolean paused;
@@ -35,6 +40,7 @@ final class Gates {
     addresses = options.gates;
     authorization = "Bearer " + options.secret;
     timeoutNs = options.timeout.toNanos();
+    connectTimeoutNs = options.connectTimeout.toNanos();
     current = ThreadLocalRandom.current().nextInt(addresses.size());
     HttpClient.Builder builder = HttpClient.newBuilder()
         .version(HttpClient.Version.HTTP_1_1)
@@ -87,6 +93,13 @@ final class Gates {
         && !(error instanceof SSLHandshakeException);
   }
 
+  /** After a long garbage collection, a timeout says nothing about the gate. */
+  private boolean wasStalled(Throwable error, long startNs) {
+    long onTimeNs = System.nanoTime() - startNs - STALL_NS;
+    return error instanceof TimeoutException && onTimeNs > timeoutNs
+        || error instanceof HttpConnectTimeoutException && onTimeNs > connectTimeoutNs;
+  }
+
   private static Throwable cause(Throwable error) {
     return error instanceof CompletionException ? error.getCause() : error;
   }
@@ -99,6 +112,7 @@ final class Gates {
     private final int first = current;
     private int tried;
     private boolean invalid;
+    private boolean badClass;
 
     Call(String method, JsonObject body, Function<JsonObject, T> read) {
       this.method = method;
@@ -110,6 +124,10 @@ final class Gates {
       if (tried == addresses.size()) {
         // One user's invalid request must not cut off all other users.
         setPaused(!invalid);
+        // Gates of version 0.2.0 don't know this field.
+        if (invalid && !badClass && body.remove("at_work") != null) {
+          return call(method, body, read);
+        }
         // An unknown class is no outage, in which the user might pass the queue.
         if (invalid && body.remove("class") != null) {
           return call(method, body, read);
@@ -123,10 +141,14 @@ final class Gates {
           .header("Authorization", authorization)
           .POST(HttpRequest.BodyPublishers.ofString(body.toString()))
           .build();
-      long deadlineNs = System.nanoTime() + timeoutNs;
+      long startNs = System.nanoTime();
+      long deadlineNs = startNs + timeoutNs;
       return send(request, deadlineNs)
           .exceptionallyCompose(error -> mayBeStale(cause(error))
               ? send(request, deadlineNs)
+              : CompletableFuture.failedFuture(error))
+          .exceptionallyCompose(error -> wasStalled(cause(error), startNs)
+              ? send(request, System.nanoTime() + timeoutNs)
               : CompletableFuture.failedFuture(error))
           .handle((response, error) -> error == null
               ? accept(index, response)
@@ -147,6 +169,7 @@ final class Gates {
           return CompletableFuture.completedFuture(answer);
         }
         problem = json.get("message").getAsString();
+        badClass |= status == 400 && problem.startsWith("class");
       } catch (RuntimeException e) {
         // Gson's message can quote the answer, with the user's token.
         problem = "unreadable answer";

@@ -14,13 +14,19 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicLong;
 
 /** Servlet filter that sends waiting users to their page. Map it after the portal's login. */
 public class PreauFilter extends HttpFilter {
   private static final long serialVersionUID = 1L;
   private static final String FILTER = "preau.filter";
-  private static final String LAST_ANSWER = "preau";
-  private static final int MAX_RECENT_USERS = 100_000;
+  /** Session attribute in which version 0.2.0 kept the last answer. */
+  private static final String OLD_ANSWER = "preau";
+  /** Stands for no answer. After a logout, it also hides the old attribute. */
+  private static final LastAnswer NO_ANSWER = new LastAnswer("", "", false, 0, null);
+  private static final int MAX_RECENT = 100_000;
+  /** Requests without any user after which the filter logs a warning. */
+  private static final int ANONYMOUS_REQUESTS = 20;
   private static final Set<String> READS = Set.of("GET", "HEAD", "OPTIONS");
   private static final String UNAVAILABLE_RETRY_S = "5";
   private static final String UNAVAILABLE_TEXT =
@@ -29,12 +35,29 @@ public class PreauFilter extends HttpFilter {
   private static final String WAITING_TEXT =
       "Le portail est complet. Rechargez la page pour voir votre place.\n"
           + "The portal is full. Reload the page to see your place.\n";
+  private static final String KEPT_PAGE = """
+      <!doctype html>
+      <html lang="fr"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+      <title>Le portail est complet</title>
+      <h1>Le portail est complet</h1>
+      <p>Votre envoi n’est pas encore enregistré. Il est conservé dans cet onglet : gardez-le
+      ouvert. <a href="{url}" target="_blank" rel="noopener">Attendez dans un nouvel onglet</a>.
+      À votre tour, rechargez cet onglet-ci et confirmez l’envoi.</p>
+      <p lang="en">The portal is full. What you sent is not saved yet. It is kept in this tab:
+      leave it open. <a href="{url}" target="_blank" rel="noopener">Wait in a new tab</a>.
+      At your turn, reload this tab and confirm.</p>
+      """;
 
   private final transient Client client;
   private final boolean admitWhenUnavailable;
   /** The session that each user used last, by creation time: unlike the id, it never changes. */
   private final transient Map<String, Long> lastSessions =
-      Collections.synchronizedMap(new RecentUsers());
+      Collections.synchronizedMap(new Recent<>());
+  /** Last answers by session id. A write to a shared session store could undo a logout. */
+  private final transient Map<String, LastAnswer> answers =
+      Collections.synchronizedMap(new Recent<>());
+  private final AtomicLong anonymous = new AtomicLong();
+  private volatile boolean hasSeenUser;
 
   /**
    * Creates the filter.
@@ -53,7 +76,7 @@ public class PreauFilter extends HttpFilter {
   }
 
   /**
-   * Returns the user's id, or null to let the request pass.
+   * Returns the user's id, or null to let the request pass. So do "" and "0".
    *
    * <p>Don't call {@code getParameter} here: it consumes a form's body.
    */
@@ -63,6 +86,14 @@ public class PreauFilter extends HttpFilter {
 
   /** Returns the name of the user's class, or null for the gate's default. */
   protected String userClass(HttpServletRequest request) {
+    return null;
+  }
+
+  /**
+   * Returns whether the request is part of work, such as a quiz, during which the session's limits
+   * wait. The default, null, is for a portal that marks no work.
+   */
+  protected Boolean atWork(HttpServletRequest request) {
     return null;
   }
 
@@ -85,14 +116,24 @@ public class PreauFilter extends HttpFilter {
 
   static void end(HttpSession session, boolean expired) {
     try {
-      Object filter = session.getServletContext().getAttribute(FILTER);
-      Object last = session.getAttribute(LAST_ANSWER);
-      if (filter instanceof PreauFilter && last instanceof LastAnswer) {
-        ((PreauFilter) filter).release(((LastAnswer) last).key(), session, expired);
-        session.removeAttribute(LAST_ANSWER);
+      if (session.getServletContext().getAttribute(FILTER) instanceof PreauFilter filter) {
+        LastAnswer last = filter.lastAnswer(session);
+        if (last != NO_ANSWER) {
+          filter.answers.put(session.getId(), NO_ANSWER);
+          filter.release(last.key(), session, expired);
+        }
       }
     } catch (IllegalStateException e) {
       // The session is invalid already, so the listener has released its user.
+    }
+  }
+
+  static void move(String oldId, HttpSession session) {
+    if (session.getServletContext().getAttribute(FILTER) instanceof PreauFilter filter) {
+      LastAnswer last = filter.answers.remove(oldId);
+      if (last != null) {
+        filter.answers.put(session.getId(), last);
+      }
     }
   }
 
@@ -121,7 +162,14 @@ public class PreauFilter extends HttpFilter {
       HttpServletRequest request, HttpServletResponse response, FilterChain chain)
       throws IOException, ServletException {
     String id = user(request);
-    if (id == null || id.isEmpty() || passes(id, request, response)) {
+    boolean hasUser = id != null && !id.isEmpty() && !id.equals("0");
+    if (hasUser) {
+      hasSeenUser = true;
+    } else if (!hasSeenUser && anonymous.incrementAndGet() == ANONYMOUS_REQUESTS) {
+      System.getLogger("preau").log(System.Logger.Level.WARNING,
+          "preau: no user in the first " + ANONYMOUS_REQUESTS + " requests; check `user`");
+    }
+    if (!hasUser || passes(id, request, response)) {
       chain.doFilter(request, response);
     }
   }
@@ -133,15 +181,25 @@ public class PreauFilter extends HttpFilter {
     HttpSession session = request.getSession(false);
     LastAnswer last = recall(session, key);
     // Only an admission is reused: a user who comes back from the waiting page may be in by now.
-    if (last.admitted() && System.currentTimeMillis() < last.untilMs()) {
+    boolean isIn = last.admitted() && System.currentTimeMillis() < last.untilMs();
+    Boolean marked = atWork(request);
+    boolean works = Boolean.TRUE.equals(marked);
+    if (isSpeculative(request)) {
+      return isIn && !works || turnAway(response, 503, "");
+    }
+    // A quiz loads images and frames from other paths. Only another page ends the work.
+    Boolean atWork = works || isTopPage(request) ? marked : null;
+    if (isIn && (atWork == null || atWork.equals(last.atWork()))) {
       return true;
     }
     boolean submission = !READS.contains(request.getMethod());
     String query = request.getQueryString();
-    String returnPath = request.getRequestURI() + (query == null ? "" : "?" + query);
-    Answer answer;
+    // The waiting page leads back with a GET, which a form's address may not take.
+    String returnPath =
+        submission ? "/" : request.getRequestURI() + (query == null ? "" : "?" + query);
+    Decision decision;
     try {
-      answer = client.acquire(id, userClass(request), returnPath, last.token()).join();
+      decision = client.decide(id, userClass(request), returnPath, last.token(), atWork).join();
     } catch (CompletionException e) {
       if (submission || last.admitted() || admitWhenUnavailable) {
         return true;
@@ -149,42 +207,66 @@ public class PreauFilter extends HttpFilter {
       response.setHeader("Retry-After", UNAVAILABLE_RETRY_S);
       return turnAway(response, 503, UNAVAILABLE_TEXT);
     }
-    long untilMs = System.currentTimeMillis() + answer.askInS() * 1000;
-    remember(session, new LastAnswer(key, answer.token(), answer.admitted(), untilMs));
-    if (answer.admitted() || submission) {
-      return true;
+    Answer answer = decision.answer();
+    if (session != null) {
+      long untilMs = System.currentTimeMillis() + answer.askInS() * 1000;
+      answers.put(
+          session.getId(), new LastAnswer(key, answer.token(), answer.admitted(), untilMs, atWork));
     }
-    if (!answer.waitUrl().isEmpty() && isPage(request)) {
+    return answer.admitted()
+        || submission && (last.admitted() || decision.maySubmit())
+        || sendToWait(answer, submission, request, response);
+  }
+
+  private static boolean sendToWait(
+      Answer answer, boolean submission, HttpServletRequest request, HttpServletResponse response)
+      throws IOException {
+    boolean isPage = !answer.waitUrl().isEmpty() && isPage(request);
+    if (isPage && !submission) {
       response.setHeader("Location", answer.waitUrl());
       return turnAway(response, 303, "");
     }
     response.setHeader("Retry-After", Long.toString(Math.max(1, answer.askInS())));
-    return turnAway(response, 429, WAITING_TEXT);
+    if (!isPage) {
+      return turnAway(response, 429, WAITING_TEXT);
+    }
+    // After a redirect, the browser would forget the form.
+    String url = answer.waitUrl().replace("&", "&amp;").replace("\"", "&quot;")
+        .replace("<", "&lt;").replace(">", "&gt;");
+    return turnAway(response, 503, "text/html", KEPT_PAGE.replace("{url}", url));
   }
 
   private LastAnswer recall(HttpSession session, String key) {
     try {
       if (session != null) {
         lastSessions.put(key, session.getCreationTime());
-        Object last = session.getAttribute(LAST_ANSWER);
-        if (last instanceof LastAnswer && ((LastAnswer) last).key().equals(key)) {
-          return (LastAnswer) last;
+        LastAnswer last = lastAnswer(session);
+        if (last.key().equals(key)) {
+          return last;
         }
       }
     } catch (IllegalStateException e) {
       // Another request has just ended the session. That must not fail a submission.
     }
-    return new LastAnswer(key, "", false, 0);
+    return NO_ANSWER;
   }
 
-  private static void remember(HttpSession session, LastAnswer last) {
-    try {
-      if (session != null) {
-        session.setAttribute(LAST_ANSWER, last);
-      }
-    } catch (IllegalStateException e) {
-      // The session ended during the call. The gate frees the slot when it is idle.
+  private LastAnswer lastAnswer(HttpSession session) {
+    LastAnswer last = answers.get(session.getId());
+    if (last != null) {
+      return last;
     }
+    return session.getAttribute(OLD_ANSWER) instanceof LastAnswer old ? old : NO_ANSWER;
+  }
+
+  private static boolean isSpeculative(HttpServletRequest request) {
+    return Objects.toString(request.getHeader("Sec-Purpose"), "").startsWith("prefetch")
+        || Objects.toString(request.getHeader("Purpose"), "").startsWith("prefetch");
+  }
+
+  private static boolean isTopPage(HttpServletRequest request) {
+    String destination = Objects.toString(request.getHeader("Sec-Fetch-Dest"), "document");
+    return request.getMethod().equals("GET") && destination.equals("document") && isPage(request);
   }
 
   private static boolean isPage(HttpServletRequest request) {
@@ -198,24 +280,29 @@ public class PreauFilter extends HttpFilter {
 
   private static boolean turnAway(HttpServletResponse response, int status, String text)
       throws IOException {
+    return turnAway(response, status, "text/plain", text);
+  }
+
+  private static boolean turnAway(
+      HttpServletResponse response, int status, String type, String text) throws IOException {
     response.setStatus(status);
     response.setHeader("Cache-Control", "no-store");
-    response.setContentType("text/plain; charset=utf-8");
+    response.setContentType(type + "; charset=utf-8");
     response.getOutputStream().write(text.getBytes(StandardCharsets.UTF_8));
     return false;
   }
 
   /** LRU map. With a shared session store, this server never hears of most sessions' end. */
-  private static final class RecentUsers extends LinkedHashMap<String, Long> {
+  private static final class Recent<V> extends LinkedHashMap<String, V> {
     private static final long serialVersionUID = 1L;
 
-    RecentUsers() {
+    Recent() {
       super(16, 0.75f, true);
     }
 
     @Override
-    protected boolean removeEldestEntry(Map.Entry<String, Long> eldest) {
-      return size() > MAX_RECENT_USERS;
+    protected boolean removeEldestEntry(Map.Entry<String, V> eldest) {
+      return size() > MAX_RECENT;
     }
   }
 }
