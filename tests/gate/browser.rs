@@ -27,7 +27,9 @@ async fn users_wait_enter_return_and_see_the_end_of_their_session() {
     let Some(scripts) = browser_scripts().await else {
         return;
     };
-    let site = Site::start(2, 1).await;
+    let mut site = Site::start(2, 1).await;
+    site.restart_with(0, |config| format!("grace_s = 5\n{config}"))
+        .await;
     site.cluster.run(&[
         "pool",
         "set",

@@ -67,7 +67,7 @@ async fn chat_tab_holds_no_slot_and_the_next_requests_share_one_new_session() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn late_autosave_gets_the_next_free_slot_but_no_session() {
-    let site = Site::with_defaults(1, "max_s = 4\nmin_s = 1\nwarning_s = 1", "").await;
+    let site = Site::with_defaults(1, "max_s = 4\nmin_s = 1\nwarning_s = 1", "grace_s = 0").await;
     let port = site.gate(0).port;
     let [mut pupil, mut next, mut last] = [(); 3].map(|()| User::new(port));
     pupil.get_in().await;
@@ -77,6 +77,9 @@ async fn late_autosave_gets_the_next_free_slot_but_no_session() {
         .run(&["pool", "set", POOL, "--session-max-s", "900"]);
     next.get_in().await;
     last.queue().await;
+    // As `session.js` does when its user goes on typing.
+    pupil.get("/preau/turn?join=1", APP).await.unwrap();
+    assert_eq!(pupil.state().await, "waiting");
 
     let autosave = Kind::parse("autosave | empty | POST /save | 500");
     let save = || autosave.send(port, "pupil", pupil.token.as_deref());

@@ -242,6 +242,12 @@ impl FrontEnd {
         self.queue.lock().gate.phase(clock::now(), id)
     }
 
+    /// Whether users wait at any front-end of the region, as the cluster last said.
+    #[doc(hidden)]
+    pub fn others_wait(&self) -> bool {
+        self.queue.lock().gate.queue.others_wait()
+    }
+
     /// Ends an own session whose limit only waits for the next page. Returns whether it was one.
     #[doc(hidden)]
     pub fn end_overtime(&self, id: u64) -> bool {

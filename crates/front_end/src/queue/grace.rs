@@ -142,6 +142,12 @@ impl Queue {
         self.limits.grace = grace;
     }
 
+    /// Whether users wait at any front-end of the region, as the cluster last said.
+    #[doc(hidden)]
+    pub fn others_wait(&self) -> bool {
+        self.limits.others_wait
+    }
+
     /// Returns the last second for which a session's token must be valid; `None` without a limit.
     #[doc(hidden)]
     pub fn token_end_s(&self, session: &Session) -> Option<u32> {

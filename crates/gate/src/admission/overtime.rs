@@ -25,7 +25,10 @@ impl Admission {
         let Some((front_end, id)) = seated.filter(|_| wanted.step == Some(Step::Page)) else {
             return found;
         };
-        let has_room = || front_end.may_have_room(&self.arrival_class(front_end, user));
+        let has_room = || {
+            let class = self.arrival_class(front_end, user);
+            !front_end.others_wait() && front_end.may_have_room(&class)
+        };
         match front_end.take_step(id, Step::Page) {
             Some(Phase::Open | Phase::NearLimit | Phase::LoggingOut) | None => found,
             Some(_) if self.answers_form(id) => found,

@@ -2,6 +2,7 @@
 
 mod admission;
 mod claims;
+mod grace;
 mod loans;
 mod modes;
 mod renewal;
@@ -20,6 +21,12 @@ impl Queue {
         let slots = count(|it| matches!(it.state, State::Seated | State::Called | State::Admitted));
         assert_eq!(self.slots.seats.usage().in_use, slots + self.readers.held());
         assert_eq!(self.loans.count, count(|user| user.is_loan));
+        assert!(
+            self.limits
+                .holds
+                .keys()
+                .all(|&id| self.users.find(id).is_some())
+        );
         assert_eq!(self.limits.shortened, count(|user| user.shortened));
     }
 }

@@ -8,6 +8,7 @@ mod cluster;
 mod fences;
 mod random;
 mod stories;
+mod work;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use super::FrontEnd;
 use crate::fake_network::{Host, Names, Network};
 use crate::gates::{Gate, Shown};
 use crate::lease::Keeper;
-use crate::queue::{self, Arrival, Queue, UserState};
+use crate::queue::{self, Arrival, Grace, Queue, UserState};
 use crate::tokens::{SeatTerm, Token};
 use cluster::Cluster;
 
@@ -66,6 +67,8 @@ impl Gates {
             poll_timeout_s: Some(30),
         };
         let mut gate = Gate::new(Queue::new(settings, fastrand::u64(..)));
+        let (page_s, work_s) = (10, 40);
+        gate.queue.set_grace(Grace { page_s, work_s });
         gate.become_gate(format!("http://gate-{at}"));
         if self.fenced[at % self.fenced.len()] {
             gate.use_fence();

@@ -3,7 +3,7 @@
 use quota::{Rules, SessionRules};
 
 use super::Gates;
-use crate::queue::BACK_WITHIN_S;
+use crate::queue::{BACK_WITHIN_S, Step};
 
 const CAPACITY: u64 = 9;
 /// Short, so that leases expire within a run.
@@ -82,6 +82,11 @@ fn use_portal(region: &mut Gates) {
         match (fastrand::u32(..40), fastrand::choice(oldest..users)) {
             (0, _) | (_, None) => region.arrive(at),
             (1 | 2, Some(user)) if region.is_in(at, user) => region.leave(at, user),
+            (nth @ 3..=5, Some(user)) if region.is_in(at, user) => {
+                let step = [Step::Page, Step::Work, Step::Logout][nth as usize - 3];
+                let (now, id) = (region.net.clock(at), region.id(user));
+                region.net.hosts[at].gate.take_step(now, id, step);
+            }
             (_, Some(user)) => drop(region.request(at, user)),
         }
         if region.tokens.len() < 2 * CAPACITY as usize {

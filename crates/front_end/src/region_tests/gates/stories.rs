@@ -51,7 +51,7 @@ impl Gates {
     }
 
     /// Returns the gate on whose slot a user is.
-    fn gate_of(&self, user: usize) -> usize {
+    pub fn gate_of(&self, user: usize) -> usize {
         let has_user = |&at: &usize| self.net.hosts[at].gate.queue.is_seated(self.id(user));
         self.serving().into_iter().find(has_user).unwrap()
     }
