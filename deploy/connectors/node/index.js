@@ -115,7 +115,8 @@ class Client {
   /**
    * Lets a user in, or gives them a place in the queue. Rejects with `UnavailableError`.
    * @param {UserId} user
-   * @param {{ userClass?: string, returnPath?: string, token?: string, atWork?: boolean }} [details]
+   * @param {{ userClass?: string, returnPath?: string, token?: string,
+   *   atWork?: boolean }} [details]
    * @returns {Promise<Answer>}
    */
   async acquire(user, { userClass = "", returnPath = "/", token = "", atWork } = {}) {

@@ -15,8 +15,8 @@ app.use(
 // Lets a test see a busy portal: the event loop stalls once the guard has begun its call.
 app.use((req, res, next) => {
   const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200);
+  setImmediate(next);
   if (req.query.busy) setImmediate(stall);
-  next();
 });
 
 // ANCHOR: connect

@@ -18,6 +18,10 @@ class action_plugin_preau extends dokuwiki\Extension\ActionPlugin
         global $ACT, $INPUT;
         $preau = require __DIR__ . '/connector.php'; // returns a Preau\Connector
         $user = $INPUT->server->str('REMOTE_USER');
+        // The login's form has a user already, and only leads to a redirect.
+        if (act_clean($ACT) === 'login' && $INPUT->server->str('REQUEST_METHOD') === 'POST') {
+            return;
+        }
         // Without the right token, DokuWiki shows the page and keeps the user logged in.
         $leaves = act_clean($ACT) === 'logout' && $INPUT->str('sectok') === getSecurityToken();
         $leaves ? $preau->logout($user) : $preau->guard(fn () => $user);
