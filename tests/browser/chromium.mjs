@@ -14,7 +14,8 @@ const OPTIONS = {
   ],
 };
 
-export const launch = () => chromium.launch(OPTIONS);
+export const launch = (args = []) =>
+  chromium.launch({ ...OPTIONS, args: [...OPTIONS.args, ...args] });
 
 // Chromium that keeps its cookies in a directory, so that they survive a restart.
 export const launchPersistent = (directory, options) =>

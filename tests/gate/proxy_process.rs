@@ -29,6 +29,8 @@ pub enum Proxy {
 /// A running proxy before a site.
 pub struct ProxyProcess {
     pub port: u16,
+    /// Port for HTTPS, after [`Proxy::start_nginx_with_tls`].
+    pub tls_port: Option<u16>,
     process: Child,
     log: PathBuf,
 }
@@ -66,9 +68,18 @@ impl Proxy {
 
     /// Starts the proxy before a site, and waits until it answers.
     pub async fn start(self, binary: &Path, site: &Site) -> ProxyProcess {
+        self.launch(binary, site, false).await
+    }
+
+    /// Starts nginx with a second port for HTTPS. It reads the site's `tls.pem` and `tls.key`.
+    pub async fn start_nginx_with_tls(binary: &Path, site: &Site) -> ProxyProcess {
+        Self::Nginx.launch(binary, site, true).await
+    }
+
+    async fn launch(self, binary: &Path, site: &Site, has_tls: bool) -> ProxyProcess {
         let dir = site.cluster.file(&format!("{self:?}"));
         std::fs::create_dir(&dir).unwrap();
-        let ports @ [port, _] = [free_port(), free_port()];
+        let ports @ [port, second] = [free_port(), free_port()];
         // Copies a configuration file with a few changes, and `begin` before it.
         let copy = |file: &str, begin: &str, changes: &[(&str, &str)]| {
             let text = std::fs::read_to_string(deploy().join(file)).unwrap();
@@ -84,7 +95,11 @@ impl Proxy {
         let at = dir.to_str().unwrap();
         match self {
             Self::Nginx => {
-                let changes = [("listen 8090", "listen 127.0.0.1:8090")];
+                let listen = match has_tls {
+                    true => NGINX_TLS,
+                    false => "listen 127.0.0.1:8090;",
+                };
+                let changes = [("listen 8090;", listen)];
                 copy("nginx/preau.conf", "", &changes);
                 copy("nginx/limits.conf", "", &[]);
                 let main = format!(
@@ -171,7 +186,12 @@ impl Proxy {
             .stderr(out)
             .spawn()
             .unwrap();
-        let running = ProxyProcess { port, process, log };
+        let running = ProxyProcess {
+            port,
+            tls_port: has_tls.then_some(second),
+            process,
+            log,
+        };
         let user = User::new(port);
         eventually(&format!("an answer of {self:?}"), || async {
             let answer = user.clone().get("/preau/turn", &[]).await?;
@@ -203,6 +223,8 @@ impl Drop for ProxyProcess {
     }
 }
 
+const NGINX_TLS: &str = "listen 127.0.0.1:8090; listen 127.0.0.1:8089 ssl; \
+    ssl_certificate ../tls.pem; ssl_certificate_key ../tls.key;";
 const APACHE: &str = "/usr/lib/apache2/modules";
 
 pub fn deploy() -> PathBuf {

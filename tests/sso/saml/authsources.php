@@ -1,0 +1,10 @@
+<?php
+
+$config = [
+    'pupils' => [
+        'exampleauth:UserPass',
+        'rtyler:rtyler' => ['uid' => ['rtyler']],
+        'msmith:msmith' => ['uid' => ['msmith']],
+    ],
+    'educonnect' => ['saml:SP', 'entityID' => PORTAL, 'idp' => IDP],
+];

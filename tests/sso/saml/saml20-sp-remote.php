@@ -1,0 +1,7 @@
+<?php
+
+$service = PORTAL . '/simplesaml/module.php/saml/sp';
+$metadata[PORTAL] = [
+    'AssertionConsumerService' => "$service/saml2-acs.php/educonnect",
+    'SingleLogoutService' => "$service/saml2-logout.php/educonnect",
+];
