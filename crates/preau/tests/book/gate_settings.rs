@@ -61,9 +61,19 @@ fn add_paths(path: &str, value: &Value, paths: &mut Vec<String>) {
 /// Returns the numbers from which and to which a setting may go, if it has a range.
 fn range(path: &str) -> Option<[String; 2]> {
     let mut config = complete();
-    *config.pointer_mut(path).unwrap() = u32::MAX.into();
-    let config: Config = serde_json::from_value(config).unwrap();
-    let error = config.validate().err()?;
+    let error = match config.pointer_mut(path) {
+        Some(value) => {
+            *value = u32::MAX.into();
+            serde_json::from_value::<Config>(config).unwrap().validate()
+        }
+        None => {
+            let options = serde_json::json!({ &path[1..]: u32::MAX });
+            serde_json::from_value::<Options>(options)
+                .unwrap()
+                .validate()
+        }
+    };
+    let error = error.err()?;
     let (least, most) = error.expected.split_once(" to ")?;
     Some([least.to_owned(), most.to_owned()])
 }

@@ -36,11 +36,12 @@ const GUIDES: &[&str] = &[
     "how-to/recover",
     "how-to/members",
     "how-to/observe",
+    "how-to/sso",
 ];
 
 /// Whether the tests here run the commands of this page.
 pub fn runs(page: &str) -> bool {
-    [TUTORIAL, SCHOOL, "fr/installation"].contains(&page) || GUIDES.contains(&page)
+    [TUTORIAL, SCHOOL, "fr/installation", "fr/sso"].contains(&page) || GUIDES.contains(&page)
 }
 
 /// Set for the process that runs inside the namespaces.
@@ -125,9 +126,10 @@ fn the_french_installation_has_the_same_commands() {
         "how-to/cluster",
         "how-to/access",
         "how-to/waiting-room",
+        "how-to/sso",
     ];
     let tested: Vec<String> = guides.into_iter().flat_map(commands).collect();
-    for block in commands("fr/installation") {
+    for block in ["fr/installation", "fr/sso"].into_iter().flat_map(commands) {
         assert!(tested.contains(&block), "not in {guides:?}:\n{block}");
     }
 }
@@ -309,6 +311,7 @@ impl Machine {
         for part in ["etc", "lib", "home"] {
             std::fs::create_dir_all(dir.join(part)).unwrap();
         }
+        std::os::unix::fs::symlink(repository().join("deploy"), dir.join("home/deploy")).unwrap();
         let preau = needs::program(env!("CARGO_BIN_EXE_preau"));
         let binaries = preau.parent().unwrap();
         let path = std::env::var("PATH").unwrap();
