@@ -501,7 +501,7 @@ impl Scripted {
             self.gate.refuse(may_submit);
             pupil.check_saves().await;
         }
-        // The gate has forgotten a user whom the portal knows to have been in.
+        // The portal knows that the user was in, but the gate has forgotten.
         self.gate.admit_for(0);
         pupil.check_is_in().await;
         self.gate.refuse(Some(false));

@@ -25,7 +25,7 @@ const PRERENDER: &[(&str, &str)] = &[
 ];
 const FRAME: &[(&str, &str)] = &[("sec-fetch-mode", "navigate"), ("sec-fetch-dest", "iframe")];
 /// Time for which a session outlasts the last page of its logout.
-const LOGOUT: Duration = Duration::from_secs(20);
+pub const LOGOUT: Duration = Duration::from_secs(20);
 const QUIZ: &str = "/mod/quiz/attempt.php?attempt=1";
 const SAML_ANSWER: &str = "/Shibboleth.sso/SAML2/POST";
 
@@ -167,7 +167,7 @@ async fn logout_passes_on_every_hop_and_then_frees_its_slot_also_with_room() {
     next.get_in().await;
     assert_eq!(status(&mut pupil, "/", BROWSER).await, 503);
     assert_eq!(status(&mut pupil, "/cas/logout", BROWSER).await, 200);
-    // That page may have queued her.
+    // A gate that took the slot for free has queued her.
     pupil.leave().await;
 
     let seat = id(next.token.as_deref().unwrap());

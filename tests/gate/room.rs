@@ -77,7 +77,7 @@ async fn late_autosave_gets_the_next_free_slot_but_no_session() {
         .run(&["pool", "set", POOL, "--session-max-s", "900"]);
     next.get_in().await;
     last.queue().await;
-    // As `session.js` does when its user goes on typing.
+    // `session.js` joins the queue when its user goes on typing.
     pupil.get("/preau/turn?join=1", APP).await.unwrap();
     assert_eq!(pupil.state().await, "waiting");
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::grace::LOGOUT;
 use crate::proxy_process::Proxy;
 use crate::request_kinds::{self, Kind};
 use crate::site::{POOL, Site};
@@ -54,6 +55,7 @@ async fn check(site: &Site, ways: &[(String, u16)]) {
         assert_eq!(app.send(site.gate(0).port, "app", None).await.0, 200);
     }
     site.cluster.run(&["pool", "capacity", POOL, "2"]);
+    tokio::time::sleep(LOGOUT).await;
     site.wait_for_metric("slots", 2).await;
     let mut waiting = User::new(site.gate(0).port);
     waiting.queue().await;

@@ -216,7 +216,7 @@ impl WaitingRoom {
                 };
             }
             (RequestKind::Other, answer) => responses::turn_away(&self.admission, answer),
-            // The answer would expire in the queue. The provider still knows the user at their turn.
+            // The answer would expire in the queue, but the user's login at the provider lasts.
             _ if new_login.is_some() => enter_queue(new_login.as_deref().unwrap_or(path)),
             (RequestKind::Page, Answer::Invitation(_)) => enter_queue(path),
             (RequestKind::Page, Answer::Status(status, _)) => {

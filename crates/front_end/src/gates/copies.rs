@@ -100,7 +100,7 @@ impl Copies {
         }
     }
 
-    /// Changes what a seat's limits wait for, ahead of its issuer. It is honoured no longer by that.
+    /// Changes what a seat's limits wait for, ahead of its issuer. Its expiry here stays.
     pub fn set_stay(&mut self, id: u64, stay: Stay) {
         for (row, _) in self.0.values_mut().filter_map(|it| it.seats.get_mut(&id)) {
             (row.is_on_page, row.hold) = (stay.is_on_page, stay.hold);

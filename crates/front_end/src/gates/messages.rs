@@ -20,7 +20,7 @@ pub struct Pull {
     pub(super) honours: Vec<u32>,
     /// Seated users who made a request.
     pub(super) active: Vec<u64>,
-    /// Those of their requests that change what their limits wait for.
+    /// Their requests that change what their limits wait for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) steps: Vec<TakenStep>,
     /// Seated users who logged out while their gate was out of reach.

@@ -101,7 +101,7 @@ impl Gate {
         }
     }
 
-    /// Applies the steps of users whom this gate has by now, and forgets those of ended sessions.
+    /// Applies the steps of users who have moved here, and forgets the steps of ended sessions.
     pub(super) fn settle_steps(&mut self, now: Duration) {
         let now_ms = self.queue.cluster_time(now).map_or(0, ms);
         let mut steps = std::mem::take(&mut self.steps);

@@ -1,4 +1,4 @@
-//! What a session's limits wait for: the page that its user is on, their work, and their logout.
+//! Lets a session's limits wait for the page that its user is on, their work, and their logout.
 //!
 //! A session keeps its slot meanwhile, so the budget holds. Each wait has a bound.
 
@@ -69,7 +69,7 @@ pub enum Hold {
     },
 }
 
-/// What the limits of one session wait for. Times are those of the cluster.
+/// The reasons why the limits of one session wait. Times are those of the cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stay {
     pub is_on_page: bool,

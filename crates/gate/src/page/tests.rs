@@ -94,6 +94,8 @@ fn every_built_in_text_is_used() {
         Submission::Kept,
         Submission::KeptFromElsewhere,
         Submission::Delivered,
+        Submission::RefusedLogout,
+        Submission::Unfinished,
     ] {
         page.html_after(
             Some(submission),

@@ -37,7 +37,7 @@ pub struct PortalRequest {
     pub is_cross_site: bool,
     /// Whether a page reads something without any credentials.
     pub is_anonymous_part: bool,
-    /// What the request changes about the limits of its session.
+    /// Effect of the request on the limits of its session.
     #[serde(default)]
     pub step: Option<Step>,
     /// Whether the request brings an identity provider's answer, by a rule.
@@ -202,7 +202,40 @@ mod tests {
         }
     }
 
+    #[test]
+    fn new_login_begins_at_the_same_page_without_the_cas_ticket() {
+        let page = headers(&[("sec-fetch-mode", "navigate")]);
+        let new_login =
+            |path: &str| PortalRequest::new(&Method::GET, path.as_bytes(), &page).new_login();
+        assert_eq!(new_login("/a?ticket=ST-1"), Some("/a".into()));
+        assert_eq!(new_login("/a?b=1&ticket=ST-1&c"), Some("/a?b=1&c".into()));
+        for other in ["/a", "/a?ticket=4711", "/a?my_ticket=ST-1"] {
+            assert_eq!(new_login(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn only_a_page_that_the_user_opens_is_a_step() {
+        let is_step = |pairs: &[_]| {
+            let pairs = [pairs, &[("sec-fetch-mode", "navigate")]].concat();
+            PortalRequest::new(&Method::GET, b"/", &headers(&pairs)).step == Some(Step::Page)
+        };
+        let frame = ("sec-fetch-dest", "iframe");
+        assert!(is_step(&[]) && is_step(&[frame, ("sec-fetch-user", "?1")]));
+        assert!(!is_step(&[frame]));
+        for name in ["sec-purpose", "purpose", "x-moz"] {
+            assert!(!is_step(&[(name, "prefetch")]), "{name}");
+        }
+    }
+
     proptest! {
+        #[test]
+        fn new_logins_stay_on_this_host(path in "([/\\\\?&a.]|ticket=ST-){0,8}") {
+            let page = headers(&[("sec-fetch-mode", "navigate")]);
+            let new_login = PortalRequest::new(&Method::GET, path.as_bytes(), &page).new_login();
+            prop_assert!(new_login.is_none_or(|path| local_path(&path).is_some()));
+        }
+
         #[test]
         fn local_paths_have_no_host(path in "[/\\\\a-z:.@?#%]{0,12}") {
             if let Some(path) = local_path(&path) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError};
 
-/// Browsers whose last host is known. The table starts anew when it is full.
+/// Most browsers in the table of last hosts. A full table is emptied.
 const MAX_DEVICES: usize = 4_096;
 /// Most domains that the log suggests. Users choose the host.
 const MAX_DOMAINS: usize = 16;

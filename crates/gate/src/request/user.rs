@@ -40,7 +40,7 @@ pub struct User {
     /// The step of that user, if the portal has named one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
-    /// Whether the answer deletes the pass, because the next user of the browser has no right to it.
+    /// Whether the answer deletes the pass, to which the browser's next user has no right.
     #[serde(skip)]
     pub drops_pass: bool,
 }
@@ -54,7 +54,7 @@ impl User {
         }
     }
 
-    /// The same client, as one of whom the gate knows nothing.
+    /// The same client without any token, person or credential.
     pub fn as_stranger(&self) -> Self {
         Self {
             person: None,
