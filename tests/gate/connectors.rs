@@ -516,11 +516,11 @@ impl Scripted {
         for path in [PAGE, PAGE, "/quiz", "/quiz"] {
             assert_eq!(pupil.get(path).await.status, 200);
         }
-        pupil.get_with(PAGE, ("sec-fetch-dest", "iframe")).await;
-        pupil.send(Method::GET, PAGE, APP, Bytes::new()).await;
-        pupil.check_saves().await;
-        assert_eq!(self.gate.take_calls(), [Some(false), Some(true)]);
+        // Another page may be open beside the quiz.
         pupil.check_is_in().await;
+        pupil.check_saves().await;
+        assert_eq!(self.gate.take_calls(), [None, Some(true)]);
+        assert_eq!(pupil.get("/marks").await.status, 200);
         assert_eq!(self.gate.take_calls(), [Some(false)]);
 
         // Neither an older gate nor an unknown class is an outage.

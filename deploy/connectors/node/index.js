@@ -257,8 +257,8 @@ class Client {
  * @property {(req: Request) => UserId | null | undefined | Promise<UserId | null | undefined>} user
  *   Returns the user's id. Without one (also 0, "0", false or ""), the request passes.
  * @property {(req: Request) => string | undefined | Promise<string | undefined>} [userClass]
- * @property {(req: Request) => boolean | Promise<boolean>} [atWork]
- *   Returns whether the request is part of work, such as a quiz.
+ * @property {(req: Request) => boolean | undefined | Promise<boolean | undefined>} [atWork]
+ *   Returns true during work such as a quiz, false on the page after it, and else nothing.
  * @property {(req: Request) => object | undefined} [session] Only read. Default: `req.session`.
  */
 
@@ -318,14 +318,13 @@ function guard(options) {
       return true;
     }
     anonymous = Infinity;
-    const works = workOf && Boolean(await workOf(req));
+    const marked = (await workOf?.(req)) ?? undefined;
+    const atWork = marked === undefined ? undefined : Boolean(marked);
     const [key, store] = [userKey(id), sessionOf(req)];
     const last = recall(key, store);
     // Only an admission is reused: a user who comes back from the waiting page may be in by now.
     const isIn = last?.admitted && Date.now() < last.untilMs;
-    if (isSpeculative(req)) return (isIn && !works) || turnAway(res, 503, {}, "");
-    // A quiz loads images and frames from other paths. Only another page ends the work.
-    const atWork = works || isTopPage(req) ? works : undefined;
+    if (isSpeculative(req)) return (isIn && atWork === undefined) || turnAway(res, 503, {}, "");
     if (isIn && (atWork === undefined || atWork === last.atWork)) return true;
 
     const submission = !["GET", "HEAD", "OPTIONS"].includes(req.method ?? "");
@@ -377,12 +376,6 @@ function isPage({ method, headers }) {
   const mode = headers["sec-fetch-mode"];
   const navigates = mode ? mode === "navigate" : headers.accept?.includes("text/html");
   return method !== "OPTIONS" && navigates;
-}
-
-/** @param {http.IncomingMessage} req */
-function isTopPage(req) {
-  const destination = req.headers["sec-fetch-dest"] ?? "document";
-  return req.method === "GET" && destination === "document" && isPage(req);
 }
 
 /** @param {http.IncomingMessage} req */

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.io.PrintWriter;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
@@ -65,7 +66,7 @@ public final class Portal extends HttpServlet implements ServletContextListener 
 
       @Override
       protected Boolean atWork(HttpServletRequest request) {
-        return request.getServletPath().equals("/quiz");
+        return Map.of("/quiz", true, "/marks", false).get(request.getServletPath());
       }
     };
     FilterRegistration.Dynamic filter = context.addFilter("preau", guard);
@@ -117,6 +118,7 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       case "/":
       case "/course":
       case "/quiz":
+      case "/marks":
         out.print("page of " + Objects.toString(loggedInUser(request), "nobody"));
         break;
       default:

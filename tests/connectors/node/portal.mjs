@@ -32,7 +32,7 @@ const preau = guard({
   whenUnavailable: process.env.PREAU_WHEN_UNAVAILABLE,
   user: (req) => (EXEMPT.includes(req.path) ? undefined : req.session.user),
   userClass: (req) => (req.session.user.startsWith("prof-") ? "teachers" : undefined),
-  atWork: (req) => req.path === "/quiz",
+  atWork: (req) => ({ "/quiz": true, "/marks": false })[req.path],
 });
 app.use(preau);
 
@@ -51,7 +51,7 @@ app.get("/login", (req, res) => {
     res.end();
   });
 });
-app.get(["/", "/course", "/quiz"], (req, res) => {
+app.get(["/", "/course", "/quiz", "/marks"], (req, res) => {
   res.type("text").send(`page of ${req.session.user ?? "nobody"}`);
 });
 app.get("/session", (req, res) => {

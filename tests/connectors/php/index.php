@@ -30,7 +30,7 @@ $user = $_SESSION['user'] ?? null;
 $preau->guard(
     user: fn () => in_array($path, EXEMPT, true) ? null : $user,
     userClass: fn () => str_starts_with($user, 'prof-') ? 'teachers' : null,
-    atWork: fn () => $path === '/quiz',
+    atWork: fn () => ['/quiz' => true, '/marks' => false][$path] ?? null,
 );
 
 if ($path === '/logout' && $user !== null) {
@@ -51,6 +51,7 @@ switch ($path) {
     case '/':
     case '/course':
     case '/quiz':
+    case '/marks':
         echo 'page of ', $user ?? 'nobody';
         break;
     case '/session':

@@ -147,7 +147,8 @@ final class Connector
      * @param callable(): (string|int|false|null) $user Returns the user's id. Without one (null,
      *     false, 0, "0" or ""), the request passes.
      * @param ?callable(): ?string $userClass Returns the name of the user's class.
-     * @param ?callable(): bool $atWork Returns whether the request is part of work, such as a quiz.
+     * @param ?callable(): ?bool $atWork Returns true during work such as a quiz, false on the page
+     *     after it, and else null.
      */
     public function guard(
         callable $user,
@@ -173,7 +174,9 @@ final class Connector
         }
         $before = $last;
         $class = $userClass ? $userClass() ?? '' : '';
-        $refusal = $this->check($id, $_SERVER, $last, $class, $atWork ? (bool) $atWork() : null);
+        $marked = $atWork ? $atWork() : null;
+        $marked = $marked === null ? null : (bool) $marked;
+        $refusal = $this->check($id, $_SERVER, $last, $class, $marked);
         if ($last !== $before) {
             $this->saveAnswer(['session' => $session] + $last);
         }
@@ -189,7 +192,7 @@ final class Connector
      * @param array<string, mixed> $server The request, in the form of `$_SERVER`.
      * @param mixed $last The last answer: null at first. Keep what it becomes in a cache, by
      *     session id. In the session itself, it could undo a logout.
-     * @param ?bool $atWork Whether the request is part of work; null if the portal marks none.
+     * @param ?bool $atWork True during work, false on the page after it, and else null.
      * @return ?Refusal The response to send, or null if the request passes.
      */
     public function check(
@@ -208,10 +211,8 @@ final class Connector
         // Only an admission is reused: a user who comes back from the waiting page may be in now.
         $isIn = $wasIn && self::nowMs() < $last['untilMs'];
         if (self::isSpeculative($server)) {
-            return $isIn && !$atWork ? null : self::refusal(503, [], '');
+            return $isIn && $atWork === null ? null : self::refusal(503, [], '');
         }
-        // A quiz loads images and frames from other paths. Only another page ends the work.
-        $atWork = $atWork || self::isTopPage($server) ? $atWork : null;
         if ($isIn && ($atWork === null || $atWork === ($last['atWork'] ?? null))) {
             return null;
         }
@@ -547,14 +548,6 @@ final class Connector
             ? $server['HTTP_SEC_FETCH_MODE'] === 'navigate'
             : str_contains($server['HTTP_ACCEPT'] ?? '', 'text/html');
         return $navigates && $server['REQUEST_METHOD'] !== 'OPTIONS';
-    }
-
-    /** @param array<string, mixed> $server */
-    private static function isTopPage(array $server): bool
-    {
-        return ($server['REQUEST_METHOD'] ?? '') === 'GET'
-            && ($server['HTTP_SEC_FETCH_DEST'] ?? 'document') === 'document'
-            && self::isPage($server);
     }
 
     /** @param array<string, mixed> $server */

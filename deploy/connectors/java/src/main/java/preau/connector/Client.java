@@ -47,7 +47,7 @@ public final class Client {
   /**
    * Like {@link #acquire}, for a portal that takes submissions or marks work.
    *
-   * @param atWork true during work such as a quiz, false on another page, or null for no change
+   * @param atWork true during work such as a quiz, false after it, or null for no change
    */
   public CompletableFuture<Decision> decide(
       String user, String userClass, String returnPath, String token, Boolean atWork) {

@@ -90,8 +90,8 @@ public class PreauFilter extends HttpFilter {
   }
 
   /**
-   * Returns whether the request is part of work, such as a quiz, during which the session's limits
-   * wait. The default, null, is for a portal that marks no work.
+   * Returns true during work such as a quiz, for which the session's limits wait, false on the
+   * page after it, and else null.
    */
   protected Boolean atWork(HttpServletRequest request) {
     return null;
@@ -182,13 +182,10 @@ public class PreauFilter extends HttpFilter {
     LastAnswer last = recall(session, key);
     // Only an admission is reused: a user who comes back from the waiting page may be in by now.
     boolean isIn = last.admitted() && System.currentTimeMillis() < last.untilMs();
-    Boolean marked = atWork(request);
-    boolean works = Boolean.TRUE.equals(marked);
+    Boolean atWork = atWork(request);
     if (isSpeculative(request)) {
-      return isIn && !works || turnAway(response, 503, "");
+      return isIn && atWork == null || turnAway(response, 503, "");
     }
-    // A quiz loads images and frames from other paths. Only another page ends the work.
-    Boolean atWork = works || isTopPage(request) ? marked : null;
     if (isIn && (atWork == null || atWork.equals(last.atWork()))) {
       return true;
     }
@@ -262,11 +259,6 @@ public class PreauFilter extends HttpFilter {
   private static boolean isSpeculative(HttpServletRequest request) {
     return Objects.toString(request.getHeader("Sec-Purpose"), "").startsWith("prefetch")
         || Objects.toString(request.getHeader("Purpose"), "").startsWith("prefetch");
-  }
-
-  private static boolean isTopPage(HttpServletRequest request) {
-    String destination = Objects.toString(request.getHeader("Sec-Fetch-Dest"), "document");
-    return request.getMethod().equals("GET") && destination.equals("document") && isPage(request);
   }
 
   private static boolean isPage(HttpServletRequest request) {
