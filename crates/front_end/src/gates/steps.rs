@@ -34,15 +34,15 @@ impl Gate {
             self.logouts.note(now, id);
         }
         let is_news = (stay.is_on_page, stay.until_s()) != (before.is_on_page, before.until_s());
-        // The copy may lack a page that another gate has just let through.
-        let is_news = is_news || matches!(step, Step::Work | Step::Logout);
+        // The copy may lack a step that another gate has just let through.
+        let is_news = is_news || step != Step::Page;
         if !self.apply_step(TakenStep { id, step, at_ms }) && is_news {
             self.copies.set_stay(id, stay);
-            // This replaces an earlier step, which may be the logout.
-            let step = if stay.is_logging_out() {
-                Step::Logout
-            } else {
-                step
+            // This replaces an earlier step, of which a page must lose nothing.
+            let earlier = self.steps.get(&id).map(|it| it.step);
+            let step = match earlier.filter(|_| step == Step::Page) {
+                _ if stay.is_logging_out() => Step::Logout,
+                earlier => earlier.unwrap_or(step),
             };
             self.steps.insert(id, TakenStep { id, step, at_ms });
         }

@@ -29,12 +29,11 @@ pub struct Grace {
 /// A request that changes what its session's limits wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// A browser opens a page that is no work. Work may go on in another tab, so the limits wait
-    /// for it a little longer.
+    /// A browser opens a page that is no work. Work may go on in another tab.
     Page,
     /// The user is at work, such as a quiz.
     Work,
-    /// Like `Page`, at a portal that doesn't tell of every page.
+    /// The user has handed in their work, and may look at the result for as long as at a page.
     EndOfWork,
     /// A browser begins its logout, which may lead through several hosts.
     Logout,
@@ -102,12 +101,18 @@ impl Grace {
             Some(Hold::Logout { since_s, until_s })
         };
         let hold = match (stay.hold, step) {
+            // The portal has asked its user to confirm the logout, and they have gone back.
+            (Some(Hold::Logout { since_s, .. }), Step::Work) if since_s < second => {
+                work(within(self.work_s))
+            }
             (Some(Hold::Logout { since_s, until_s }), _) => logout(since_s, until_s),
             (_, Step::Logout) => logout(second, 0),
             (Some(Hold::Work { at_ms: last_ms, .. }), _) if at_ms < last_ms => stay.hold,
             (_, Step::Work) => work(within(self.work_s)),
-            (Some(Hold::Work { until_s, .. }), _) => work(within(self.page_s).min(until_s)),
-            (None, _) => None,
+            (Some(Hold::Work { until_s, .. }), Step::EndOfWork) => {
+                work(within(self.page_s).min(until_s))
+            }
+            (hold, _) => hold,
         };
         let is_on_page = stay.is_on_page || step == Step::Page;
         Stay { is_on_page, hold }
@@ -116,7 +121,10 @@ impl Grace {
     /// Returns the end to announce for a session with a time limit, and its last possible end.
     pub(crate) fn ends(self, limit_s: u32, stay: Stay) -> (u32, u32) {
         if stay.is_logging_out() {
-            return (stay.until_s(), stay.until_s());
+            // Logouts that are given up again and again gain no time.
+            let most_s = self.work_s.max(self.page_s).saturating_add(LOGOUT_S);
+            let until_s = stay.until_s().min(limit_s.saturating_add(most_s));
+            return (until_s, until_s);
         }
         let work_s = stay.until_s().min(limit_s.saturating_add(self.work_s));
         let page_s = if stay.is_on_page { self.page_s } else { 0 };

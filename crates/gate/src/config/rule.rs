@@ -25,7 +25,9 @@ pub enum Action {
     Logout,
     /// The request is part of a user's work, such as a quiz, for which their session's limits wait.
     Work,
-    /// The request brings an identity provider's answer, which would expire in the queue.
+    /// The request shows that the user has handed in that work.
+    Finish,
+    /// The request brings a password or an identity provider's answer, which mustn't wait.
     Login,
 }
 
@@ -65,10 +67,15 @@ impl TryFrom<String> for Network {
 }
 
 impl Rule {
-    /// A parameter can be added to any page, so only a path of its own shows that this is a logout.
-    pub(crate) fn is_logout_page(&self) -> bool {
-        let has_path = self.path.as_ref().is_some_and(|path| path != "/");
-        self.action == Action::Logout && has_path && self.query.is_none()
+    /// Whether a request to which the rule applies can do nothing but log out. A parameter can be
+    /// added to any page, so it shows that only in a GET of the rule's very path, without others.
+    pub(crate) fn is_logout_page(&self, is_get: bool, uri: &str) -> bool {
+        self.action == Action::Logout
+            && match (&self.path, &self.query) {
+                (Some(path), None) => path != "/",
+                (Some(path), Some(query)) => is_get && uri.split_once('?') == Some((path, query)),
+                (None, _) => false,
+            }
     }
 
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
@@ -208,6 +215,17 @@ mod tests {
                 Err(error) => error.to_string(),
             };
             assert!(error.starts_with(&format!("rules.{field}: ")), "{error}");
+        }
+    }
+
+    #[test]
+    fn logout_by_a_parameter_needs_no_slot_only_at_the_very_address_of_its_rule() {
+        let rule = json!({ "action": "logout", "path": "/", "query": "logout=1" });
+        let rule: Rule = serde_json::from_value(rule).unwrap();
+        assert!(rule.is_logout_page(true, "/?logout=1"));
+        assert!(!rule.is_logout_page(false, "/?logout=1"));
+        for uri in ["/course?logout=1", "/?logout=1&id=7"] {
+            assert!(!rule.is_logout_page(true, uri), "{uri}");
         }
     }
 

@@ -79,8 +79,10 @@ struct PageTemplate<'a> {
     links_js: &'a str,
     /// Set if the page keeps a form. Nothing may then lead away from it.
     kept: Option<KeptTexts>,
-    /// Name and text of what has become of the user's form or logout.
-    fate: Option<(&'static str, String)>,
+    /// Names and texts of what has become of the user's form, work or logout.
+    news: Vec<(&'static str, String)>,
+    /// Whether joining the queue may cost the user their work.
+    is_unfinished: bool,
     /// Address of the polls.
     ask: String,
     /// Query by which forms pass on a path that is too long for their body; else empty.
@@ -211,11 +213,15 @@ impl Page {
         let kept = submission.and_then(|submission| self.kept_texts(submission, language));
         // The path then names the user, and only the portal can put them back into the queue.
         let is_linked = to.starts_with(TO_PORTAL);
+        let may_mislead = state.is_gone() && submission != Some(Submission::RefusedLogout);
+        let news = [
+            submission.and_then(Submission::news),
+            may_mislead.then_some("no-logout"),
+        ];
         let template = PageTemplate {
             links_js: &self.assets.links_js,
-            fate: submission
-                .and_then(Submission::news)
-                .map(|id| (id, text(id))),
+            news: Vec::from_iter(news.into_iter().flatten().map(|id| (id, text(id)))),
+            is_unfinished: submission == Some(Submission::Unfinished),
             ask: match &kept {
                 Some(kept) => address("/preau/turn?", to, &[("lang", &lang), ("join", kept.from)]),
                 None if is_linked => address("/preau/turn?", to, &[("lang", &lang)]),
@@ -309,8 +315,8 @@ impl Page {
             State::Checking | State::Called | State::Working => &[],
             State::Unreachable | State::NoEntry | State::Full | State::TooMany => again.as_slice(),
             State::NoCookies => &["no-cookies-how", "no-cookies-private", "no-cookies-only"],
-            State::Lost => &["no-logout", "lost-then"],
-            State::Over => &["no-logout", "over-then"],
+            State::Lost => &["lost-then"],
+            State::Over => &["over-then"],
             State::Seated => &["seated-then"],
             State::Ending => &["ending-then"],
         };

@@ -40,7 +40,7 @@ pub struct PortalRequest {
     /// Effect of the request on the limits of its session.
     #[serde(default)]
     pub step: Option<Step>,
-    /// Whether the request brings an identity provider's answer, by a rule.
+    /// Whether the request brings a password or an identity provider's answer, by a rule.
     #[serde(skip)]
     pub is_login: bool,
     /// Whether the browser makes the request on speculation.
@@ -103,7 +103,7 @@ impl PortalRequest {
 
     /// Applies the operator's rule for the request.
     pub fn apply(&mut self, rule: &Rule, headers: &HeaderMap) {
-        self.is_logout_page = rule.is_logout_page();
+        self.is_logout_page = rule.is_logout_page(!self.is_submission, &self.path);
         // Only browsers follow a logout to other hosts. Another site must not end a session.
         let has_chain = !self.is_program() || headers.contains_key(&FETCH_SITE);
         (self.action, self.step) = match rule.action {
@@ -111,6 +111,7 @@ impl PortalRequest {
             Action::Logout if self.is_cross_site => (Some(Action::Logout), self.step),
             Action::Logout => (Some(Action::Logout), has_chain.then_some(Step::Logout)),
             Action::Work => (None, Some(Step::Work)),
+            Action::Finish => (None, Some(Step::EndOfWork)),
             Action::Login => (None, None),
         };
         self.is_login = rule.action == Action::Login;
@@ -124,7 +125,9 @@ impl PortalRequest {
     /// Returns the path at which a new login begins, if the request brings the answer to one.
     pub fn new_login(&self) -> Option<String> {
         if self.is_login {
-            return Some("/".into());
+            // A form with a password has the address of its own page.
+            let is_own_form = self.kind == RequestKind::Form && self.is_same_origin;
+            return Some(if is_own_form { &self.path } else { "/" }.into());
         }
         // A CAS server adds its ticket to any page's address.
         let (path, query) = self.path.split_once('?')?;

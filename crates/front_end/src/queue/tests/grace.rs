@@ -104,14 +104,12 @@ fn silent_quiz_outlasts_the_idle_limit_and_the_time_limit_without_a_warning() {
     full.step(Step::Work);
     assert_eq!(full.run(5_700, |_| {}), None);
     assert_eq!(full.session(), (Some(9_300), false));
-    // A page in another tab doesn't end it, and the work can go on.
+    // A page in another tab changes nothing.
     assert_eq!(full.step(Step::Page), Some(Phase::OvertimeAtWork));
     assert!(!full.gate.queue.end_overtime(at(5_700), full.id));
-    full.run(6_000, |_| {});
-    full.step(Step::Work);
     assert_eq!(full.run(7_000, |_| {}), None);
-    // Further pages gain no time.
-    full.step(Step::Page);
+    // After the work, further pages gain no time.
+    full.step(Step::EndOfWork);
     let browse = |full: &mut Full| _ = full.step(Step::Page);
     assert_eq!(full.run(99_999, browse), Some(7_600));
 }
@@ -124,8 +122,9 @@ fn no_order_of_steps_keeps_a_seat_beyond_its_bound() {
         let mut random = fastrand::Rng::with_seed(seed);
         let any = |full: &mut Full| {
             let steps = [Step::Work, Step::Page, Step::EndOfWork, Step::Logout];
-            let most = if full.now_s < 9_590 { 3 } else { 4 };
-            full.step(steps[random.usize(..most)]);
+            full.step(steps[random.usize(..steps.len())]);
+            full.step(Step::Work);
+            full.step(Step::Logout);
         };
         let end_s = Full::with(RULES).run(99_999, any).unwrap();
         assert!(end_s <= 2_400 + 7_200 + 60, "seed {seed}: {end_s}");
@@ -137,7 +136,7 @@ fn logout_keeps_the_seat_for_its_pages_and_a_minute_at_most() {
     for (step, end_s) in [
         (None, 120),
         (Some(Step::Page), 160),
-        (Some(Step::Work), 160),
+        (Some(Step::Logout), 160),
     ] {
         let mut full = Full::with(RULES);
         full.run(100, Full::poll);
@@ -149,6 +148,15 @@ fn logout_keeps_the_seat_for_its_pages_and_a_minute_at_most() {
         assert_eq!(full.run(999, go_on), Some(end_s));
         assert_eq!(full.gate.queue.events().count(), 0);
     }
+}
+
+#[test]
+fn work_after_a_logout_shows_that_its_user_has_cancelled_it() {
+    let mut full = Full::with(RULES);
+    full.step(Step::Logout);
+    full.run(10, |_| {});
+    assert_eq!(full.step(Step::Work), Some(Phase::Open));
+    assert_eq!(full.run(99_999, |_| {}), Some(7_210));
 }
 
 #[test]
