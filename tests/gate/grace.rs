@@ -131,6 +131,7 @@ async fn quiz_outlasts_all_limits_and_gives_no_other_page_and_no_waiting_user_a_
         status(&mut pupil, "/mod/quiz/review.php", BROWSER).await,
         200
     );
+    assert_eq!(status(&mut pupil, "/course", BROWSER).await, 503);
     assert_eq!(site.portal.requests().sessions.len(), 1);
 
     // The button of the page frees the slot at once.

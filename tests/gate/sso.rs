@@ -81,7 +81,7 @@ impl Ent {
     /// Starts an ENT of one slot. Returns `None` if a program is missing.
     async fn start() -> Option<(Site, Self)> {
         if let Some(missing) = PROGRAMS.iter().find(|path| !Path::new(path).exists()) {
-            needs::skip(&format!("{missing} is not installed"));
+            needs::skip(format!("{missing} is not installed"));
             return None;
         }
         let (binary, scripts) = (Proxy::Nginx.find_or_skip().await?, browser_scripts().await?);

@@ -49,6 +49,11 @@ impl Admission {
         if wanted.kind == RequestKind::Form && !is_far_from_limit(front_end.phase(id)) {
             self.hints.set(Hint::Submitted { id }, u64::MAX);
         }
+        // Such a page passes anyway. If it answers a form, no later one does.
+        let is_of_work = matches!(wanted.step, Some(Step::Work | Step::EndOfWork));
+        if wanted.kind == RequestKind::Page && is_of_work {
+            self.hints.take(Hint::Submitted { id });
+        }
     }
 
     /// Whether a page is the one that tells its user what has become of their form.
