@@ -44,11 +44,12 @@ fn script(name: &str) -> PathBuf {
 }
 
 /// Builds the connectors' packages and installs them, once. Returns the folder of the portals.
-pub async fn install() -> Option<PathBuf> {
+/// Tests of another nextest group need another `folder`: their run would empty it meanwhile.
+pub async fn install(folder: &'static str) -> Option<PathBuf> {
     // The packages may change between runs. nextest starts a process for each test of a run.
     let this_run = std::env::var("NEXTEST_RUN_ID").unwrap_or(std::process::id().to_string());
     let install = move || {
-        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("connectors");
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(folder);
         let build = || run(Command::new(script("install.sh")).arg(&dir)).map(drop);
         needs::install_once(&dir, &this_run, build).unwrap()
     };

@@ -168,7 +168,7 @@ impl Region {
     }
 
     async fn with_limits(session: &str) -> Option<Self> {
-        let dir = install().await?;
+        let dir = install("connectors").await?;
         let ((cluster, tls), ports) = (secure_cluster().await, KINDS.map(|_| free_port()));
         cluster.new_cert(&["api", "--host=127.0.0.1"]);
         let certs = cluster.certs();
@@ -447,7 +447,7 @@ struct Scripted {
 
 impl Scripted {
     async fn start(kind: &str) -> Option<Self> {
-        let (dir, files) = (install().await?, tempfile::tempdir().unwrap());
+        let (dir, files) = (install("connectors").await?, tempfile::tempdir().unwrap());
         let file = |name: &str| files.path().join(name);
         std::fs::write(file(&format!("{kind}.secret")), SECRET).unwrap();
         let (gate, port) = (Arc::<ScriptedGate>::default(), free_port());

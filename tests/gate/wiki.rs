@@ -75,7 +75,8 @@ async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts DokuWiki and Chromium"]
 async fn wiki_with_the_connector_needs_no_proxy_and_loses_no_work() {
-    let (Some(scripts), Some(dir)) = (scripts_for_wiki().await, install().await) else {
+    let (Some(scripts), Some(dir)) = (scripts_for_wiki().await, install("wiki-connector").await)
+    else {
         return;
     };
     let (cluster, port) = (Cluster::start(&[]).await, free_port());
