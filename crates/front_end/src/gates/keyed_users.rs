@@ -34,11 +34,7 @@ impl Gate {
 
     /// Returns for how long a session is sure of its slot, even if its user is idle from now on.
     pub fn covered_for(&self, now: Duration, id: u64) -> Duration {
-        let seated = self
-            .queue
-            .users
-            .find(id)
-            .filter(|_| self.queue.is_seated(id));
+        let seated = self.queue.find_seated(id);
         let (Some(at), Some(now_s)) = (seated, self.queue.clock.second(now)) else {
             return self.copy_lasts(now, id);
         };

@@ -51,12 +51,7 @@ impl Gate {
 
     fn limit_and_stay(&self, now: Duration, id: u64) -> Option<(u32, Stay)> {
         let limits = &self.queue.limits;
-        match self
-            .queue
-            .users
-            .find(id)
-            .filter(|_| self.queue.is_seated(id))
-        {
+        match self.queue.find_seated(id) {
             Some(at) => {
                 let user = &self.queue.users[at];
                 Some((limits.limit(user), limits.stay(user)))
@@ -70,12 +65,7 @@ impl Gate {
 
     /// Applies a step, and returns whether this gate has the session.
     pub(super) fn apply_step(&mut self, TakenStep { id, step, at_ms }: TakenStep) -> bool {
-        let seated = self
-            .queue
-            .users
-            .find(id)
-            .filter(|_| self.queue.is_seated(id));
-        let Some(at) = seated else {
+        let Some(at) = self.queue.find_seated(id) else {
             return false;
         };
         let limits = &self.queue.limits;

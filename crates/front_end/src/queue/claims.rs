@@ -9,9 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use super::recent::Recent;
 use super::slab::{Entry, NONE, State};
-use super::taken_over::TakenOver;
 use super::{Event, Queue, UserState};
+use crate::tokens::TOKEN_LIFE_S;
 use quota::limits::MAX_CLAIMS_PER_REPORT;
 use quota::{ClaimState, KEPT_BY_CLAIMER, QueueGrant, TokenClaim};
 use serde::{Deserialize, Serialize};
@@ -64,7 +65,8 @@ pub struct Claims {
     pub is_registered: bool,
     /// Whether all front-ends of the region are gates, which move users without the cluster.
     pub is_among_gates: bool,
-    pub taken_over: TakenOver,
+    /// Users who came from other gates. Their old tokens give no second place.
+    pub taken_over: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
     /// Issuers of the tokens that were taken over while no node answered. They still have to be claimed.
     unclaimed: BTreeMap<u64, u32>,
     /// Refused tokens, with the second in which to forget each.

@@ -165,7 +165,7 @@ impl Queue {
     /// Ends a session whose limit only waits for the next page. Returns whether it was one.
     #[doc(hidden)]
     pub fn end_overtime(&mut self, now: Duration, id: u64) -> bool {
-        let seated = self.users.find(id).filter(|_| self.is_seated(id));
+        let seated = self.find_seated(id);
         let (Some(at), Some(now_s)) = (seated, self.clock.second(now)) else {
             return false;
         };

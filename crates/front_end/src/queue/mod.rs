@@ -22,12 +22,12 @@ mod loans;
 mod modes;
 mod portal;
 pub(crate) mod readers;
+mod recent;
 mod renewal;
 mod resumed_sessions;
 mod sessions;
 pub(crate) mod slab;
 mod slots;
-mod taken_over;
 mod tally;
 #[cfg(test)]
 mod tests;

@@ -235,7 +235,7 @@ impl Queue {
     /// Returns the seconds until a session ends if its user stays idle, and whether to warn them.
     #[doc(hidden)]
     pub fn idle_left(&self, now: Duration, id: u64) -> Option<(u32, bool)> {
-        let at = self.users.find(id).filter(|_| self.is_seated(id))?;
+        let at = self.find_seated(id)?;
         let warning_s = self.limits.rules.warning_s.max(IDLE_WARNING_S);
         let warning_s = warning_s.min(self.limits.rules.idle_s? / 2);
         let left_s = self
@@ -248,9 +248,13 @@ impl Queue {
     /// Whether a user is in.
     #[doc(hidden)]
     pub fn is_seated(&self, id: u64) -> bool {
-        self.users
-            .find(id)
-            .is_some_and(|at| self.users[at].state == State::Seated)
+        self.find_seated(id).is_some()
+    }
+
+    /// Returns the index of a user who is in.
+    pub(crate) fn find_seated(&self, id: u64) -> Option<u32> {
+        let at = self.users.find(id);
+        at.filter(|&at| self.users[at].state == State::Seated)
     }
 
     pub(super) fn set_session_deadline(&mut self, at: u32) {

@@ -4,9 +4,9 @@
 //! for a login. A session that ended may hand in its work. Only users in these lists may do so, so
 //! a token that was given up or used is worth nothing.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::recent::Recent;
 use super::slab::{Entry, NONE, State};
 use super::{MAX_USERS, Queue, UserKey};
 use crate::tokens::{TOKEN_LIFE_S, Token};
@@ -29,51 +29,13 @@ enum Right {
     SubmitUntil(u32),
 }
 
-/// A bounded list of users and their rights.
-#[derive(Debug, Default)]
-struct Rights {
-    newer: BTreeMap<u64, Right>,
-    older: BTreeMap<u64, Right>,
-    /// Second in which `newer` began.
-    since_s: u32,
-}
-
-impl Rights {
-    fn note(&mut self, id: u64, right: Right, now_s: u32, life_s: u32) {
-        if self.newer.len() >= GENERATION || now_s.saturating_sub(self.since_s) >= life_s {
-            self.older = std::mem::take(&mut self.newer);
-            self.since_s = now_s;
-        }
-        self.newer.insert(id, right);
-    }
-
-    fn get(&mut self, id: u64) -> Option<&mut Right> {
-        self.newer.get_mut(&id).or_else(|| self.older.get_mut(&id))
-    }
-
-    fn of_key(&mut self, key: UserKey) -> impl Iterator<Item = &mut Right> {
-        let both = self.newer.range_mut(key.ids());
-        both.chain(self.older.range_mut(key.ids())).map(|it| it.1)
-    }
-
-    /// Removes a user who may rejoin the queue, and returns whether there was one.
-    fn take_place(&mut self, id: u64) -> bool {
-        let may_rejoin = self.get(id).is_some_and(|right| *right == Right::Rejoin);
-        if may_rejoin {
-            self.newer.remove(&id);
-            self.older.remove(&id);
-        }
-        may_rejoin
-    }
-}
-
 /// Users whose place or session ran out of time.
 #[derive(Debug, Default)]
 pub(super) struct TimedOut {
     is_enabled: bool,
-    users: Rights,
+    users: Recent<Right, GENERATION, TOKEN_LIFE_S>,
     /// Apart from the users, so that a flood pushes none of them out.
-    loans: Rights,
+    loans: Recent<(), GENERATION, LOAN_RETURNS_S>,
 }
 
 impl TimedOut {
@@ -87,28 +49,32 @@ impl TimedOut {
 
     fn note(&mut self, user: &Entry, right: Right, now_s: u32) {
         if self.is_enabled && !user.is_loan {
-            self.users.note(user.id, right, now_s, TOKEN_LIFE_S);
+            self.users.insert(user.id, right, now_s);
         }
     }
 
     fn submissions(&mut self, id: u64) -> Option<&mut u8> {
-        match self.users.get(id)? {
+        match self.users.get_mut(id)? {
             Right::Submit(left) => Some(left),
             Right::Rejoin | Right::SubmitUntil(_) => None,
         }
     }
 
+    /// Removes a user who may rejoin the queue, and returns whether there was one.
+    fn take_place(&mut self, id: u64) -> bool {
+        let right = self.users.get_mut(id).copied();
+        right == Some(Right::Rejoin) && self.users.remove(id)
+    }
+
     /// Removes a ticket or a loan from its list, and returns whether it was there.
     pub fn take_ticket(&mut self, id: u64) -> bool {
-        self.users.take_place(id) || self.loans.take_place(id)
+        self.take_place(id) || self.loans.remove(id)
     }
 
     /// Forgets all tickets and loans, because other front-ends may have taken them without asking.
     pub fn forget_tickets(&mut self) {
-        for generation in [&mut self.users.newer, &mut self.users.older] {
-            generation.retain(|_, right| *right != Right::Rejoin);
-        }
-        self.loans = Rights::default();
+        self.users.retain(|right| *right != Right::Rejoin);
+        self.loans = Recent::default();
     }
 }
 
@@ -124,8 +90,7 @@ impl Queue {
     pub fn remember_loan(&mut self, id: u64) {
         let user = self.users.find(id).map(|at| &self.users[at]);
         if let Some(user) = user.filter(|it| it.is_loan && it.state == State::Seated) {
-            let loans = &mut self.timed_out.loans;
-            loans.note(id, Right::Rejoin, user.seen, LOAN_RETURNS_S);
+            self.timed_out.loans.note(id, user.seen);
         }
     }
 
@@ -140,8 +105,8 @@ impl Queue {
         };
         let is_recent = now_s.saturating_sub(token.issued_s) < LOAN_RETURNS_S;
         let may_rejoin = match token.seat {
-            None => self.timed_out.users.take_place(token.id),
-            Some(_) => is_recent && self.timed_out.loans.take_place(token.id),
+            None => self.timed_out.take_place(token.id),
+            Some(_) => is_recent && self.timed_out.loans.remove(token.id),
         };
         if may_rejoin {
             self.reports.tally.count_arrived(token.class);
@@ -164,7 +129,7 @@ impl Queue {
     pub fn was_just_in(&mut self, now: Duration, key: UserKey) -> bool {
         let now_s = self.clock.second(now).unwrap_or(0);
         let mut was_in = false;
-        for right in self.timed_out.users.of_key(key) {
+        for right in self.timed_out.users.range_mut(key.ids()) {
             if let Right::Submit(_) = right {
                 *right = Right::SubmitUntil(now_s.saturating_add(JUST_IN_S));
             }

@@ -1,7 +1,7 @@
 //! The simulation of gates: real queues, keepers and rules on the fake network, with clocks that
 //! drift and messages that come late or never.
 //!
-//! After every step, the pool must have a slot for each user whom any gate would let through. No
+//! After every step, the pool must have a slot for each user that a gate would let through. No
 //! gate may serve once the cluster has declared it stopped.
 
 mod cluster;
