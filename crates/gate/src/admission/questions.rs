@@ -176,13 +176,15 @@ impl Admission {
             Some(_) => (None, self.covered_s(user, &answer).unwrap_or(0)),
             None => (self.idle_left(user, &answer), 0),
         };
+        // Only `/preau/again` reads `is_overtime`, which costs a signature check.
+        let is_check = matches!(question, Question::Check(Activity::User));
         let keyed = self.front_end.get().zip(user.key);
         let keyed = keyed.filter(|_| matches!(question, Question::Enter) && !answer.is_in());
         Reply {
             idle,
             covered_s,
             was_just_in: keyed.map(|(front_end, key)| front_end.was_just_in(key)),
-            is_overtime: answer.is_in() && self.is_in_overtime(user),
+            is_overtime: is_check && answer.is_in() && self.is_in_overtime(user),
             ..Decision::from(answer).into()
         }
     }
