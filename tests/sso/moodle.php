@@ -60,4 +60,4 @@ $body = match ($path) {
     default => null,
 };
 http_response_code($body === null ? 404 : 200);
-echo "<!doctype html><link rel=icon href=data:,>$body<p><a href=/login/logout.php>Log out</a></p>";
+echo "<!doctype html><link rel=icon href=data:,>$body<p><a href='/login/logout.php?sesskey=1'>Log out</a></p>";

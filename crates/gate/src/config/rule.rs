@@ -41,7 +41,7 @@ pub struct Rule {
     pub host: Option<String>,
     /// A path, which includes the paths below it.
     pub path: Option<String>,
-    /// One parameter of the query, as `name=value`.
+    /// One parameter of the query, as `name=value`, or as `!name` if it must be missing.
     pub query: Option<String>,
     /// Methods, of which the request must have one.
     pub methods: Option<Vec<String>>,
@@ -94,15 +94,13 @@ impl Rule {
             require("rules.path", path, is_plain, expected)?;
         }
         if let Some(query) = &self.query {
-            let is_pair = query.find('=').is_some_and(|at| at > 0)
-                && query.trim() == query
-                && !query.contains(['&', '?']);
-            require(
-                "rules.query",
-                query,
-                is_pair,
-                "one parameter, such as do=logout",
-            )?;
+            let has_name = match query.find('=') {
+                Some(at) => at > 0,
+                None => query.strip_prefix('!').is_some_and(|it| !it.is_empty()),
+            };
+            let is_one = has_name && query.trim() == query && !query.contains(['&', '?']);
+            let expected = "one parameter, such as do=logout, or !sesskey for one that is missing";
+            require("rules.query", query, is_one, expected)?;
         }
         for method in self.methods.iter().flatten() {
             let is_method = METHODS
@@ -203,6 +201,8 @@ mod tests {
             ("path", json!("/public/ ")),
             ("path", json!("/doku.php?do=logout")),
             ("query", json!("a=1&b=2")),
+            ("query", json!("sesskey")),
+            ("query", json!("!")),
             ("methods", json!(["GET, POST"])),
             ("methods", json!(["GTE"])),
             ("methods", json!([])),

@@ -49,7 +49,7 @@ impl Target<'_> {
                 .as_ref()
                 .is_none_or(|own| own.eq_ignore_ascii_case(host))
                 && rule.path.as_deref().is_none_or(is_path)
-                && rule.query.as_ref().is_none_or(|pair| self.has_pair(pair))
+                && rule.query.as_ref().is_none_or(|it| self.has_query(it))
                 && rule
                     .methods
                     .as_ref()
@@ -62,7 +62,10 @@ impl Target<'_> {
     }
 
     /// Portals disagree on which value of a repeated parameter counts, so all must match.
-    fn has_pair(&self, pair: &str) -> bool {
+    fn has_query(&self, pair: &str) -> bool {
+        if let Some(name) = pair.strip_prefix('!').filter(|it| !it.contains('=')) {
+            return self.parameter(name).next().is_none();
+        }
         form_urlencoded::parse(pair.as_bytes()).all(|(name, wanted)| {
             let mut values = self.parameter(&name).peekable();
             values.peek().is_some() && values.all(|value| value == wanted)
@@ -106,6 +109,7 @@ mod tests {
             { "action": "bypass", "path": "/public/" },
             { "action": "bypass", "path": "/élèves", "methods": ["get"] },
             { "action": "logout", "query": "do=logout" },
+            { "action": "bypass", "path": "/logout", "query": "!key" },
             { "action": "bypass", "host": "cdn.example", "networks": ["10.0.0.0/8", "::1"] },
         ]);
         let rules: Vec<Rule> = serde_json::from_value(rules).unwrap();
@@ -132,6 +136,8 @@ mod tests {
         assert_eq!(action(Method::POST, "", "/élèves", ""), None);
         assert_eq!(get("/?id=1&do=logout"), Some(Action::Logout));
         assert_eq!(get("/?do=logout&do=edit"), None);
+        assert_eq!(get("/logout?keys=1"), Some(Action::Bypass));
+        assert_eq!(["/logout?a=1&key=", "/logout?k%65y"].map(get), [None; 2]);
         let from = |address| action(Method::GET, "CDN.example.:8443", "/", address);
         let bypass = Some(Action::Bypass);
         assert_eq!(
