@@ -27,6 +27,7 @@ const FRAME: &[(&str, &str)] = &[("sec-fetch-mode", "navigate"), ("sec-fetch-des
 /// Time for which a session outlasts the last page of its logout.
 pub const LOGOUT: Duration = Duration::from_secs(20);
 const QUIZ: &str = "/mod/quiz/attempt.php?attempt=1";
+const LOG_OUT: &str = "/login/logout.php?sesskey=1";
 const SAML_ANSWER: &str = "/Shibboleth.sso/SAML2/POST";
 
 /// Starts gates with the shipped rules and defaults, before a portal of one slot.
@@ -64,9 +65,13 @@ fn shows(page: &Answer, text: &str) -> bool {
 
 /// Polls like a page whose user is away, until the user is in a state.
 async fn look_until(user: &User, state: &str) {
-    eventually(state, || async {
+    look_for(user, &format!("\"state\":\"{state}\"")).await;
+}
+
+async fn look_for(user: &User, text: &str) {
+    eventually(text, || async {
         let answer = user.clone().get("/preau/turn?look=1", APP).await?;
-        let is_so = shows(&answer, &format!("\"state\":\"{state}\""));
+        let is_so = shows(&answer, text);
         is_so.then_some(()).ok_or(format!("{answer:?}"))
     })
     .await;
@@ -147,19 +152,56 @@ async fn quiz_outlasts_all_limits_and_gives_no_other_page_and_no_waiting_user_a_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for limits"]
+async fn silent_pupil_keeps_her_quiz_when_all_gates_restart() {
+    let pool = "[pool.session]\nidle_s = 5\nmax_s = 8";
+    let settings = format!("grace_s = 2\n{}", RULES[3]);
+    for (gates, is_killed) in [(1, false), (1, true), (3, false)] {
+        let cluster = Cluster::start(&[]).await;
+        let mut site = Site::start_with(cluster, pool, &settings, 1, gates).await;
+        site.wait_until_met().await;
+        let [mut pupil, mut next] = [(); 2].map(|()| User::new(site.gate(0).port));
+        pupil.get_in().await;
+        assert_eq!(status(&mut pupil, QUIZ, BROWSER).await, 200);
+        next.queue().await;
+        // The lease file is written once a second.
+        sleep(Duration::from_secs(3)).await;
+        // One after the other, so that her seat goes to an heir.
+        for nth in 0..gates {
+            match is_killed {
+                true => site.kill_gate(nth),
+                false => site.stop_gate(nth).await,
+            }
+        }
+        (0..gates).for_each(|nth| site.spawn_gate(nth));
+        for nth in 0..gates {
+            site.wait_until_ready(nth).await;
+        }
+        for _ in 0..10 {
+            let state = next.state().await;
+            assert!(["waiting", "checking"].contains(&state.as_str()), "{state}");
+            sleep(Duration::from_secs(1)).await;
+        }
+        let saved = post(&mut pupil, "/mod/quiz/processattempt.php", BROWSER).await;
+        assert_eq!(saved.status, 200, "{gates} gates");
+        assert_eq!(status(&mut pupil, QUIZ, BROWSER).await, 200);
+        assert_eq!(site.portal.requests().sessions.len(), 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts nginx, and waits for a logout"]
 async fn logout_passes_on_every_hop_and_then_frees_its_slot_also_with_room() {
     let Some((site, proxy)) = start("", 3).await else {
         return;
     };
     let [mut pupil, mut next] = fill(proxy.port).await;
-    let chain = [
-        "/login/logout.php",
-        "/unlisted",
-        "/cas/logout",
-        "/",
-        "/login/",
-    ];
+    // The page that asks for a confirmation ends nothing.
+    for user in [&mut pupil, &mut next] {
+        assert_eq!(status(user, "/login/logout.php", BROWSER).await, 200);
+    }
+    assert_eq!(pupil.state().await, "seated");
+    let chain = [LOG_OUT, "/unlisted", "/cas/logout", "/", "/login/"];
     let pass = [BROWSER, &[("cookie", "preau-ent-pass=proof")]].concat();
     let first = pupil.get(chain[0], &pass).await.unwrap();
     assert_eq!(first.set_cookies("preau-ent-pass"), [""]);
@@ -208,6 +250,9 @@ async fn user_who_was_away_for_a_login_goes_first_and_begins_a_new_one() {
         location.contains("index.php") && !location.contains("ST-7"),
         "{location}"
     );
+    // The redirect gives her a place. Her order counts once the other user's gate has heard of it.
+    assert_eq!(status(&mut pupil, location, BROWSER).await, 503);
+    look_for(&later, "Une personne est devant vous").await;
     seated.leave().await;
     pupil.get_in().await;
     assert_eq!(later.state().await, "waiting");
@@ -222,7 +267,7 @@ async fn speculation_changes_no_session_and_no_place() {
     assert_eq!(status(&mut newcomer, "/", PRERENDER).await, 200);
     let [mut pupil, mut next] = fill(port).await;
     assert_eq!(status(&mut pupil, "/course", PRERENDER).await, 200);
-    for path in ["/login/logout.php", QUIZ, "/preau/turn"] {
+    for path in [LOG_OUT, QUIZ, "/preau/turn"] {
         assert_eq!(status(&mut pupil, path, PRERENDER).await, 503, "{path}");
     }
     assert_eq!(pupil.state().await, "seated");

@@ -23,8 +23,8 @@ const FORMAT: &str = "preau-lease-1";
 /// The same while other gates rely on promises in the file. Release 0.2.0 would resume the lease
 /// without them, so it must refuse the file.
 const FENCED_FORMAT: &str = "preau-lease-2";
-/// Most bytes to read: more than the longest names, rules and passes take.
-const MAX_BYTES: u64 = 512 << 10;
+/// Most bytes to read: more than the longest names, rules, passes and list of users at work take.
+const MAX_BYTES: u64 = 2 << 20;
 
 /// A run of a front-end: what the next run takes over. The next run can be of an older or newer version, which ignores fields that
 /// it doesn't know. Therefore each new field needs a default.

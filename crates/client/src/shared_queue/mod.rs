@@ -219,8 +219,12 @@ impl SharedQueue {
         let inner = self.lock();
         let now_s = inner.gate.queue.second(now).ok_or(TokenError::NotYet)?;
         // A session can outlast the end that its token names, because the operator may have raised the limit.
-        let is_known =
-            || inner.gate.queue.arrival(token.id).is_some() || inner.gate.is_let_in(now, token.id);
+        let (gate, id) = (&inner.gate, token.id);
+        let is_known = || {
+            gate.queue.arrival(id).is_some()
+                || gate.is_let_in(now, id)
+                || gate.queue.awaits_work(id)
+        };
         if now_s >= token.expires_s() && !is_known() {
             return Err(TokenError::Expired);
         }

@@ -34,7 +34,7 @@ use quota::limits::DRIFT_PPM;
 use quota::{Directory, GateReport, Grant, LeaseId, ListedGate};
 use serde::{Deserialize, Serialize};
 
-use crate::queue::{Queue, ms};
+use crate::queue::{AtWork, Queue, ms};
 use copies::Copies;
 use joining::{Earlier, Joining, Logouts};
 use new_seats::NewSeats;
@@ -99,6 +99,7 @@ pub struct SavedGates {
     drift_ppm: u32,
     promises: Promises,
     is_joining: bool,
+    at_work: AtWork,
 }
 
 impl SavedGates {
@@ -204,6 +205,7 @@ impl Gate {
             drift_ppm: self.drift_ppm,
             promises: self.promises.clone(),
             is_joining: self.joining.is_some(),
+            at_work: self.queue.saved_work(),
         }
     }
 

@@ -104,7 +104,9 @@ impl Gate {
     /// Answers the question of another gate.
     pub fn agrees(&self, now: Duration, query: Query) -> bool {
         match query {
-            Query::Knows(id) => self.knows(id) || self.is_let_in(now, id),
+            Query::Knows(id) => {
+                self.knows(id) || self.is_let_in(now, id) || self.queue.awaits_work(id)
+            }
             Query::AwaitsSeats => self.awaits_seats(),
         }
     }

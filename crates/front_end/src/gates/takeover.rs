@@ -289,6 +289,7 @@ impl Gate {
     /// Goes on as the gate that an earlier process was. Call this after the queue has resumed.
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
+        self.queue.resume_work(saved.at_work);
         self.promises = saved.promises.resumed(now, lease_end.is_some());
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();

@@ -354,6 +354,7 @@ impl Queue {
     /// Gives up a user or a claim, because another front-end claims the token. Returns whether there was one.
     fn release(&mut self, id: u64) -> bool {
         let withdrawn = self.claims.withdraw(id);
+        self.resumed.take_work(id);
         self.hand_over(id) || self.timed_out.take_ticket(id) || withdrawn
     }
 

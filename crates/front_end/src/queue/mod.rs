@@ -51,6 +51,7 @@ pub(crate) use grace::{Hold, Stay};
 pub use keyed_users::UserKey;
 pub use modes::Modes;
 pub use renewal::Report;
+pub(crate) use resumed_sessions::AtWork;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};
 pub use wait::Accuracy;
 

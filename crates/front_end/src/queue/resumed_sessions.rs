@@ -4,14 +4,14 @@
 //! for a while. A user who shows a token from before the restart is claimed from the cluster first, because they may
 //! have gone to another front-end meanwhile. Then they get one of the kept slots.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use quota::SessionRules;
 use serde::{Deserialize, Serialize};
 
 use super::slab::{NONE, State};
-use super::{MAX_USERS, Modes, Queue, ms};
+use super::{Hold, MAX_USERS, Modes, Queue, ms};
 use crate::tokens::{AHEAD_S, TOKEN_LIFE_S};
 
 /// Longest time for which slots are kept for users who have yet to come back, in seconds. A shorter idle limit applies
@@ -19,6 +19,11 @@ use crate::tokens::{AHEAD_S, TOKEN_LIFE_S};
 pub const BACK_WITHIN_S: u32 = 120;
 /// Maximum number of departed users to remember: those whose token may be from before the restart, and all others.
 const MAX_GONE: (usize, usize) = (1 << 18, 1 << 16);
+/// Most users at work that the lease file lists. It is written twice a second.
+const MAX_AT_WORK: usize = 20_000;
+
+/// Users who are at work, by id, with the second until which their limits wait.
+pub(crate) type AtWork = BTreeMap<u64, u32>;
 
 /// Sessions from before a restart.
 #[derive(Debug, Default)]
@@ -30,6 +35,8 @@ pub struct ResumedSessions {
     /// Slots of sessions whose users have not come back yet.
     awaited: u64,
     until_s: u32,
+    /// Those of them whose slots are kept beyond `until_s`: a pupil in a quiz may long be silent.
+    at_work: AtWork,
     /// Users who have come back with a seat since the last grant.
     returned: Vec<u64>,
     /// Users who have left since the restart. Their tokens are used up.
@@ -97,6 +104,7 @@ impl ResumedSessions {
         if !self.resumed {
             return;
         }
+        self.at_work.remove(&id);
         let covered = self.covers(second);
         let [before, since] = &mut self.gone;
         match covered {
@@ -110,6 +118,12 @@ impl ResumedSessions {
         if self.awaited > 0 && self.returned.len() < MAX_USERS as usize {
             self.returned.push(id);
         }
+    }
+
+    /// Stops keeping a slot for a user's work, and returns the hold that their session had.
+    pub(super) fn take_work(&mut self, id: u64) -> Option<Hold> {
+        let until_s = self.at_work.remove(&id)?;
+        Some(Hold::Work { at_ms: 0, until_s })
     }
 
     /// Takes one of the kept slots, and returns whether there was one.
@@ -167,6 +181,40 @@ impl Queue {
         }
     }
 
+    /// Returns the users at work, for the next process.
+    pub(crate) fn saved_work(&self) -> AtWork {
+        let seated = self
+            .limits
+            .holds
+            .iter()
+            .filter_map(|(&id, hold)| match *hold {
+                Hold::Work { until_s, .. } => Some((id, until_s)),
+                Hold::Logout { .. } => None,
+            });
+        let awaited = self
+            .resumed
+            .at_work
+            .iter()
+            .map(|(&id, &until_s)| (id, until_s));
+        let now_s = self.waits.arrivals.second();
+        let current = seated
+            .chain(awaited)
+            .filter(|&(_, until_s)| now_s < until_s);
+        current.take(MAX_AT_WORK).collect()
+    }
+
+    /// Takes over the users who were at work. Call this after [`Queue::resume`].
+    pub(crate) fn resume_work(&mut self, at_work: AtWork) {
+        self.resumed.at_work = at_work;
+    }
+
+    /// Whether a slot is kept for this user, who was at work before the restart.
+    #[doc(hidden)]
+    pub fn awaits_work(&self, id: u64) -> bool {
+        let until_s = self.resumed.at_work.get(&id);
+        until_s.is_some_and(|&until_s| self.waits.arrivals.second() < until_s)
+    }
+
     /// Whether a token that this front-end issued belongs to a user from before a restart, who has to be claimed first.
     pub fn may_be_resumed(&self, id: u64, issued_s: u32) -> bool {
         self.resumed.covers(issued_s)
@@ -218,6 +266,10 @@ impl Queue {
         // A user who has moved to another gate and back is listed twice.
         let mut seen = BTreeSet::new();
         ids.retain(|id| seen.insert(*id));
+        if self.waits.arrivals.second() >= self.resumed.until_s && !self.resumed.at_work.is_empty()
+        {
+            ids.retain(|id| self.resumed.at_work.contains_key(id));
+        }
         let mut returned = Vec::new();
         for id in ids {
             let at = self.users.find(id);
@@ -263,7 +315,9 @@ impl Queue {
     /// Frees the kept slots once their time is over. Forgets the restart once all earlier tokens have expired.
     pub(super) fn expire_resumed(&mut self, now_s: u32) {
         if now_s >= self.resumed.until_s && self.resumed.awaited > 0 && !self.readers.in_doubt() {
-            self.resumed.awaited = 0;
+            let resumed = &mut self.resumed;
+            resumed.at_work.retain(|_, until_s| now_s < *until_s);
+            resumed.awaited = resumed.awaited.min(resumed.at_work.len() as u64);
             self.slots.open_if_cut_off(self.resumed.awaited());
         }
         let over = |since: u32| since.saturating_add(AHEAD_S).saturating_add(TOKEN_LIFE_S);

@@ -25,6 +25,9 @@ impl Queue {
             }
         }
         let start = entry.start;
+        if let Some(hold) = self.resumed.take_work(entry.id) {
+            self.limits.holds.entry(entry.id).or_insert(hold);
+        }
         if self.readers.unhold(entry.id) {
             self.slots.seats.release();
         }

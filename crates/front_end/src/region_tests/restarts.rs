@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::lease::SavedLease;
-use crate::queue::{BACK_WITHIN_S, SavedQueue};
+use crate::queue::{BACK_WITHIN_S, Grace, SavedQueue, Step};
 
 /// Longest time until the claim of a user who comes back is settled.
 const SETTLED_MS: u64 = 1_200;
@@ -17,7 +17,7 @@ impl Region {
         let (now, front) = (self.now(), &mut self.front_ends[at]);
         let sent = front.keeper.poll(now, &mut front.gate).filter(|_| late);
         let (epoch, (seq, lease)) = (front.keeper.epoch(), front.keeper.saved());
-        let queue = front.gate.queue.saved();
+        let (queue, at_work) = (front.gate.queue.saved(), front.gate.queue.saved_work());
         let cluster = front.gate.queue.cluster_time(now + RESTART).unwrap();
         front.runs = false;
         self.run(1_000);
@@ -30,6 +30,7 @@ impl Region {
         front.keeper = front.keeper.resume(epoch, seq, lease, now);
         let queue = SavedQueue { slots, ..queue };
         front.gate.queue.resume(now, cluster, queue);
+        front.gate.queue.resume_work(at_work);
         if let Some((_, request)) = sent {
             let command = self.command(at, request);
             // The cluster may refuse it.
@@ -129,6 +130,38 @@ fn seated_users_get_their_seats_back_before_waiting_users() {
     region.show_token(0, late);
     region.run(SETTLED_MS);
     assert!(matches!(region.show_token(0, late), UserState::Waiting(place) if place.ahead == 0));
+}
+
+#[test]
+fn slots_of_silent_users_at_work_are_kept_for_them_alone_until_their_work_may_end() {
+    let mut region = Region::new(4, 1);
+    let seats = region.seats(4);
+    let (page_s, work_s) = (0, 600);
+    let (now, gate) = (region.now(), &mut region.front_ends[0].gate);
+    gate.queue.set_grace(Grace { page_s, work_s });
+    for seat in &seats[..2] {
+        assert!(gate.take_step(now, seat.id, Step::Work).is_some());
+    }
+    let tickets = region.arrivals(4, 1_100);
+    for _ in 0..2 {
+        region.restart(0, false);
+        region.poll_all(0, &tickets, 5);
+    }
+    region.poll_all(0, &tickets, 300);
+    assert_eq!(region.called.len(), 2);
+    let state = region.come_back(0, seats[3]);
+    assert!(matches!(state, UserState::Waiting(_)), "{state:?}");
+    let now = region.now();
+    region.front_ends[0].gate.queue.leave(now, seats[3].id);
+    assert!(is_in(&region.come_back(0, seats[0])));
+    let at_work = region.front_ends[0].gate.queue.saved_work();
+    assert!(seats[..2].iter().all(|it| at_work.contains_key(&it.id)));
+
+    region.called.clear();
+    region.poll_all(0, &tickets, 270);
+    assert!(region.called.is_empty(), "{:?} entered", region.called);
+    region.poll_all(0, &tickets, 30);
+    assert_eq!(region.called.len(), 1);
 }
 
 #[test]
