@@ -8,7 +8,7 @@ use axum::http::{Method, Request};
 use axum::response::Response;
 use tower::ServiceExt as _;
 
-use crate::proxy::Proxy;
+use crate::proxy::{Login, Proxy};
 use crate::request::is_from_balancer;
 use crate::routes::{self, auth};
 use crate::server::Handler;
@@ -26,8 +26,8 @@ impl Endpoints {
     pub fn new(room: &Arc<WaitingRoom>, body_bytes: usize, proxy: Option<Proxy>) -> Self {
         let (mut router, proxy) = (routes::router(room, body_bytes), proxy.map(Arc::new));
         if let Some(proxy) = proxy.clone() {
-            let rest = Router::new().fallback(async move |request| proxy.pass(request).await);
-            router = router.merge(rest);
+            let pass = async move |request| proxy.pass(request, &Login::default()).await;
+            router = router.merge(Router::new().fallback(pass));
         }
         let room = Arc::clone(room);
         Self {
@@ -39,8 +39,10 @@ impl Endpoints {
 }
 
 impl Handler for Endpoints {
+    type State = Login;
+
     /// Every request of every user takes one of the first two ways, so they skip the router.
-    async fn answer(&self, request: Request<Body>) -> Response {
+    async fn answer(&self, request: Request<Body>, login: &Login) -> Response {
         let path = request.uri().path();
         match &self.proxy {
             _ if path == auth::PATH && request.method() == Method::GET => {
@@ -50,10 +52,12 @@ impl Handler for Endpoints {
                 let may_retry = is_refused && is_from_balancer(&parts.headers);
                 self.room.unless_cut(response, may_retry)
             }
-            Some(proxy) if !path.starts_with("/preau/") => Box::pin(proxy.pass(request)).await,
+            Some(proxy) if !path.starts_with("/preau/") => {
+                Box::pin(proxy.pass(request, login)).await
+            }
             _ => {
                 let may_retry = is_from_balancer(request.headers());
-                let response = self.router.answer(request).await;
+                let response = self.router.answer(request, &()).await;
                 self.room.unless_cut(response, may_retry)
             }
         }
@@ -61,7 +65,9 @@ impl Handler for Endpoints {
 }
 
 impl Handler for Router {
-    async fn answer(&self, request: Request<Body>) -> Response {
+    type State = ();
+
+    async fn answer(&self, request: Request<Body>, (): &()) -> Response {
         let Ok(response) = Box::pin(self.clone().oneshot(request)).await;
         response
     }

@@ -8,7 +8,7 @@ use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -23,13 +23,15 @@ use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
 use crate::secrets::Secrets;
-use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError};
+use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError, Workers};
 use crate::session_api::{self, Portals};
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
 
 /// Time for which the other end of a connection may accept none of an answer, or send none of a body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// Connections that may wait to be accepted. Tokio's 128 would cost a burst seconds of retries.
+const BACKLOG: u32 = 4_096;
 /// How long a gate that stops tries to return its lease.
 const RETURNED_WITHIN: Duration = Duration::from_secs(3);
 
@@ -128,27 +130,42 @@ impl Gate {
             .as_deref()
             .map(LeaseFile::open)
             .transpose()?;
-        let (public, listen) = bind("listen", config.listen).await?;
-        let (private, admin) = bind("admin", config.admin).await?;
+        let (public, listen) = bind("listen", config.listen)?;
+        let (private, admin) = bind("admin", config.admin)?;
         let envoy = match config.ext_authz {
-            Some(address) => Some(bind("ext_authz", address).await?),
+            Some(address) => Some(bind("ext_authz", address)?),
             None => None,
         };
         let for_portals = match &config.session_api {
-            Some(api) => Some(bind("session_api.listen", api.listen).await?),
+            Some(api) => Some(bind("session_api.listen", api.listen)?),
             None => None,
         };
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
 
+        let workers = Workers::start().map_err(|why| StartError::Listen {
+            field: "listen",
+            address: listen,
+            why,
+        })?;
+        if let Some(upstream) = &upstream {
+            let sweep = stop.clone().run_until_cancelled_owned(upstream.sweep());
+            tasks.spawn("the task for the portal's connections", sweep.map(|_| ()));
+        }
         let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
         let endpoints = Endpoints::new(&room, config.limits.body_bytes, proxy);
         let limits = server_limits(&config);
-        let tls = https.clone().map(Certificate::acceptor::<Endpoints>);
+        let tls = https.clone().map(Certificate::acceptor);
         let tls = tls.transpose()?;
         tasks.spawn(
             "the server",
-            server::serve(public, tls, limits, endpoints, stop.clone()),
+            server::serve(
+                (public, tls),
+                limits,
+                endpoints,
+                workers.clone(),
+                stop.clone(),
+            ),
         );
         let secrets = Secrets {
             room: Arc::clone(&room),
@@ -160,9 +177,9 @@ impl Gate {
         let https = https.collect();
         let session_api = for_portals.as_ref().map(|(_, address)| *address);
         if let Some((api, (listener, _))) = api.zip(for_portals) {
-            let tls = api.https.map(Certificate::acceptor::<session_api::Server>);
+            let tls = api.https.map(Certificate::acceptor);
             let (tls, limits) = (tls.transpose()?, server_limits(&config));
-            let serve = server::serve(listener, tls, limits, api.server, stop.clone());
+            let serve = server::serve((listener, tls), limits, api.server, workers, stop.clone());
             tasks.spawn("the server for portals", serve);
         }
         let monitored = admin::Monitored {
@@ -371,16 +388,22 @@ fn server_limits(config: &Config) -> ServerLimits {
     }
 }
 
-async fn bind(
-    field: &'static str,
-    address: SocketAddr,
-) -> Result<(TcpListener, SocketAddr), StartError> {
+fn bind(field: &'static str, address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
     let refuse = |why| StartError::Listen {
         field,
         address,
         why,
     };
-    let listener = TcpListener::bind(address).await.map_err(refuse)?;
+    let listen = || {
+        let socket = match address {
+            SocketAddr::V4(_) => TcpSocket::new_v4()?,
+            SocketAddr::V6(_) => TcpSocket::new_v6()?,
+        };
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        socket.listen(BACKLOG)
+    };
+    let listener = listen().map_err(refuse)?;
     let address = listener.local_addr().map_err(refuse)?;
     Ok((listener, address))
 }

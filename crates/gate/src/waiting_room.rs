@@ -18,7 +18,7 @@ use crate::admission::{
 };
 use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
-use crate::page::{Page, Submission};
+use crate::page::{Page, Submission, Unanswered};
 use crate::path_log::PathLog;
 use crate::region::Region;
 use crate::request::{
@@ -107,7 +107,7 @@ impl WaitingRoom {
     /// the sender `may_retry`: proxies try another gate only after a failed connection.
     pub fn unless_cut(&self, mut response: Response, may_retry: bool) -> Response {
         if may_retry && self.region.is_cut() {
-            response.extensions_mut().insert(HangUp);
+            response.extensions_mut().insert(HangUp::ToOtherGate);
         }
         response
     }
@@ -204,7 +204,7 @@ impl WaitingRoom {
         let page = |status: &UserStatus, submission| {
             let language = self.page.language(None, accepted_languages(headers));
             let html = self.page.html_after(submission, status, language, path);
-            self.page_response(StatusCode::SERVICE_UNAVAILABLE, status, html)
+            self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
         };
         let mut response = match (wanted.kind, answer) {
             (_, answer) if answer.is_in() => repeat_request(path),
@@ -283,12 +283,23 @@ impl WaitingRoom {
         let news = is_logout.then_some(Submission::RefusedLogout);
         self.page_response(
             code,
-            status,
+            status.ask_in_s,
             self.page.html_after(news, status, language, path),
         )
     }
 
-    fn page_response(&self, code: StatusCode, status: &UserStatus, html: String) -> Response {
+    /// Returns the page that tells a user who is in that the portal doesn't answer.
+    pub fn outage(
+        &self,
+        code: StatusCode,
+        request: Unanswered<'_>,
+        headers: &HeaderMap,
+    ) -> Response {
+        let language = self.page.language(None, accepted_languages(headers));
+        self.page_response(code, None, self.page.outage(request, language))
+    }
+
+    fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {
         let mut response = (code, html).into_response();
         let headers = response.headers_mut();
         for (name, value) in [
@@ -301,7 +312,7 @@ impl WaitingRoom {
             headers.insert(name, HeaderValue::from_static(value));
         }
         headers.insert(CONTENT_SECURITY_POLICY, self.page.csp());
-        set_retry_after(&mut response, status.ask_in_s);
+        set_retry_after(&mut response, ask_in_s);
         no_store(response)
     }
 

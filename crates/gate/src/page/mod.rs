@@ -3,6 +3,7 @@
 mod assets;
 mod logo;
 mod messages;
+mod outage;
 mod status_text;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,7 @@ use text_files::TextsError;
 use texts::{Language, Texts};
 
 pub use messages::{Banner, Submission};
+pub use outage::Unanswered;
 pub use status_text::StatusText;
 
 /// Script for the portal's own pages. It shows a message when the session ends soon or is over.

@@ -104,6 +104,13 @@ fn every_built_in_text_is_used() {
             TO,
         );
     }
+    for request in [
+        Unanswered::Page(TO),
+        Unanswered::UnsentForm,
+        Unanswered::SentForm,
+    ] {
+        page.outage(request, language);
+    }
     for state in State::ALL {
         page.banner(state, Some((60, true)), language);
     }

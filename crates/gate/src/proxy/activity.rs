@@ -32,15 +32,28 @@ pub struct Admitted {
 /// Keeps the slot of a request until it is dropped.
 pub struct InProgress {
     brief: Option<(Admitted, Pin<Box<Sleep>>)>,
-    _task: Option<DropGuard>,
+    /// What closes a tunnel, and what ends the task that keeps the slot.
+    long: Option<(CancellationToken, DropGuard)>,
 }
 
 impl InProgress {
     pub fn new(request: Admitted) -> Self {
         Self {
             brief: Some((request, Box::pin(sleep(BRIEF)))),
-            _task: None,
+            long: None,
         }
+    }
+
+    /// Returns what tells a tunnel to close, and the guard that keeps its slot.
+    pub fn into_tunnel(self) -> (CancellationToken, DropGuard) {
+        let long = self.brief.map(|(request, _)| keep_active(request));
+        let none = || {
+            (
+                CancellationToken::new(),
+                CancellationToken::new().drop_guard(),
+            )
+        };
+        long.or(self.long).unwrap_or_else(none)
     }
 
     /// Waits for the head of the answer. Its body has to observe this value afterwards.
@@ -55,7 +68,7 @@ impl InProgress {
     fn look(&mut self, cx: &mut Context<'_>) {
         let is_long = |(_, timer): &mut (_, Pin<Box<Sleep>>)| timer.as_mut().poll(cx).is_ready();
         if let Some((request, _)) = self.brief.take_if(is_long) {
-            self._task = Some(keep_active(request, CancellationToken::new()));
+            self.long = Some(keep_active(request));
         }
     }
 }
@@ -68,16 +81,16 @@ impl Observer for InProgress {
 }
 
 /// Keeps the slot of a request until the guard is dropped. If the slot ends before and there is no
-/// room, it closes the tunnel, which is a connection that has switched to another protocol.
-pub fn keep_active(request: Admitted, tunnel: CancellationToken) -> DropGuard {
+/// room, it cancels the token, which closes a connection that has become a tunnel.
+fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
     let Admitted {
         room,
         mut user,
         mut wanted,
         mut basis,
     } = request;
-    let done = CancellationToken::new();
-    let guard = done.clone().drop_guard();
+    let (tunnel, done) = (CancellationToken::new(), CancellationToken::new());
+    let handles = (tunnel.clone(), done.clone().drop_guard());
     // The request is at the portal already. It needs no place in the queue, and no late loan.
     // A logout or a page counts once, however long the portal takes for it.
     wanted.action = wanted.action.map(|_| Action::Background);
@@ -115,5 +128,5 @@ pub fn keep_active(request: Admitted, tunnel: CancellationToken) -> DropGuard {
             basis = decision.basis;
         }
     });
-    guard
+    handles
 }

@@ -9,11 +9,13 @@ use axum::body::Body;
 use axum::http::uri::{Authority, Uri};
 use axum::http::{Request, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::TokioExecutor;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::http_client::{HttpClient, http_client};
+use super::connector::{Connector, connector};
 use crate::config::{Config, ConfigError};
 use crate::waiting_room::WaitingRoom;
 
@@ -21,6 +23,8 @@ use crate::waiting_room::WaitingRoom;
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Largest answer, in bytes. A longer one counts as a failure.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
+
+type HttpClient = Client<Connector, Body>;
 
 /// The portal's health address.
 #[derive(Debug)]
@@ -50,7 +54,11 @@ impl HealthAddress {
         let given = format!("{without_password:?}");
         let expected = "http://host:port/path or https://host/path, without a password";
         let uri = uri.ok_or_else(|| ConfigError::new(FIELD, given, expected))?;
-        let client = http_client(FIELD, &uri)?;
+        // A kept connection would go on asking a server from which the portal has moved.
+        let mut client = Client::builder(TokioExecutor::new());
+        let client = client
+            .pool_max_idle_per_host(0)
+            .build(connector(FIELD, &uri)?);
         Ok(Some(Self { uri, client }))
     }
 

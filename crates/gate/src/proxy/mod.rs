@@ -1,34 +1,49 @@
 //! The portal behind the gate: passes requests on to it as a reverse proxy, and watches how fast it answers.
 
 mod activity;
+mod answer_body;
 mod cache_control;
+mod connection;
+mod connector;
 mod forwarded_headers;
 mod health_address;
-mod http_client;
+mod hop_headers;
+mod login;
+mod pool;
+#[cfg(test)]
+mod tests;
+mod tunnel;
+mod upload;
 mod upstream;
 mod upstream_timeout;
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 
 use axum::body::Body;
-use axum::http::Request;
-use axum::http::header::{CONNECTION, EXPECT, HeaderValue, SET_COOKIE, UPGRADE};
+use axum::http::header::{CONNECTION, EXPECT, HeaderValue, SET_COOKIE};
 use axum::http::request::Parts;
-use axum::response::Response;
-use axum_reverse_proxy::{TunnelCancellation, TunnelGuard};
+use axum::http::{HeaderMap, Request, StatusCode, Version};
+use axum::response::{IntoResponse as _, Response};
 use client::tokens::unverified_id;
-use tokio_util::sync::CancellationToken;
 
 use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
-use crate::request::{RequestKind, Target, host, is_from_balancer, peer};
-use crate::server::{ObservedBody, discard_body};
+use crate::page::Unanswered;
+use crate::request::{PortalRequest, RequestKind, Target, host, is_from_balancer, peer};
+use crate::responses::no_store;
+use crate::server::{HangUp, ObservedBody, discard_body};
 use crate::waiting_room::WaitingRoom;
-use activity::{Admitted, InProgress, keep_active};
+use activity::{Admitted, InProgress};
 use cache_control::make_private;
+use login::{Sender, asks_for_login};
+use upstream::{Answer, Failure};
+use upstream_timeout::UpstreamTimer;
 
 pub use health_address::HealthAddress;
+pub use login::Login;
 pub use upstream::Upstream;
 
 /// Passes requests on to the portal if their users are in.
@@ -37,6 +52,9 @@ pub struct Proxy {
     upstream: Upstream,
     /// Whether the answers to users show how fast the portal is.
     watches: bool,
+    started: Instant,
+    /// Seconds after that from which the next failure is logged.
+    logs_from_s: AtomicU64,
 }
 
 impl Proxy {
@@ -46,11 +64,13 @@ impl Proxy {
             room: Arc::clone(room),
             upstream,
             watches,
+            started: Instant::now(),
+            logs_from_s: 0.into(),
         }
     }
 
     /// Returns the portal's answer to a request, or the gate's if its user isn't in.
-    pub async fn pass(&self, request: Request<Body>) -> Response {
+    pub async fn pass(&self, request: Request<Body>, login: &Login) -> Response {
         let (parts, body) = request.into_parts();
         let (room, headers) = (&self.room, &parts.headers);
         let uri = parts.uri.path_and_query().map_or("/", |path| path.as_str());
@@ -64,13 +84,9 @@ impl Proxy {
             .portal_request(peer(&parts), Some(&target), headers);
         let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
         if !reply.answer.is_in() {
-            discard_body(headers, body).await;
+            Box::pin(discard_body(headers, body)).await;
             let mut response = room.turn_away(EntryPoint::Proxy, &reply, &user, &wanted, headers);
-            // RFC 9110, section 10.1.1. Without this, Apache waits for the body and answers 500.
-            if headers.contains_key(EXPECT) {
-                let close = HeaderValue::from_static("close");
-                response.headers_mut().insert(CONNECTION, close);
-            }
+            close_if_offered(headers, &mut response);
             return room.unless_cut(response, is_from_balancer(headers));
         }
         let Reply { answer, basis, .. } = reply;
@@ -84,7 +100,7 @@ impl Proxy {
             wanted,
             basis,
         };
-        let mut response = self.send(admitted, parts, body).await;
+        let mut response = self.send(admitted, (parts, body), login).await;
         if let Some(cookie) = cookie {
             make_private(response.headers_mut());
             response.headers_mut().append(SET_COOKIE, cookie);
@@ -92,35 +108,104 @@ impl Proxy {
         response
     }
 
-    async fn send(&self, admitted: Admitted, mut parts: Parts, body: Body) -> Response {
-        let admission = &self.room.admission;
+    async fn send(
+        &self,
+        admitted: Admitted,
+        (mut parts, body): (Parts, Body),
+        login: &Login,
+    ) -> Response {
+        let (admission, kind) = (&self.room.admission, admitted.wanted.kind);
+        let id = admitted
+            .user
+            .tokens
+            .first()
+            .and_then(|it| unverified_id(it));
+        let device = admitted.user.device;
+        let session = id.filter(|_| matches!(admitted.basis, Basis::Session));
         // Images and scripts would hide that pages are slow, because they often come from a cache.
         // Forms don't count, because an upload also fails if its user gives up.
-        let is_watched = self.watches && admitted.wanted.kind == RequestKind::Page;
+        let is_watched = self.watches && kind == RequestKind::Page;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
-        let seat = admitted.user.tokens.first();
-        let seat = seat.filter(|_| is_watched && matches!(admitted.basis, Basis::Session));
-        let id = seat.and_then(|seat| unverified_id(seat));
-        let in_progress = if parts.headers.contains_key(UPGRADE) {
-            let tunnel = CancellationToken::new();
-            let guard = TunnelGuard::new(keep_active(admitted, tunnel.clone()));
-            parts.extensions.insert(guard);
-            parts.extensions.insert(TunnelCancellation(tunnel));
-            None
-        } else {
-            Some(InProgress::new(admitted))
-        };
-        let count = |is_slow| {
+        let (timer, timeout) = (UpstreamTimer::start(), self.upstream.timeout);
+        let mut in_progress = InProgress::new(admitted);
+
+        let answer = {
+            let login = (login, Sender { device, id });
+            let mut sent = pin!(self.upstream.send((&mut parts, body), login, &timer));
+            let limit = slow_after.map_or(timeout, |limit| limit.min(timeout));
+            let mut answer = in_progress
+                .until(pin!(timer.within(limit, &mut sent)))
+                .await;
             if slow_after.is_some() {
-                admission.count_page(id, is_slow);
+                let status =
+                    |it: &Result<_, _>| it.as_ref().map_or_else(Failure::status, Answer::status);
+                admission.count_page(session, answer.as_ref().map(status).is_none_or(is_overload));
             }
+            if answer.is_none() && limit < timeout {
+                answer = in_progress.until(pin!(timer.within(timeout, sent))).await;
+            }
+            answer.unwrap_or(Err(Failure::Timeout))
         };
-        let request = Request::from_parts(parts, body);
-        let head = pin!(self.upstream.send(request, slow_after, count));
-        let Some(mut in_progress) = in_progress else {
-            return head.await;
+
+        match answer {
+            Ok(Answer::Plain(mut answer)) => {
+                // Browsers make such a login only over HTTP/1.1 (RFC 9113, section 7).
+                if parts.version == Version::HTTP_2
+                    && answer.status() == StatusCode::UNAUTHORIZED
+                    && asks_for_login(answer.headers())
+                {
+                    answer.extensions_mut().insert(HangUp::NeedsHttp1);
+                }
+                answer.map(|body| Body::new(ObservedBody::new(body, in_progress)))
+            }
+            Ok(Answer::WebSocket(answer, tunnel)) => {
+                let (close, guard) = in_progress.into_tunnel();
+                tunnel.spawn(close, guard);
+                answer.map(|()| Body::empty())
+            }
+            Err(failure) => self.explain(&failure, &parts),
+        }
+    }
+
+    /// Returns the gate's answer to a request that the portal hasn't answered.
+    fn explain(&self, failure: &Failure, request: &Parts) -> Response {
+        let (status, headers) = (failure.status(), &request.headers);
+        let is_portals_fault = !matches!(failure, Failure::Refused(_));
+        let now_s = self.started.elapsed().as_secs();
+        if is_portals_fault && self.logs_from_s.fetch_max(now_s + 1, Ordering::Relaxed) <= now_s {
+            tracing::warn!(
+                why = failure.explain(),
+                "a request got no answer from `upstream`"
+            );
+        }
+        let path = request.uri.path_and_query().map_or("/", |it| it.as_str());
+        let wanted = PortalRequest::new(&request.method, path.as_bytes(), headers);
+        let unanswered = match (wanted.kind, failure) {
+            (RequestKind::Other, _) | (_, Failure::Refused(_)) => None,
+            (RequestKind::Page, _) => Some(Unanswered::Page(&wanted.path)),
+            (RequestKind::Form, Failure::Unreachable(_)) => Some(Unanswered::UnsentForm),
+            (RequestKind::Form, _) => Some(Unanswered::SentForm),
         };
-        let response = in_progress.until(head).await;
-        response.map(|body| Body::new(ObservedBody::new(body, in_progress)))
+        let reason = status.canonical_reason().unwrap_or_default();
+        let mut response = match unanswered {
+            Some(unanswered) => self.room.outage(status, unanswered, headers),
+            None => no_store((status, reason).into_response()),
+        };
+        close_if_offered(headers, &mut response);
+        response
+    }
+}
+
+/// Whether the portal failed under its load. A page with an error of its own answers 500, however
+/// few users there are.
+fn is_overload(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 502..=504)
+}
+
+/// RFC 9110, section 10.1.1. Without this, Apache waits for the body and answers 500.
+fn close_if_offered(request: &HeaderMap, response: &mut Response) {
+    if request.contains_key(EXPECT) {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
     }
 }

@@ -1,26 +1,72 @@
 //! Passes requests on to the portal.
 
-use std::pin::pin;
-use std::time::Duration;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use axum::body::Body;
-use axum::http::{Request, StatusCode, Uri};
-use axum::response::{IntoResponse as _, Response};
-use axum_reverse_proxy::{HostBehaviour, ProxyPolicy, ReverseProxy, XForwardedFor};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::connect::HttpConnector;
+use axum::BoxError;
+use axum::body::{Body, HttpBody as _};
+use axum::http::header::{EXPECT, HOST, TRANSFER_ENCODING};
+use axum::http::request::Parts;
+use axum::http::uri::PathAndQuery;
+use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version};
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use hyper::body::Incoming;
 
+use super::answer_body::{AnswerBody, Home};
+use super::connection::Connection;
+use super::connector::connector;
 use super::forwarded_headers::ForwardedHeaders;
-use super::http_client::{CONNECT_TIMEOUT, http_client};
+use super::hop_headers;
+use super::login::{Login, Sender, logs_in};
+use super::pool::Pool;
+use super::tunnel::{self, Handshake, Tunnel};
+use super::upload::Upload;
 use super::upstream_timeout::UpstreamTimer;
 use crate::address::TrustedProxies;
 use crate::config::{Config, ConfigError};
 
+/// Largest body of an idempotent request that the gate keeps, to send it again.
+const MAX_KEPT_BYTES: u64 = 64 << 10;
+/// A request that can't be sent again takes no connection that has been idle for longer. Portals
+/// close them after a few seconds, perhaps while the request is on its way.
+const JUST_USED: Duration = Duration::from_millis(500);
+
 /// The portal behind the gate.
 pub struct Upstream {
-    proxy: ReverseProxy<HttpsConnector<HttpConnector>>,
+    pool: Arc<Pool>,
+    /// For requests that name no host.
+    host: HeaderValue,
     forwarded_headers: ForwardedHeaders,
-    timeout: Duration,
+    upload_bytes: u64,
+    pub timeout: Duration,
+}
+
+/// The portal's answer to a request.
+pub enum Answer {
+    Plain(Response<AnswerBody>),
+    WebSocket(Response<()>, Tunnel),
+}
+
+/// Reason why there is no answer of the portal.
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    #[error("can't connect to the portal")]
+    Unreachable(#[source] BoxError),
+    #[error("the portal broke off, or its answer isn't HTTP")]
+    Broken(#[source] Option<hyper::Error>),
+    #[error("the portal doesn't answer within limits.upstream_s")]
+    Timeout,
+    #[error("the request can't be passed on")]
+    Refused(StatusCode),
+}
+
+/// The body of a request.
+enum Payload {
+    /// That of a request which may be sent again.
+    Kept(Bytes),
+    Once(Body),
 }
 
 impl Upstream {
@@ -39,18 +85,16 @@ impl Upstream {
         if !is_http || uri.authority().is_none() || uri.path() != "/" || uri.query().is_some() {
             return Err(refuse());
         }
-        let client = http_client("upstream", &uri)?;
-        let timeout = Duration::from_secs(config.limits.upstream_s.into());
-        // The library's own request timeout would include the upload. `UpstreamTimer` doesn't.
-        let mut policy = ProxyPolicy::new()
-            .with_host_behaviour(HostBehaviour::Preserve)
-            .with_x_forwarded_for(XForwardedFor::Preserve)
-            .with_websocket_connect_timeout(timeout.min(CONNECT_TIMEOUT));
-        if config.limits.upload_bytes > 0 {
-            policy = policy.with_max_request_body_bytes(config.limits.upload_bytes);
-        }
+        let authority = uri
+            .authority()
+            .and_then(|it| it.as_str().rsplit('@').next());
+        let host = authority
+            .and_then(|it| it.parse().ok())
+            .ok_or_else(refuse)?;
+        let (connector, limits) = (connector("upstream", &uri)?, &config.limits);
         Ok(Some(Self {
-            proxy: ReverseProxy::new_with_client("", upstream, client).with_policy(policy),
+            pool: Arc::new(Pool::new(connector, uri, limits.connections)),
+            host,
             forwarded_headers: ForwardedHeaders {
                 trusted_proxies: TrustedProxies::new(config.trusted_proxies.clone()),
                 scheme: match config.https {
@@ -58,168 +102,190 @@ impl Upstream {
                     None => "http",
                 },
             },
-            timeout,
+            upload_bytes: Some(limits.upload_bytes)
+                .filter(|&it| it > 0)
+                .unwrap_or(u64::MAX),
+            timeout: Duration::from_secs(limits.upstream_s.into()),
         }))
     }
 
-    /// Returns the portal's answer, or 504 if it takes too long. Tells `count` whether the answer
-    /// is slow: the portal is out of reach, has too much load, or takes longer than `slow_after`.
+    /// Returns the task that closes old connections.
+    pub fn sweep(&self) -> impl Future<Output = ()> + use<> {
+        Arc::clone(&self.pool).sweep()
+    }
+
+    /// Returns the portal's answer. The timer stops while the user has to send more of the body.
     pub async fn send(
         &self,
-        request: Request<Body>,
-        slow_after: Option<Duration>,
-        count: impl FnOnce(bool),
-    ) -> Response {
-        let (mut parts, body) = request.into_parts();
-        self.forwarded_headers.set(&mut parts);
-        let timer = UpstreamTimer::start();
-        let request = Request::from_parts(parts, timer.observe(body));
-        let mut answer = pin!(self.proxy.proxy_request(request));
-        let limit = slow_after.map_or(self.timeout, |limit| limit.min(self.timeout));
-        let mut response = timer.within(limit, answer.as_mut()).await;
-        count(match &response {
-            Some(Ok(response)) => is_overload(response.status()),
-            _ => true,
-        });
-        if response.is_none() && limit < self.timeout {
-            response = timer.within(self.timeout, answer).await;
-        }
-        let Some(Ok(response)) = response else {
-            tracing::warn!(timeout = ?self.timeout, "the portal doesn't answer in time");
-            return (StatusCode::GATEWAY_TIMEOUT, "Gateway Timeout").into_response();
+        (request, body): (&mut Parts, Body),
+        (login, sender): (&Login, Sender),
+        timer: &UpstreamTimer,
+    ) -> Result<Answer, Failure> {
+        let payload = self.payload(request, body, timer).await?;
+        let handshake = Handshake::of(request);
+        self.rewrite(request, &payload, handshake.is_some());
+
+        let (now, logs_in) = (Instant::now(), logs_in(&request.headers));
+        let private = login.take(sender, logs_in, now);
+        let home = match logs_in || private.is_some() {
+            true => Home::Private(login.clone(), sender),
+            false => Home::Shared(Arc::clone(&self.pool)),
         };
-        response
+        let max_idle = match payload {
+            Payload::Kept(_) => Duration::MAX,
+            // Nothing can be stale about a new connection, and such a request is large anyway.
+            Payload::Once(_) if request.method.is_idempotent() => Duration::ZERO,
+            Payload::Once(_) => JUST_USED,
+        };
+        let idle = private.or_else(|| self.pool.take(now, max_idle));
+        let (mut answer, connection) = self.exchange(request, payload, idle).await?;
+
+        *answer.version_mut() = Version::HTTP_11;
+        if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+            hop_headers::remove(answer.headers_mut());
+            return Ok(Answer::Plain(
+                answer.map(|it| AnswerBody::new(it, connection, home)),
+            ));
+        }
+        let tunnel = handshake.and_then(|it| it.complete(&mut answer, connection));
+        hop_headers::remove(answer.headers_mut());
+        tunnel::switch(answer.headers_mut());
+        Ok(Answer::WebSocket(
+            answer.map(drop),
+            tunnel.ok_or(Failure::Broken(None))?,
+        ))
+    }
+
+    async fn payload(
+        &self,
+        request: &Parts,
+        mut body: Body,
+        timer: &UpstreamTimer,
+    ) -> Result<Payload, Failure> {
+        let (headers, size) = (&request.headers, body.size_hint());
+        if !body.is_end_stream() {
+            body = Body::new(Upload::new(body, headers.contains_key(EXPECT)));
+        }
+        let mut codings = hop_headers::entries(headers, TRANSFER_ENCODING);
+        if request.method == Method::CONNECT
+            || codings.any(|it| !it.eq_ignore_ascii_case("chunked"))
+        {
+            return Err(Failure::Refused(StatusCode::NOT_IMPLEMENTED));
+        }
+        if size.lower() > self.upload_bytes {
+            return Err(Failure::Refused(StatusCode::PAYLOAD_TOO_LARGE));
+        }
+        let (body, is_idempotent) = (timer.observe(body), request.method.is_idempotent());
+        Ok(match size.exact() {
+            Some(0) if is_idempotent => Payload::Kept(Bytes::new()),
+            Some(..=MAX_KEPT_BYTES) if is_idempotent => {
+                let whole = Box::pin(body.collect()).await;
+                let whole = whole.map_err(|_| Failure::Refused(StatusCode::BAD_REQUEST))?;
+                Payload::Kept(whole.to_bytes())
+            }
+            Some(_) => Payload::Once(body),
+            None => {
+                let most = usize::try_from(self.upload_bytes).unwrap_or(usize::MAX);
+                Payload::Once(Body::new(Limited::new(body, most)))
+            }
+        })
+    }
+
+    /// Turns the user's request into the gate's.
+    fn rewrite(&self, request: &mut Parts, payload: &Payload, is_websocket: bool) {
+        self.forwarded_headers.set(request);
+        if request.uri.authority().is_some() {
+            let path = request.uri.path_and_query().cloned();
+            request.uri = path.unwrap_or(PathAndQuery::from_static("/")).into();
+        }
+        let headers = &mut request.headers;
+        hop_headers::remove(headers);
+        headers.entry(HOST).or_insert_with(|| self.host.clone());
+        if is_websocket {
+            tunnel::switch(headers);
+        }
+        // Without this, hyper would drop such a body of a GET.
+        if matches!(payload, Payload::Once(body) if body.size_hint().exact().is_none()) {
+            headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+        }
+    }
+
+    /// Sends a request. If the portal has just closed the idle connection, it goes to a new one,
+    /// unless the portal might then act on it twice (RFC 9110, section 9.2.2).
+    async fn exchange(
+        &self,
+        head: &Parts,
+        payload: Payload,
+        idle: Option<Connection>,
+    ) -> Result<(Response<Incoming>, Connection), Failure> {
+        let with = |body| {
+            let mut request = Request::new(body);
+            *request.method_mut() = head.method.clone();
+            *request.uri_mut() = head.uri.clone();
+            *request.headers_mut() = head.headers.clone();
+            request
+        };
+        let of = |kept: &Bytes| match kept.is_empty() {
+            true => with(Body::empty()),
+            false => with(kept.clone().into()),
+        };
+        let (mut request, kept) = match payload {
+            Payload::Kept(kept) => (of(&kept), Some(kept)),
+            Payload::Once(body) => (with(body), None),
+        };
+        if let Some(mut connection) = idle {
+            let mut failed = match connection.send(request).await {
+                Ok(answer) => return Ok((answer, connection)),
+                Err(failed) => failed,
+            };
+            let (unsent, error) = (failed.take_message(), failed.into_error());
+            let again = || kept.as_ref().filter(|_| !error.is_parse()).map(of);
+            request = unsent.or_else(again).ok_or_else(|| Failure::of(error))?;
+        }
+        let opened = Box::pin(self.pool.open()).await;
+        let mut connection = opened.map_err(Failure::Unreachable)?;
+        match connection.send(request).await {
+            Ok(answer) => Ok((answer, connection)),
+            Err(failed) => Err(Failure::of(failed.into_error())),
+        }
     }
 }
 
-/// Whether the portal failed under its load. A page with an error of its own answers 500, however few users there are.
-fn is_overload(status: StatusCode) -> bool {
-    matches!(
-        status,
-        StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT
-    )
+impl Answer {
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::Plain(answer) => answer.status(),
+            Self::WebSocket(answer, _) => answer.status(),
+        }
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use axum::Router;
-    use axum::extract::{DefaultBodyLimit, Path};
-    use axum::http::HeaderMap;
-    use axum::routing::{any, get, post};
-    use bytes::Bytes;
-    use http_body_util::BodyExt as _;
-    use std::net::SocketAddr;
-    use tokio::net::TcpListener;
-
-    use crate::server::slow_body::slow_body;
-
-    const TIMEOUT: Duration = Duration::from_millis(400);
-
-    fn upstream(at: SocketAddr) -> Upstream {
-        let mut config = Config::new("ent", "normandie", Vec::new());
-        config.upstream = Some(format!("http://{at}"));
-        let upstream = Upstream::new(&config).unwrap().unwrap();
-        Upstream {
-            timeout: TIMEOUT,
-            ..upstream
+impl Failure {
+    fn of(error: hyper::Error) -> Self {
+        if causes(&error).any(|it| it.is::<LengthLimitError>()) {
+            return Self::Refused(StatusCode::PAYLOAD_TOO_LARGE);
+        }
+        match error.is_user() {
+            true => Self::Refused(StatusCode::BAD_REQUEST),
+            false => Self::Broken(Some(error)),
         }
     }
 
-    /// Starts a portal.
-    async fn start() -> Upstream {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let at = listener.local_addr().unwrap();
-        let router = Router::new()
-            .route("/length", post(async |body: Bytes| body.len().to_string()))
-            .route("/never", any(std::future::pending::<()>))
-            .route(
-                "/status/{code}",
-                get(async |Path(code): Path<u16>| StatusCode::from_u16(code).unwrap()),
-            )
-            .route(
-                "/headers",
-                get(async |headers: HeaderMap| format!("{headers:?}")),
-            )
-            .layer(DefaultBodyLimit::disable());
-        tokio::spawn(async move { axum::serve(listener, router).await });
-        upstream(at)
-    }
-
-    async fn answer(portal: &Upstream, request: Request<Body>) -> (u16, String) {
-        let (head, body) = portal.send(request, None, drop).await.into_parts();
-        let body = body.collect().await.unwrap().to_bytes();
-        let text = String::from_utf8(body.to_vec()).unwrap();
-        (head.status.as_u16(), text)
-    }
-
-    #[tokio::test]
-    async fn only_an_overloaded_portal_counts_as_slow() {
-        let portal = start().await;
-        let is_slow = async |path: &str| {
-            let request = Request::get(path).body(Body::empty()).unwrap();
-            let mut counted = None;
-            let answer = portal.send(request, Some(TIMEOUT / 4), |slow| counted = Some(slow));
-            drop(answer.await);
-            counted
-        };
-        for (status, slow) in [
-            (200, false),
-            (404, false),
-            (500, false),
-            (502, true),
-            (503, true),
-            (504, true),
-        ] {
-            let counted = is_slow(&format!("/status/{status}")).await;
-            assert_eq!(counted, Some(slow), "{status}");
+    /// The status of the gate's answer.
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::Unreachable(_) | Self::Broken(_) => StatusCode::BAD_GATEWAY,
+            Self::Timeout => StatusCode::GATEWAY_TIMEOUT,
+            Self::Refused(status) => *status,
         }
-        assert_eq!(is_slow("/never").await, Some(true));
     }
 
-    #[tokio::test]
-    async fn time_of_an_upload_does_not_count_against_the_portal() {
-        let portal = start().await;
-        let slow = slow_body(12, TIMEOUT / 4);
-        let upload = Request::post("/length").body(slow).unwrap();
-        assert_eq!(answer(&portal, upload).await, (200, "48".into()));
+    /// Names the failure with its causes.
+    pub fn explain(&self) -> String {
+        Vec::from_iter(causes(self).map(ToString::to_string)).join(": ")
     }
+}
 
-    #[tokio::test]
-    async fn portal_that_does_not_answer_or_read_gets_504() {
-        let silent_portal = start().await;
-        let slow = slow_body(4, TIMEOUT / 4);
-        let upload = Request::post("/never").body(slow).unwrap();
-        let timed_out = (504, "Gateway Timeout".into());
-        assert_eq!(answer(&silent_portal, upload).await, timed_out);
-        // The system accepts connections, and no program reads from them.
-        let deaf = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let deaf_portal = upstream(deaf.local_addr().unwrap());
-        let upload = Request::post("/").body(vec![0; 64 << 20].into()).unwrap();
-        assert_eq!(answer(&deaf_portal, upload).await, timed_out);
-    }
-
-    #[tokio::test]
-    async fn portal_gets_the_forwarded_headers_of_the_gate_only() {
-        let mut portal = start().await;
-        portal.forwarded_headers.trusted_proxies = TrustedProxies::new(Vec::new());
-        let peer: SocketAddr = "[::ffff:192.0.2.7]:4711".parse().unwrap();
-        let request = Request::get("/headers")
-            .header("host", "ent.example")
-            .header("x-forwarded-for", "10.0.0.1")
-            .header("forwarded", "for=10.0.0.1")
-            .header("connection", "x-forwarded-for, x-forwarded-proto")
-            .extension(axum::extract::ConnectInfo(peer));
-        let (status, headers) = answer(&portal, request.body(Body::empty()).unwrap()).await;
-        assert_eq!(status, 200);
-        for expected in [
-            "\"x-forwarded-for\": \"192.0.2.7\"",
-            "\"x-forwarded-host\": \"ent.example\"",
-            "\"x-forwarded-proto\": \"http\"",
-            "\"host\": \"ent.example\"",
-        ] {
-            assert!(headers.contains(expected), "{expected}: {headers}");
-        }
-        assert!(!headers.contains("10.0.0.1"), "{headers}");
-    }
+fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
 }

@@ -15,11 +15,15 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Reads a body and drops it. If the gate closed the connection while the other end still sends, TCP would reset it and
 /// the answer would be lost: HAProxy and browsers would have nothing to show.
-pub async fn discard_body(headers: &HeaderMap, mut body: Body) {
+pub async fn discard_body(headers: &HeaderMap, body: Body) {
     // With `Expect: 100-continue`, the client sends the body only if the gate asks for it.
-    if headers.contains_key(EXPECT) {
-        return;
+    if !headers.contains_key(EXPECT) {
+        drain(body).await;
     }
+}
+
+/// Like [`discard_body`], for a body that its client is sending.
+pub async fn drain(mut body: Body) {
     let read = async {
         let mut bytes = 0;
         while let Some(Ok(frame)) = body.frame().await {

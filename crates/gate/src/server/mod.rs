@@ -1,7 +1,10 @@
 //! An HTTP server that limits what each connection can cost, before the gate knows who is behind it.
 
+mod activity;
+mod connection;
 mod connections;
 mod discard_body;
+mod half_close;
 mod observed_body;
 #[cfg(test)]
 pub mod slow_body;
@@ -9,37 +12,37 @@ pub mod slow_body;
 mod tests;
 mod timeouts;
 mod tls;
+mod workers;
 
-use std::net::SocketAddr;
-use std::pin::{Pin, pin};
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::extract::connect_info::ConnectInfo;
 use axum::http::Request;
 use axum::response::Response;
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::address::TrustedProxies;
-use connections::{Connections, IdleTracker};
-use timeouts::with_stall_timeout;
+use activity::Activity;
+use connection::Connection;
+use connections::{Connections, NoRoom, Permit};
 
-pub use discard_body::discard_body;
+pub use discard_body::{discard_body, drain};
 pub use observed_body::{ObservedBody, Observer, Part};
 pub use timeouts::{TimedStream, with_total_timeout};
 pub use tls::{Certificate, TlsError};
+pub use workers::Workers;
 
+/// Most header lines of a request or an answer. hyper's own limit is 100.
+pub const MAX_HEADERS: usize = 1_000;
+/// How often a new connection waits a millisecond for idle ones to close.
+const CLOSING_PAUSES: usize = 50;
 /// Pause after the system has refused a connection, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Answer to a connection for which there is no room, and the time to send it.
@@ -67,64 +70,75 @@ pub struct ServerLimits {
 
 /// Among the extensions of a response: the server closes the connection instead of sending it.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the request is left to another gate")]
-pub struct HangUp;
+pub enum HangUp {
+    #[error("the request is left to another gate")]
+    ToOtherGate,
+    /// Only for a request in HTTP/2, which its client then repeats.
+    #[error("the request needs HTTP/1.1")]
+    NeedsHttp1,
+}
 
 /// Answers the requests of a server.
 pub trait Handler: Send + Sync + 'static {
-    /// Whether clients may use HTTP/2, as gRPC does.
-    const SPEAKS_HTTP2: bool = false;
+    /// Whether clients may use HTTP/2 without TLS too, and keep an idle connection of it.
+    const SPEAKS_GRPC: bool = false;
 
-    /// Answers a request. Its extensions have the peer's address, as [`ConnectInfo`].
-    fn answer(&self, request: Request<Body>) -> impl Future<Output = Response> + Send;
+    /// What the handler keeps for each connection.
+    type State: Default + Send + Sync;
+
+    /// Answers a request. Its extensions have the peer's address, as `ConnectInfo`.
+    fn answer(
+        &self,
+        request: Request<Body>,
+        state: &Self::State,
+    ) -> impl Future<Output = Response> + Send;
 }
 
 /// Serves until `stop`, and then lets the requests in progress end.
-pub async fn serve(
-    listener: TcpListener,
-    tls: Option<TlsAcceptor>,
+pub async fn serve<H: Handler>(
+    (listener, tls): (TcpListener, Option<TlsAcceptor>),
     limits: ServerLimits,
-    handler: impl Handler,
+    handler: H,
+    workers: Workers,
     stop: CancellationToken,
 ) {
     let connections = Connections::new(limits.connections);
-    let tasks = TaskTracker::new();
+    let (tasks, epoch) = (TaskTracker::new(), Instant::now());
     let (limits, handler) = (Arc::new(limits), Arc::new(handler));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "can't accept a connection; retrying");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
-        let address = peer.ip().to_canonical();
-        let is_trusted_proxy = limits.trusted_proxies.contains(address);
-        let Some(permit) = connections.acquire(address, is_trusted_proxy) else {
+        let address = Some(peer.ip().to_canonical());
+        let address = address.filter(|&it| !limits.trusted_proxies.contains(it));
+        let activity = Activity::new(epoch, stop.child_token());
+        let Some(permit) = make_room(&connections, address, &activity).await else {
             refuse(stream);
             continue;
         };
         // If this fails, answers only take longer.
         let _ = stream.set_nodelay(true);
-        let connection = Connection {
+        let connection = Arc::new(Connection {
             limits: Arc::clone(&limits),
             handler: Arc::clone(&handler),
             peer,
-            idle: permit.track_idle(&stop),
-        };
-        let stream = TimedStream::new(stream, limits.stall_timeout, permit);
-        let (tls, tls_timeout) = (tls.clone(), limits.header_timeout);
-        tasks.spawn(async move {
-            match tls {
-                None => connection.serve(stream).await,
-                Some(tls) => {
-                    if let Ok(Ok(stream)) = timeout(tls_timeout, tls.accept(stream)).await {
-                        connection.serve(stream).await;
-                    }
-                }
-            }
+            activity,
+            state: H::State::default(),
         });
+        let (stream, tls) = (stream.into_std(), tls.clone());
+        let serve = async move {
+            // From now on, the worker's runtime watches the socket.
+            if let Ok(stream) = stream.and_then(TcpStream::from_std) {
+                let stream = TimedStream::new(stream, connection.limits.stall_timeout, permit);
+                connection.serve(stream, tls).await;
+            }
+        };
+        tasks.spawn_on(serve, workers.next());
     }
     drop(listener);
     tasks.close();
@@ -134,86 +148,18 @@ pub async fn serve(
     }
 }
 
-fn http(limits: &ServerLimits) -> http1::Builder {
-    let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new())
-        // Copying a small answer costs less than `writev`.
-        .writev(false)
-        .header_read_timeout(limits.header_timeout)
-        .max_buf_size(limits.header_bytes.max(8 << 10))
-        .max_header_size(limits.header_bytes);
-    http
-}
-
-fn http1_or_2(limits: &ServerLimits) -> auto::Builder<TokioExecutor> {
-    let mut http = auto::Builder::new(TokioExecutor::new());
-    http.http1()
-        .timer(TokioTimer::new())
-        .writev(false)
-        .header_read_timeout(limits.header_timeout)
-        .max_buf_size(limits.header_bytes.max(8 << 10));
-    http.http2()
-        .timer(TokioTimer::new())
-        .keep_alive_interval(limits.stall_timeout)
-        .max_header_list_size(u32::try_from(limits.header_bytes).unwrap_or(u32::MAX));
-    http
-}
-
-/// One connection, with everything that is necessary to serve it.
-struct Connection<H> {
-    limits: Arc<ServerLimits>,
-    handler: Arc<H>,
-    peer: SocketAddr,
-    idle: Arc<IdleTracker>,
-}
-
-impl<H: Handler> Connection<H> {
-    async fn serve(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        let (close, limits) = (self.idle.close(), Arc::clone(&self.limits));
-        let service = service_fn(move |request: Request<Incoming>| {
-            let body = |body: Incoming| match hyper::body::Body::is_end_stream(&body) {
-                true => Body::empty(),
-                false => Body::new(with_stall_timeout(body, self.limits.stall_timeout)),
-            };
-            let (mut request, handler) = (request.map(body), Arc::clone(&self.handler));
-            request.extensions_mut().insert(ConnectInfo(self.peer));
-            let active = self.idle.begin_request();
-            async move {
-                let response = handler.answer(request).await;
-                match response.extensions().get::<HangUp>() {
-                    Some(&hang_up) => Err(hang_up),
-                    None => Ok(active.end_after(response)),
-                }
-            }
-        });
-        let stream = TokioIo::new(stream);
-        if H::SPEAKS_HTTP2 {
-            let http = http1_or_2(&limits);
-            let connection = http.serve_connection(stream, service);
-            until_closed(connection, close, |it| it.graceful_shutdown()).await;
-        } else {
-            let connection = http(&limits).serve_connection(stream, service);
-            until_closed(connection.with_upgrades(), close, |it| {
-                it.graceful_shutdown()
-            })
-            .await;
+async fn make_room(
+    connections: &Arc<Connections>,
+    address: Option<IpAddr>,
+    activity: &Arc<Activity>,
+) -> Option<Permit> {
+    for _ in 0..CLOSING_PAUSES {
+        match connections.acquire(address, activity) {
+            Err(NoRoom::Closing) => sleep(Duration::from_millis(1)).await,
+            permit => return permit.ok(),
         }
     }
-}
-
-/// Runs a connection. After `close`, it lets the requests in progress end.
-async fn until_closed<C: Future>(
-    connection: C,
-    close: CancellationToken,
-    shut_down: impl FnOnce(Pin<&mut C>),
-) {
-    let mut connection = pin!(connection);
-    // Errors of a connection don't matter to the gate.
-    tokio::select! {
-        _ = connection.as_mut() => return,
-        () = close.cancelled() => shut_down(connection.as_mut()),
-    }
-    connection.await;
+    None
 }
 
 /// Answers that there are too many connections, without waiting for the other end.

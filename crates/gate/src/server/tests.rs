@@ -1,10 +1,11 @@
-use std::time::Instant;
+use std::net::SocketAddr;
 
 use axum::Router;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use bytes::Bytes;
+use hyper_util::rt::TokioIo;
 use tokio::io::AsyncReadExt as _;
 
 use super::*;
@@ -48,7 +49,13 @@ async fn start_with(
         stall_timeout: HEADER_TIMEOUT,
         trusted_proxies: TrustedProxies::new(vec![trusted.parse().unwrap()]),
     };
-    let served = serve(listener, tls, limits, router, stop.clone());
+    let served = serve(
+        (listener, tls),
+        limits,
+        router,
+        Workers::start().unwrap(),
+        stop.clone(),
+    );
     (address, stop, tokio::spawn(served))
 }
 
@@ -237,7 +244,7 @@ async fn requests_in_progress_are_answered_before_the_server_stops() {
 }
 
 #[tokio::test]
-async fn tls_offers_only_http_1_and_the_handshake_has_a_timeout() {
+async fn tls_offers_http_1_too_and_the_handshake_has_a_timeout() {
     use tokio_rustls::TlsConnector;
     use tokio_rustls::rustls::{ClientConfig, RootCertStore};
     let dir = tempfile::tempdir().unwrap();
@@ -254,7 +261,7 @@ async fn tls_offers_only_http_1_and_the_handshake_has_a_timeout() {
     };
     assert!(error.to_string().contains("certificates in PEM"), "{error}");
     let tls = Certificate::load(&Https { cert, key }, ["cert", "key"]).unwrap();
-    let tls = tls.acceptor::<axum::Router>().unwrap();
+    let tls = tls.acceptor().unwrap();
     let (address, _stop, _task) = start_with(true, Some(tls), HEADER_TIMEOUT).await;
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();
@@ -264,7 +271,7 @@ async fn tls_offers_only_http_1_and_the_handshake_has_a_timeout() {
         .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
     let connector = TlsConnector::from(Arc::new(config));
     let name = "portal.example".try_into().unwrap();
     let stream = connect(address).await;

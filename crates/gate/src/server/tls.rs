@@ -12,7 +12,6 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
 
-use super::Handler;
 use crate::config::Https;
 
 /// Reason why a certificate can't be used.
@@ -65,17 +64,16 @@ impl Certificate {
         }))
     }
 
-    /// Returns what accepts connections with this certificate, for a handler's protocols.
+    /// Returns what accepts connections with this certificate.
     ///
     /// # Errors
     /// If the TLS library supports no safe version.
-    pub fn acceptor<H: Handler>(self: Arc<Self>) -> Result<TlsAcceptor, TlsError> {
+    pub fn acceptor(self: Arc<Self>) -> Result<TlsAcceptor, TlsError> {
         let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
             .with_cert_resolver(self);
-        let http2 = H::SPEAKS_HTTP2.then(|| b"h2".to_vec());
-        config.alpn_protocols = http2.into_iter().chain([b"http/1.1".to_vec()]).collect();
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(TlsAcceptor::from(Arc::new(config)))
     }
 

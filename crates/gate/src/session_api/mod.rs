@@ -54,9 +54,11 @@ impl Server {
 }
 
 impl Handler for Server {
-    const SPEAKS_HTTP2: bool = true;
+    const SPEAKS_GRPC: bool = true;
 
-    async fn answer(&self, request: Request<Body>) -> Response {
+    type State = ();
+
+    async fn answer(&self, request: Request<Body>, (): &()) -> Response {
         let kind = request.headers().get(CONTENT_TYPE);
         let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
         let portal = match self.portals.caller(request.headers()) {

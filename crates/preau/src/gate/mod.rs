@@ -159,13 +159,16 @@ impl Args {
 }
 
 /// Starts a gate, with as many open files as its connections need.
-pub async fn start(config: Config, options: Options) -> Result<Gate, Failure> {
-    // While connections close, up to an eighth more are open.
-    let connections = config.limits.connections as u64;
-    let connections = connections.saturating_add(connections / 8);
-    // A proxy also opens a connection to the portal for each request.
-    let per_user = 1 + u64::from(config.upstream.is_some());
-    open_files::make_room(connections.saturating_mul(per_user));
+pub async fn start(mut config: Config, options: Options) -> Result<Gate, Failure> {
+    // In eighths. While idle connections close, an eighth more are open. A proxy has as many
+    // connections to the portal, and the session API has the same limit.
+    let per_connection =
+        9 + 8 * u64::from(config.upstream.is_some()) + 9 * u64::from(config.session_api.is_some());
+    let wanted = (config.limits.connections as u64).saturating_mul(per_connection);
+    let room = open_files::make_room(wanted.div_ceil(8)).saturating_mul(8) / per_connection;
+    if let Ok(room @ 1..) = usize::try_from(room) {
+        config.limits.connections = config.limits.connections.min(room);
+    }
     let gate = Gate::start_with(config, options).await.map_err(failure)?;
     let (listen, admin) = (gate.listen(), gate.admin());
     tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");

@@ -1,33 +1,31 @@
-//! The HTTP client that connects to the portal.
+//! Looks up the portal, and connects to it.
 
 use std::time::Duration;
 
-use axum::body::Body;
 use axum::http::Uri;
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::config::ConfigError;
 
 /// Timeout for a connection to the portal.
-pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time after which an idle connection to the portal closes.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Silence after which TCP checks whether the portal's machine is still there.
+const KEEPALIVE: Duration = Duration::from_secs(60);
 
-/// An HTTP client with a pool of connections.
-pub type HttpClient = Client<HttpsConnector<HttpConnector>, Body>;
+/// Opens connections, with TLS if their URL needs it.
+pub type Connector = HttpsConnector<HttpConnector>;
 
-/// Returns a client for the URL in a setting.
+/// Returns a connector for the URL in a setting.
 ///
 /// # Errors
 /// If the URL needs TLS, and the system has no certificate authorities.
-pub fn http_client(setting: &'static str, url: &Uri) -> Result<HttpClient, ConfigError> {
+pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigError> {
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
+    connector.set_keepalive(Some(KEEPALIVE));
     connector.set_nodelay(true);
     connector.enforce_http(false);
     let refuse = |why: String| {
@@ -44,14 +42,9 @@ pub fn http_client(setting: &'static str, url: &Uri) -> Result<HttpClient, Confi
             .with_native_roots()
             .map_err(|why| refuse(why.to_string()))?,
     };
-    let connector = HttpsConnectorBuilder::new()
+    Ok(HttpsConnectorBuilder::new()
         .with_tls_config(tls.with_no_client_auth())
         .https_or_http()
         .enable_http1()
-        .wrap_connector(connector);
-    Ok(Client::builder(TokioExecutor::new())
-        .http1_writev(false)
-        .pool_idle_timeout(IDLE_TIMEOUT)
-        .pool_timer(TokioTimer::new())
-        .build(connector))
+        .wrap_connector(connector))
 }

@@ -1,0 +1,361 @@
+//! The proxy before a portal that misbehaves on request.
+
+use std::net::SocketAddr;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use http_body_util::BodyExt as _;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::*;
+use crate::address::TrustedProxies;
+use crate::config::{Config, Https};
+use crate::endpoints::Endpoints;
+use crate::server::{self, Certificate, ServerLimits, Workers};
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+const PAGE: &str = "Sec-Fetch-Mode: navigate\r\n";
+
+type Stream = BufReader<TcpStream>;
+/// The heads of the requests that the portal has got.
+type Log = Arc<Mutex<Vec<String>>>;
+
+struct Setup {
+    gate: SocketAddr,
+    log: Log,
+    _stop: DropGuard,
+}
+
+/// Reads the head of a request or an answer, in lower case. It is empty at the connection's end.
+async fn read_head(stream: &mut Stream) -> String {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head).await.unwrap_or(0) > 0 {}
+    head.to_lowercase()
+}
+
+fn header<'a>(head: &'a str, name: &str) -> Option<&'a str> {
+    let value = |line: &'a str| line.strip_prefix(name)?.strip_prefix(": ");
+    head.lines().find_map(value)
+}
+
+async fn read_body(stream: &mut Stream, head: &str) -> Option<String> {
+    let mut body = vec![0; header(head, "content-length").map_or(0, |it| it.parse().unwrap())];
+    stream.read_exact(&mut body).await.ok()?;
+    String::from_utf8(body).ok()
+}
+
+/// Serves one connection. By default, it answers with that connection's login and the body's size.
+async fn portal(mut stream: Stream, log: Log) -> Option<()> {
+    let mut login = "nobody".to_owned();
+    for nth in 0.. {
+        let head = read_head(&mut stream).await;
+        let path = head.split(' ').nth(1)?;
+        log.lock().unwrap().push(head.clone());
+        let body = match path {
+            "/deaf" => std::future::pending().await,
+            "/refuse" => String::new(),
+            _ => read_body(&mut stream, &head).await?,
+        };
+        login = header(&head, "authorization").map_or(login, str::to_owned);
+        let status = match path {
+            "/stale" if nth > 0 => return None,
+            "/refuse" => "413 Too Much",
+            "/challenge" => "401 Who\r\nWWW-Authenticate: Basic, NTLM",
+            "/slow" => sleep(TIMEOUT / 10).map(|()| "200 OK").await,
+            "/never" => {
+                let _ = stream.read_u8().await;
+                log.lock().unwrap().push("closed".into());
+                return None;
+            }
+            _ => "200 OK",
+        };
+        let text = format!("{login} {}", body.len());
+        let answer = format!(
+            "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{text}",
+            text.len()
+        );
+        stream.write_all(answer.as_bytes()).await.ok()?;
+        (path != "/refuse").then_some(())?;
+    }
+    None
+}
+
+async fn start() -> Setup {
+    start_with(true, None).await
+}
+
+/// Starts a gate with one thread, which lets everyone in.
+async fn start_with(has_portal: bool, https: Option<Https>) -> Setup {
+    let log = Log::default();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut config = Config::new("ent", "normandie", Vec::new());
+    // No server can have port 0.
+    let port = listener.local_addr().unwrap().port() * u16::from(has_portal);
+    (config.upstream, config.observe) = (Some(format!("http://127.0.0.1:{port}")), true);
+    config.limits.upload_bytes = 64 << 20;
+    let portal_log = Arc::clone(&log);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(portal(BufReader::new(stream), Arc::clone(&portal_log)));
+        }
+    });
+    let room = WaitingRoom::for_test(&config);
+    let mut upstream = Upstream::new(&config).unwrap().unwrap();
+    upstream.timeout = TIMEOUT;
+    let endpoints = Endpoints::new(&room, 4 << 10, Some(Proxy::new(&room, upstream, true)));
+    let limits = ServerLimits {
+        connections: 100,
+        header_bytes: 64 << 10,
+        header_timeout: TIMEOUT,
+        stall_timeout: 30 * TIMEOUT,
+        trusted_proxies: TrustedProxies::new(Vec::new()),
+    };
+    let tls = https.map(|it| {
+        Certificate::load(&it, ["cert", "key"])
+            .unwrap()
+            .acceptor()
+            .unwrap()
+    });
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (gate, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
+    let workers = Workers::start().unwrap();
+    tokio::spawn(server::serve(
+        (listener, tls),
+        limits,
+        endpoints,
+        workers,
+        stop.clone(),
+    ));
+    let _stop = stop.drop_guard();
+    Setup { gate, log, _stop }
+}
+
+impl Setup {
+    async fn connect(&self) -> Stream {
+        BufReader::new(TcpStream::connect(self.gate).await.unwrap())
+    }
+
+    /// Sends a request on a new connection.
+    async fn ask(&self, line: &str, headers: &str, bytes: usize) -> (u16, String) {
+        ask(&mut self.connect().await, line, headers, bytes).await
+    }
+
+    fn count(&self, start: &str) -> usize {
+        let log = self.log.lock().unwrap();
+        log.iter().filter(|it| it.starts_with(start)).count()
+    }
+}
+
+async fn send(stream: &mut Stream, line: &str, headers: &str, bytes: usize) {
+    let body = "x".repeat(bytes);
+    let request =
+        format!("{line} HTTP/1.1\r\nHost: a\r\nContent-Length: {bytes}\r\n{headers}\r\n{body}");
+    stream.write_all(request.as_bytes()).await.unwrap();
+}
+
+async fn answer(stream: &mut Stream) -> (u16, String) {
+    let head = read_head(stream).await;
+    let status = head.split(' ').nth(1).map_or(0, |it| it.parse().unwrap());
+    (status, read_body(stream, &head).await.unwrap())
+}
+
+async fn ask(stream: &mut Stream, line: &str, headers: &str, bytes: usize) -> (u16, String) {
+    send(stream, line, headers, bytes).await;
+    answer(stream).await
+}
+
+#[tokio::test]
+async fn connection_with_a_login_serves_only_its_user() {
+    let setup = start().await;
+    for scheme in ["NTLM", "negotiate"] {
+        let mut teacher = setup.connect().await;
+        let login = format!("Authorization: {scheme} teacher\r\n");
+        let theirs = (200, format!("{} teacher 0", scheme.to_lowercase()));
+        let nobodys = (200, "nobody 0".to_owned());
+        assert_eq!(ask(&mut teacher, "GET /", &login, 0).await, theirs);
+        assert_eq!(setup.ask("GET /", "", 0).await, nobodys);
+        assert_eq!(ask(&mut teacher, "POST /", "", 0).await, theirs);
+        // A balancer passes on another user's request on the same connection.
+        let pupil = "X-Forwarded-For: 192.0.2.7\r\n";
+        assert_eq!(ask(&mut teacher, "GET /", pupil, 0).await, nobodys);
+        assert_eq!(ask(&mut teacher, "GET /", &login, 0).await, theirs);
+        drop(teacher);
+        assert_eq!(setup.ask("GET /", "", 0).await, nobodys);
+    }
+}
+
+#[tokio::test]
+async fn only_an_idempotent_request_is_sent_again_after_a_stale_connection() {
+    let setup = start().await;
+    for (method, bytes) in [("GET", 0), ("DELETE", 0), ("PUT", 9_000), ("PUT", 900_000)] {
+        assert_eq!(setup.ask("GET /", "", 0).await.0, 200);
+        let answer = setup.ask(&format!("{method} /stale"), "", bytes).await;
+        assert_eq!(answer, (200, format!("nobody {bytes}")), "{method}");
+    }
+    assert_eq!(setup.count("get /stale"), 2);
+    for (method, bytes) in [("POST", 0), ("PATCH", 9)] {
+        // A connection with a login is the one that the next request takes, however late.
+        let mut user = setup.connect().await;
+        ask(&mut user, "GET /", "Authorization: NTLM a\r\n", 0).await;
+        let answer = ask(&mut user, &format!("{method} /stale"), "", bytes).await;
+        assert_eq!(answer, (502, "Bad Gateway".into()));
+        assert_eq!(setup.count(&method.to_lowercase()), 1);
+    }
+    // The portal may be closing a connection that has been idle for a while.
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(setup.ask("POST /stale", "", 9).await.0, 200);
+}
+
+#[tokio::test]
+async fn portal_that_is_down_gets_a_page_in_the_users_language_that_keeps_a_form() {
+    let setup = start_with(false, None).await;
+    let (status, page) = setup.ask("GET /course?id=7", PAGE, 0).await;
+    assert!(
+        status == 502 && page.contains("Le site ne répond pas"),
+        "{page}"
+    );
+    assert!(page.contains("href=\"/course?id=7\""), "{page}");
+    let english = format!("{PAGE}Accept-Language: en\r\n");
+    let (status, page) = setup.ask("POST /essay", &english, 20 << 20).await;
+    assert!(status == 502 && page.contains("has not arrived"), "{page}");
+    assert!(!page.contains("href="), "{page}");
+    assert_eq!(
+        setup.ask("GET /api", "", 0).await,
+        (502, "Bad Gateway".into())
+    );
+}
+
+#[tokio::test]
+async fn portal_that_does_not_answer_or_read_gets_504_and_a_slow_upload_does_not() {
+    let setup = start().await;
+    let form = setup.ask("POST /never", PAGE, 9);
+    let unread = setup.ask("POST /deaf", "", 60 << 20);
+    let slow = async {
+        let mut user = setup.connect().await;
+        let head = b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\n";
+        user.write_all(head).await.unwrap();
+        for _ in 0..6 {
+            sleep(TIMEOUT / 4).await;
+            user.write_u8(b'x').await.unwrap();
+        }
+        answer(&mut user).await
+    };
+    let ((status, page), unread, slow) = tokio::join!(form, unread, slow);
+    assert!(
+        status == 504 && page.contains("Nous ne savons pas si"),
+        "{page}"
+    );
+    assert_eq!(unread, (504, "Gateway Timeout".into()));
+    assert_eq!(slow, (200, "nobody 6".into()));
+}
+
+#[tokio::test]
+async fn refusal_of_an_upload_reaches_a_client_that_reads_only_after_sending() {
+    let setup = start().await;
+    for _ in 0..5 {
+        let answer = setup.ask("POST /refuse", "", 20 << 20).await;
+        assert_eq!(answer, (413, "nobody 0".into()));
+    }
+    assert_eq!(setup.ask("POST /", "", 65 << 20).await.0, 413);
+    assert_eq!(setup.count("post / "), 0);
+}
+
+#[tokio::test]
+async fn client_that_half_closes_gets_its_answer_and_one_that_leaves_frees_the_portal() {
+    let setup = start().await;
+    for (line, bytes) in [("GET /slow", 0), ("POST /slow", 9), ("POST /slow", 3 << 20)] {
+        let mut user = setup.connect().await;
+        send(&mut user, line, "", bytes).await;
+        user.shutdown().await.unwrap();
+        assert_eq!(answer(&mut user).await, (200, format!("nobody {bytes}")));
+        assert_eq!(read_head(&mut user).await, "");
+    }
+    let mut user = setup.connect().await;
+    let cut = b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nabc";
+    user.write_all(cut).await.unwrap();
+    user.shutdown().await.unwrap();
+    assert_eq!(answer(&mut user).await.0, 400);
+
+    let mut user = setup.connect().await;
+    send(&mut user, "GET /never", "", 0).await;
+    while setup.count("get /never") == 0 {
+        sleep(TIMEOUT / 100).await;
+    }
+    sleep(Duration::from_millis(1_100)).await;
+    user.shutdown().await.unwrap();
+    assert_eq!(read_head(&mut user).await, "");
+    while setup.count("closed") == 0 {
+        sleep(TIMEOUT / 100).await;
+    }
+}
+
+#[tokio::test]
+async fn headers_of_the_hop_cannot_remove_those_of_the_gate() {
+    let setup = start().await;
+    let headers = "Connection: x-forwarded-for, host, x-own\r\nX-Own: 1\r\nHost: b\r\nTE: gzip\r\n";
+    assert_eq!(setup.ask("GET /", headers, 0).await.0, 200);
+    let head = setup.log.lock().unwrap().remove(0);
+    let names = ["x-forwarded-for", "host", "x-own", "te", "connection"];
+    let values = names.map(|name| header(&head, name));
+    assert_eq!(values, [Some("127.0.0.1"), Some("a"), None, None, None]);
+    assert!(!head.contains("host: b"), "{head}");
+}
+
+#[tokio::test]
+async fn browsers_get_http_2_and_go_back_to_http_1_for_a_login_of_the_connection() {
+    let dir = tempfile::tempdir().unwrap();
+    let made = rcgen::generate_simple_self_signed(vec!["ent.example".into()]).unwrap();
+    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
+    std::fs::write(&cert, made.cert.pem()).unwrap();
+    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
+    let setup = start_with(true, Some(Https { cert, key })).await;
+    let mut roots = RootCertStore::empty();
+    roots.add(made.cert.der().clone()).unwrap();
+    let config = ClientConfig::builder_with_provider(crypto::ring::default_provider().into());
+    let config = config.with_safe_default_protocol_versions().unwrap();
+    let mut config = config.with_root_certificates(roots).with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    let (name, tls) = (
+        "ent.example".try_into().unwrap(),
+        TlsConnector::from(Arc::new(config)),
+    );
+    let stream = tls.connect(name, setup.connect().await).await.unwrap();
+    assert_eq!(stream.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
+    let client = hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream));
+    let (mut client, connection) = client.await.unwrap();
+    let connection = tokio::spawn(connection);
+
+    let request = Request::post("https://ent.example:8443/?a=1").header("cookie", "a=1");
+    let request = request.header("cookie", "b=2").body(Body::from("form"));
+    let answer = client.send_request(request.unwrap()).await.unwrap();
+    assert_eq!(answer.collect().await.unwrap().to_bytes(), "nobody 4");
+    let head = setup.log.lock().unwrap().remove(0);
+    assert!(head.starts_with("post /?a=1 http/1.1\r\n"), "{head}");
+    let values = ["host", "cookie"].map(|name| header(&head, name));
+    assert_eq!(values, [Some("ent.example:8443"), Some("a=1; b=2")]);
+
+    let request = Request::get("https://ent.example/challenge").body(Body::empty());
+    let error = client.send_request(request.unwrap()).await.unwrap_err();
+    assert!(
+        format!("{error:?}").contains("HTTP_1_1_REQUIRED"),
+        "{error:?}"
+    );
+    // The gate closes the idle connection.
+    let _ = connection.await.unwrap();
+}
+
+#[test]
+fn only_a_portal_that_fails_or_has_too_much_load_counts_as_slow() {
+    let statuses = [200, 404, 500, 502, 503, 504].map(|it| StatusCode::from_u16(it).unwrap());
+    assert_eq!(
+        statuses.map(is_overload),
+        [false, false, false, true, true, true]
+    );
+}
