@@ -88,6 +88,8 @@ pub use nodes::{
 };
 pub use queue::UserKey;
 pub use queue_front_end::{FrontEnd, QueueStatus};
+#[doc(hidden)]
+pub use shared_queue::SeatRequest;
 pub use shared_queue::{Loan, QueueAnswer};
 pub use tls::TlsError;
 pub use tokens::keys;

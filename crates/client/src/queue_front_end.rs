@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quota::PortalAnswers;
 use tokio::sync::{broadcast, watch};
 
 use crate::clock;
 use crate::lease::Running;
 use crate::peers::Peers;
 use crate::queue::{Accuracy, Event, Modes, NoEntry, Session, UserKey};
-use crate::shared_queue::{Loan, QueueAnswer, SharedQueue};
-use crate::tokens::TokenError;
+use crate::shared_queue::{Loan, QueueAnswer, SeatRequest, SharedQueue};
+use crate::tokens::{TokenError, unverified_id};
 use front_end::lease::{Admitter, Status};
 use front_end::queue::{Grace, Phase, Step};
 
@@ -254,6 +253,34 @@ impl FrontEnd {
         self.queue.lock().gate.queue.end_overtime(clock::now(), id)
     }
 
+    /// Returns the id of a remembered seat if a request passes on it. This takes no lock that all
+    /// users share. After `None`, [`FrontEnd::poll`] decides.
+    #[doc(hidden)]
+    pub fn pass_seated(&self, request: SeatRequest<'_>) -> Option<u64> {
+        let id = unverified_id(request.seat);
+        id.filter(|&id| self.queue.seats.passes(clock::now(), id, request))
+    }
+
+    /// Answers a user who goes on waiting, here or at another gate. After `None`, their gate's
+    /// [`FrontEnd::poll`] decides.
+    #[doc(hidden)]
+    pub fn poll_waiting(&self, ticket: &str) -> Option<QueueAnswer> {
+        self.queue.poll_waiting(clock::now(), ticket)
+    }
+
+    /// Remembers a seat on which this person has just been let in.
+    #[doc(hidden)]
+    pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {
+        self.queue.remember_seat(clock::now(), seat, person);
+    }
+
+    /// Runs a function while the queue is locked, for tests.
+    #[doc(hidden)]
+    pub fn while_locked<R>(&self, f: impl FnOnce() -> R) -> R {
+        let _locked = self.queue.lock();
+        f()
+    }
+
     /// Whether the user with this id is in.
     pub fn is_seated(&self, id: u64) -> bool {
         self.queue.lock().gate.is_let_in(clock::now(), id)
@@ -294,16 +321,12 @@ impl FrontEnd {
     /// Counts an answer of the portal. Call this for every answer that you see, failures included. `is_slow` says that it
     /// failed or took longer than [`FrontEnd::slow_after`]. If too many are slow, the region admits fewer users.
     pub fn count_portal_answer(&self, is_slow: bool) {
-        let seen = PortalAnswers {
-            answers: 1,
-            slow: is_slow.into(),
-        };
-        self.queue.lock().gate.queue.count_portal_answers(seen);
+        self.queue.seats.count_portal_answer(is_slow);
     }
 
     /// An answer of the portal that takes longer is slow.
     pub fn slow_after(&self) -> Duration {
-        self.queue.lock().gate.queue.slow_after()
+        self.queue.seats.slow_after()
     }
 
     /// Subscribes to changes of the lease.

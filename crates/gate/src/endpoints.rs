@@ -1,17 +1,23 @@
-//! Passes each request on to the gate's own endpoints or to the portal.
+//! The way of a request at the gate's `listen` address, from top to bottom.
+//!
+//! A seated user's request skips the router, and stays on the thread of its connection: the gate
+//! reads its cookie, finds the seat in a table, and answers nginx or asks the portal.
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
+use axum::http::header::SET_COOKIE;
 use axum::http::{Method, Request};
 use axum::response::Response;
 use tower::ServiceExt as _;
 
-use crate::proxy::{Login, Proxy};
-use crate::request::is_from_balancer;
+use crate::admission::{Basis, Reply};
+use crate::metrics::EntryPoint;
+use crate::proxy::{Admitted, Login, Proxy, close_if_offered, make_private};
+use crate::request::{Target, host, is_from_balancer, peer};
 use crate::routes::{self, auth};
-use crate::server::Handler;
+use crate::server::{Handler, discard_body};
 use crate::waiting_room::WaitingRoom;
 
 /// Everything that a gate serves at its `listen` address.
@@ -25,11 +31,12 @@ impl Endpoints {
     /// The gate's own endpoints accept bodies of at most `body_bytes`.
     pub fn new(room: &Arc<WaitingRoom>, body_bytes: usize, proxy: Option<Proxy>) -> Self {
         let (mut router, proxy) = (routes::router(room, body_bytes), proxy.map(Arc::new));
-        if let Some(proxy) = proxy.clone() {
-            let pass = async move |request| proxy.pass(request, &Login::default()).await;
-            router = router.merge(Router::new().fallback(pass));
-        }
         let room = Arc::clone(room);
+        if let Some(proxy) = proxy.clone() {
+            let room = Arc::clone(&room);
+            let rest = async move |it| pass_on(&room, &proxy, it, &Login::default()).await;
+            router = router.merge(Router::new().fallback(rest));
+        }
         Self {
             room,
             router,
@@ -41,27 +48,73 @@ impl Endpoints {
 impl Handler for Endpoints {
     type State = Login;
 
-    /// Every request of every user takes one of the first two ways, so they skip the router.
     async fn answer(&self, request: Request<Body>, login: &Login) -> Response {
-        let path = request.uri().path();
+        let (room, path) = (&self.room, request.uri().path());
         match &self.proxy {
             _ if path == auth::PATH && request.method() == Method::GET => {
                 let parts = request.into_parts().0;
-                let response = auth::check(&self.room, &parts).await;
+                let response = auth::check(room, &parts).await;
                 let is_refused = !response.status().is_success();
-                let may_retry = is_refused && is_from_balancer(&parts.headers);
-                self.room.unless_cut(response, may_retry)
+                room.unless_cut(response, is_refused && is_from_balancer(&parts.headers))
             }
             Some(proxy) if !path.starts_with("/preau/") => {
-                Box::pin(proxy.pass(request, login)).await
+                Box::pin(pass_on(room, proxy, request, login)).await
             }
             _ => {
                 let may_retry = is_from_balancer(request.headers());
-                let response = self.router.answer(request, &()).await;
-                self.room.unless_cut(response, may_retry)
+                room.unless_cut(self.router.answer(request, &()).await, may_retry)
             }
         }
     }
+}
+
+/// Returns the portal's answer to a request, or the gate's if its user isn't in.
+async fn pass_on(
+    room: &Arc<WaitingRoom>,
+    proxy: &Proxy,
+    request: Request<Body>,
+    login: &Login,
+) -> Response {
+    let (parts, body) = request.into_parts();
+    let headers = &parts.headers;
+    let target = Target {
+        method: parts.method.clone(),
+        host: host(headers),
+        uri: parts
+            .uri
+            .path_and_query()
+            .map_or("/", |it| it.as_str())
+            .as_bytes(),
+    };
+    let (mut user, wanted) = room
+        .requests
+        .portal_request(peer(&parts), Some(&target), headers);
+
+    let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
+    if !reply.answer.is_in() {
+        Box::pin(discard_body(headers, body)).await;
+        let mut response = room.turn_away(EntryPoint::Proxy, &reply, &user, &wanted, headers);
+        close_if_offered(headers, &mut response);
+        return room.unless_cut(response, is_from_balancer(headers));
+    }
+    let Reply { answer, basis, .. } = reply;
+    if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
+        user.set_token(token.clone());
+    }
+    let cookie = room.cookie(&answer, &user);
+
+    let admitted = Admitted {
+        room: Arc::clone(room),
+        user,
+        wanted,
+        basis,
+    };
+    let mut response = proxy.send(admitted, (parts, body), login).await;
+    if let Some(cookie) = cookie {
+        make_private(response.headers_mut());
+        response.headers_mut().append(SET_COOKIE, cookie);
+    }
+    response
 }
 
 impl Handler for Router {

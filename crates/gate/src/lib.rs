@@ -26,6 +26,7 @@
 //! | --- | --- |
 //! | `gate.rs` | starts and stops the gate |
 //! | `lease/` | takes the lease, and resumes it after a restart |
+//! | `endpoints.rs` | the way of a user's request, from top to bottom |
 //! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
 //! | `routes/` | endpoints, by who asks: browsers, apps, proxies, Envoy, operators |
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
@@ -34,7 +35,7 @@
 //! | `region/` | the other gates: copies of their seats, and questions to them |
 //! | `admission/` | who is in, who waits, and when users poll again |
 //! | `request/` | who makes a request: cookies, tokens, identities |
-//! | `server/` | connections: limits, timeouts, TLS |
+//! | `server/` | connections: threads, limits, timeouts, TLS |
 //! | `config/` | settings |
 //!
 //! Each of them uses only those below it, and the small files beside them: `address.rs`,

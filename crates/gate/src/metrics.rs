@@ -1,5 +1,6 @@
 //! The gate's metrics.
 
+use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use monitoring::{Description, Metrics};
@@ -8,6 +9,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 
 use crate::admission::{CachedStatus, Observed};
+use crate::user_status::State;
 
 /// How a request reached the gate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -54,13 +56,25 @@ struct Labels {
 
 /// Answers to users since the gate started, by entry point and state. Clones share the counts.
 #[derive(Debug, Clone, Default)]
-pub struct AnswerCounts(Family<Labels, Counter>);
+pub struct AnswerCounts {
+    all: Family<Labels, Counter>,
+    /// Those of seated users, by entry point. The family has a lock that all threads share.
+    seated: [OnceLock<Counter>; EntryPoint::Portal as usize + 1],
+}
 
 impl AnswerCounts {
     /// Counts an answer to a user.
     pub fn count(&self, entry: EntryPoint, state: &'static str) {
         let entry_point = entry.name();
-        self.0.get_or_create(&Labels { entry_point, state }).inc();
+        let counter = || self.all.get_or_create(&Labels { entry_point, state });
+        match self
+            .seated
+            .get(entry as usize)
+            .filter(|_| state == State::Seated.name())
+        {
+            Some(seated) => seated.get_or_init(|| counter().clone()).inc(),
+            None => counter().inc(),
+        };
     }
 }
 
@@ -138,7 +152,7 @@ pub fn metrics(
         "answers",
         &["entry_point", "state"],
         "Answers to users, by entry point and state",
-        answers.0.clone(),
+        answers.all.clone(),
     );
     let expires = certificate_expires.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
     to.gauge(

@@ -119,13 +119,18 @@ impl WaitingRoom {
         user: &mut User,
         wanted: &PortalRequest,
     ) -> Reply {
-        let mut reply = match self.admission.pass_seated(user, wanted) {
-            Some(decision) => Reply::from(decision),
-            // Boxed, so that the requests of seated users don't carry its large state.
-            None => Box::pin(self.ask(entry, user, wanted)).await,
-        };
+        if self.admission.pass_seated(user, wanted) {
+            let reply = Reply::from(Decision::pass(Basis::Session));
+            self.record(entry, &reply.answer, user);
+            return reply;
+        }
+        // Boxed, so that the requests of seated users don't carry its large state.
+        let mut reply = Box::pin(self.ask(entry, user, wanted)).await;
         if reply.answer.is_in() {
             self.record_as(entry, reply.basis.name(&reply.answer), &reply.answer, user);
+            if matches!(reply.basis, Basis::Session) {
+                self.admission.remember_seated(user, &reply.answer);
+            }
         }
         if entry != EntryPoint::Proxy {
             reply.basis.detach();

@@ -40,7 +40,11 @@ impl SharedAdmitter {
     fn with<R>(&self, f: impl FnOnce(Admitter<'_>) -> R) -> R {
         match self {
             Self::Seats(seats) => f(Admitter::Seats(seats)),
-            Self::Queue(queue) => f(Admitter::Queue(&mut queue.lock().gate)),
+            Self::Queue(queue) => {
+                let gate = &mut queue.lock().gate;
+                queue.seats.report(clock::now(), gate);
+                f(Admitter::Queue(gate))
+            }
         }
     }
 
@@ -320,7 +324,7 @@ impl Task {
     fn publish(&self) {
         if let SharedAdmitter::Queue(queue) = &self.admitter {
             queue.publish_events(&self.names.holder, self.keeper.epoch());
-            queue.keys.refresh();
+            queue.keys.refresh(|| queue.seats.clear());
         }
         let now = clock::now();
         let status = self

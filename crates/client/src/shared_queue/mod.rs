@@ -5,10 +5,12 @@ mod keyed_users;
 mod loan;
 mod passes;
 mod rules;
+mod seat_table;
 mod signing_keys;
 #[cfg(test)]
 mod tests;
 
+use std::ops::{Deref, DerefMut};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -23,10 +25,12 @@ use crate::queue::{
 use crate::tokens::keys::KeysError;
 use crate::tokens::seal::Sealer;
 use crate::tokens::{Scope, SeatTerm, Token, TokenError};
+use seat_table::SeatTable;
 use signing_keys::SigningKeys;
 
 pub use loan::Loan;
 pub use rules::KnownRules;
+pub use seat_table::SeatRequest;
 
 /// A user who shows a token older than this gets a new one, in seconds.
 const REISSUE_S: u32 = 60;
@@ -62,6 +66,7 @@ pub struct SharedQueue {
     inner: Mutex<Inner>,
     /// Outside the lock, so that verifying signatures does not block the queue.
     pub keys: SigningKeys,
+    pub seats: SeatTable,
     scope: Scope,
     issuer: AtomicU32,
     pub events: broadcast::Sender<Event>,
@@ -74,6 +79,30 @@ pub struct Inner {
     pub rules: KnownRules,
 }
 
+/// The locked queue. The table of seats follows its changes before anyone else can see them.
+#[derive(Debug)]
+pub struct Locked<'a>(MutexGuard<'a, Inner>, &'a SeatTable);
+
+impl Deref for Locked<'_> {
+    type Target = Inner;
+
+    fn deref(&self) -> &Inner {
+        &self.0
+    }
+}
+
+impl DerefMut for Locked<'_> {
+    fn deref_mut(&mut self) -> &mut Inner {
+        &mut self.0
+    }
+}
+
+impl Drop for Locked<'_> {
+    fn drop(&mut self) {
+        self.1.follow(&mut self.0.gate);
+    }
+}
+
 impl SharedQueue {
     /// An empty queue. Users can arrive once the cluster has answered. `keys` is the key file, if there is one.
     pub fn new(scope: Scope, settings: Settings, keys: Option<PathBuf>) -> Result<Self, KeysError> {
@@ -84,6 +113,7 @@ impl SharedQueue {
                 rules: KnownRules::default(),
             }),
             keys: SigningKeys::new(keys)?,
+            seats: SeatTable::new(),
             scope,
             issuer: AtomicU32::new(0),
             events: broadcast::Sender::new(EVENTS),
@@ -145,6 +175,25 @@ impl SharedQueue {
         self.sign_answer(&inner, now, token.id, shown, Some((text, &token)))
     }
 
+    /// Answers a user who goes on waiting, at whichever gate.
+    pub fn poll_waiting(&self, now: Duration, text: &str) -> Option<QueueAnswer> {
+        let (token, mut inner) = self.verify(now, text).ok()?;
+        let shown = inner.gate.poll_waiting(now, &token, self.issuer())?;
+        self.sign_answer(&inner, now, token.id, shown, Some((text, &token)))
+            .ok()
+    }
+
+    /// Lets a seat pass without the lock, until it changes or its token is due for renewal.
+    pub fn remember_seat(&self, now: Duration, text: &str, person: Option<&[u8]>) -> Option<()> {
+        let (token, mut inner) = self.verify(now, text).ok()?;
+        let mut seat = token.seat.and_then(|_| inner.gate.steady(now, token.id))?;
+        let age_s = inner.gate.queue.second(now)?.saturating_sub(token.issued_s);
+        let left = Duration::from_secs(REISSUE_S.checked_sub(age_s)?.into());
+        seat.until = seat.until.min(now + left);
+        self.seats.insert(token.id, (text, person), seat);
+        Some(())
+    }
+
     pub fn leave(&self, now: Duration, token: &str) -> Result<(), TokenError> {
         let (token, mut inner) = self.verify(now, token)?;
         if inner.gate.leave(now, token.id) {
@@ -158,9 +207,10 @@ impl SharedQueue {
         Ok(self.verify(now, token)?.0.id)
     }
 
-    pub fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub fn lock(&self) -> Locked<'_> {
         // After a panic, a queue that may have lost a user serves the others better than no queue.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        let inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        Locked(inner, &self.seats)
     }
 
     /// Replaces the pool's rules.
@@ -210,11 +260,7 @@ impl SharedQueue {
     }
 
     /// Verifies a token, and locks the queue.
-    fn verify(
-        &self,
-        now: Duration,
-        text: &str,
-    ) -> Result<(Token, MutexGuard<'_, Inner>), TokenError> {
+    fn verify(&self, now: Duration, text: &str) -> Result<(Token, Locked<'_>), TokenError> {
         let token = self.read(now, text)?;
         let inner = self.lock();
         let now_s = inner.gate.queue.second(now).ok_or(TokenError::NotYet)?;

@@ -41,8 +41,9 @@ impl SigningKeys {
         }
     }
 
-    /// Reloads the key file if it has changed and the last check is long enough ago.
-    pub fn refresh(&self) {
+    /// Reloads the key file if it has changed and the last check is long enough ago. Calls `then`
+    /// after a reload.
+    pub fn refresh(&self, then: impl FnOnce()) {
         let now = clock::now();
         let due = match &*self.0.read().unwrap_or_else(PoisonError::into_inner) {
             Source::File { checked, .. } => now.saturating_sub(*checked) >= CHECK_EVERY,
@@ -55,7 +56,10 @@ impl SigningKeys {
         if let Source::File { file, checked } = &mut *source {
             *checked = now;
             match file.refresh() {
-                Ok(true) => tracing::info!("reloaded the key file"),
+                Ok(true) => {
+                    tracing::info!("reloaded the key file");
+                    then();
+                }
                 Ok(false) => {}
                 Err(error) => {
                     tracing::warn!(%error, "can't reload the key file; the old keys remain in use");

@@ -40,7 +40,7 @@ pub struct Host {
     pub(super) is_frozen: bool,
     pub(super) issuer: u32,
     /// Number of the process. The timers and calls of earlier ones have ended with them.
-    pub(super) process: u32,
+    pub(crate) process: u32,
     /// When the keeper is polled next, in real time.
     pub(super) poll_at: Option<Duration>,
     /// The gates from which it pulls.

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::messages::{Changes, MAX_ROWS, Row, Version};
-use crate::queue::{Stay, ms};
+use crate::queue::{Stay, Unsettled, ms};
 
 /// The copies, by issuer.
 #[derive(Debug, Default)]
@@ -24,9 +24,16 @@ pub struct SeatCopy {
 
 impl SeatCopy {
     /// Applies the answer to a pull. Like a lease, it counts from the sending of the request.
-    pub fn apply(&mut self, sent: Duration, changes: &Changes, own_deadline: Duration) {
+    pub fn apply(
+        &mut self,
+        sent: Duration,
+        changes: &Changes,
+        own_deadline: Duration,
+        unsettled: &mut Unsettled,
+    ) {
         if changes.resets || changes.version.run != self.version.run {
             self.seats.clear();
+            unsettled.note_all();
         }
         let after = |valid_ms: u64| ms(sent).saturating_add(valid_ms);
         // An issuer forgets a reader whose lease has ended.
@@ -37,10 +44,12 @@ impl SeatCopy {
         (self.version, self.is_complete) = (changes.version, changes.is_complete);
         for id in &changes.ended {
             self.seats.remove(id);
+            unsettled.note(*id);
         }
         for row in &changes.seats {
             let until_ms = row.valid_ms.map_or(u64::MAX, |valid| after(valid.into()));
             self.seats.insert(row.id, (*row, until_ms));
+            unsettled.note(row.id);
         }
     }
 

@@ -7,7 +7,7 @@ use quota::limits::MAX_GATES;
 
 use super::Gate;
 use super::fence::WARNING;
-use super::messages::{Changes, Curve, MAX_ROWS, Pull, Row, Version};
+use super::messages::{Changes, Curve, MAX_ROWS, Polled, Pull, Row, Version};
 use super::peers::Peer;
 use crate::queue::ms;
 use crate::queue::readers::Reader;
@@ -48,6 +48,12 @@ impl Gate {
                 true => Vec::new(),
                 false => self.steps_for(issuer),
             },
+            polled: Vec::from_iter(
+                peer.polled
+                    .iter()
+                    .take(most)
+                    .map(|(&id, &at)| Polled(id, at)),
+            ),
             left: first(&peer.left),
             ended: first(&peer.ended),
             taken: first(&peer.taken),
@@ -110,6 +116,7 @@ impl Gate {
             self.hold_promise((sent, now), issuer, promise);
         }
         self.forget_steps(&pull.steps);
+        self.polls_taken(now, issuer, pull, changes);
         self.try_to_join(now);
         for &stopped in &changes.revoked {
             self.copies.revoke(stopped);
@@ -117,7 +124,7 @@ impl Gate {
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
             let copy = self.copies.0.entry(issuer).or_default();
-            copy.apply(sent, changes, self.cover.1);
+            copy.apply(sent, changes, self.cover.1, &mut self.queue.unsettled);
         }
         for row in &changes.seats {
             // Gates that were cut from each other may both have seated a user. Unless this one has
@@ -154,8 +161,10 @@ impl Gate {
             promise: pull
                 .ask
                 .and_then(|ask| self.give_promise(now, pull.from, ask)),
+            takes_polls: true,
             ..Changes::default()
         };
+        self.take_polls(now, pull, &mut changes);
         let peer = self.peers.get(&pull.from);
         self.is_urgent |= peer.is_none();
         // After a restart, the sender's copy must last until this gate has fetched it.
@@ -197,7 +206,7 @@ impl Gate {
             self.await_no_longer(now, id);
         }
         for &id in pull.left.iter().take(MAX_ROWS) {
-            self.copies.remove(id);
+            self.remove_copy(id);
             self.queue.leave(now, id);
         }
         for &id in pull.active.iter().take(MAX_ROWS) {

@@ -157,6 +157,7 @@ impl Gate {
         };
         let mut queue = std::mem::replace(&mut self.queue, Queue::new(Settings::default(), 0));
         queue.drop_users();
+        queue.unsettled.note_all();
         queue.readers.all.clear();
         queue.claims.taken_over = Default::default();
         queue.lapse = Duration::MAX..Duration::ZERO;

@@ -23,6 +23,9 @@ pub struct Pull {
     /// Their requests that change what their limits wait for.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) steps: Vec<TakenStep>,
+    /// Waiting users whose polls the sender has answered.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) polled: Vec<Polled>,
     /// Seated users who logged out while their gate was out of reach.
     pub(super) left: Vec<u64>,
     /// Users in `left` whose seat is the recipient's.
@@ -42,6 +45,10 @@ pub struct TakenStep {
     pub step: Step,
     pub at_ms: u64,
 }
+
+/// The id and the arrival second in a ticket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Polled(pub u64, pub u32);
 
 /// Asks a witness for a promise.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +106,11 @@ pub struct Changes {
     pub(super) has_new_seats: bool,
     /// The time that the gate gives to arrivals, in milliseconds.
     pub(super) arrivals_ms: u64,
+    /// Whether the gate reads [`Pull::polled`].
+    pub(super) takes_polls: bool,
+    /// Waiting users whose polls the recipient must pass on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) void: Vec<u64>,
 }
 
 impl Changes {

@@ -20,9 +20,11 @@ mod keyed_users;
 mod messages;
 mod new_seats;
 mod peers;
+mod polls;
 mod promises;
 mod requests;
 mod search;
+mod steady;
 mod steps;
 mod stopping;
 mod takeover;
@@ -34,7 +36,9 @@ use quota::limits::DRIFT_PPM;
 use quota::{Directory, GateReport, Grant, LeaseId, ListedGate};
 use serde::{Deserialize, Serialize};
 
+use crate::queue::recent::Recent;
 use crate::queue::{AtWork, Queue, ms};
+use crate::tokens::TOKEN_LIFE_S;
 use copies::Copies;
 use joining::{Earlier, Joining, Logouts};
 use new_seats::NewSeats;
@@ -45,8 +49,11 @@ use steps::Steps;
 pub use exchange::{PULL_TIMEOUT, pause_after};
 pub use fence::Obstacle;
 pub use messages::{Changes, Pull};
+#[cfg(test)]
+pub(crate) use polls::FAR_AHEAD;
 pub use requests::{Shown, Visit};
 pub use search::{Owner, Query, Route, Search, Target};
+pub use steady::{Horizon, SteadySeat};
 pub use stopping::StopStep;
 
 /// A front-end's queue, and its view of the other gates of its region. Until it
@@ -70,6 +77,8 @@ pub struct Gate {
     peers: BTreeMap<u32, Peer>,
     unlisted: Unlisted,
     copies: Copies,
+    /// Tickets of other gates whose polls this one must pass on.
+    void_tickets: Recent<(), { 1 << 16 }, TOKEN_LIFE_S>,
     /// Slots that may carry seats in other gates' copies, and until when.
     cover: (u64, Duration),
     new_seats: NewSeats,
@@ -129,6 +138,7 @@ impl Gate {
             peers: BTreeMap::new(),
             unlisted: Unlisted::default(),
             copies: Copies::default(),
+            void_tickets: Recent::default(),
             cover: (0, Duration::ZERO),
             new_seats: NewSeats::new(),
             steps: Steps::new(),
@@ -319,12 +329,17 @@ impl Gate {
         self.forget_new_seats(now);
         self.settle_steps(now);
         let (copies, peers) = (&mut self.copies.0, &self.peers);
+        let before = copies.len();
         copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);
+        if copies.len() < before {
+            self.queue.unsettled.note_all();
+        }
     }
 
     /// Stops acting for other gates, and lets the copies of this one's seats stay as they are.
     pub fn leave_region(&mut self) {
         self.is_gone = self.address.is_some();
         self.copies = Copies::default();
+        self.queue.unsettled.note_all();
     }
 }

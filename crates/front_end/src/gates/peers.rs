@@ -45,6 +45,12 @@ pub struct Peer {
     pub left: BTreeSet<u64>,
     pub ended: BTreeSet<u64>,
     pub taken: BTreeSet<u64>,
+    /// Whether it counts the polls in a pull, which 0.2.0 doesn't.
+    pub takes_polls: bool,
+    /// Its users whose polls this gate has answered, with their arrival seconds.
+    pub polled: BTreeMap<u64, u32>,
+    /// This gate's users who have left the queue, for its next pull.
+    pub void: Vec<u64>,
     /// After a restart: the next of this gate's own seats to fetch from it.
     pub own_from: Option<u64>,
     /// Its queue, by class.
@@ -138,7 +144,7 @@ impl Gate {
 }
 
 /// Reads a curve, as a straight line between its points.
-fn before(curve: &Curve, second: u32) -> u64 {
+pub(super) fn before(curve: &Curve, second: u32) -> u64 {
     let (earlier, later) = curve.split_at(curve.partition_point(|point| point.0 <= second));
     let Some(&(from, users)) = earlier.last() else {
         return 0;

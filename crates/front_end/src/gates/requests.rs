@@ -104,6 +104,7 @@ impl Gate {
         if self.is_fenced && self.is_let_in(now, id) {
             self.logouts.note(now, id);
         }
+        self.void_ticket(id);
         let was_elsewhere = self.leave_copies(now, id);
         self.queue.leave(now, id) || was_elsewhere
     }

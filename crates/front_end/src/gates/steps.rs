@@ -38,6 +38,7 @@ impl Gate {
         let is_news = is_news || step != Step::Page;
         if !self.apply_step(TakenStep { id, step, at_ms }) && is_news {
             self.copies.set_stay(id, stay);
+            self.queue.unsettled.note(id);
             // This replaces an earlier step, of which a page must lose nothing.
             let earlier = self.steps.get(&id).map(|it| it.step);
             let step = match earlier.filter(|_| step == Step::Page) {
@@ -49,7 +50,7 @@ impl Gate {
         Some(grace.phase(limit_s, stay, self.queue.second(now)?))
     }
 
-    fn limit_and_stay(&self, now: Duration, id: u64) -> Option<(u32, Stay)> {
+    pub(super) fn limit_and_stay(&self, now: Duration, id: u64) -> Option<(u32, Stay)> {
         let limits = &self.queue.limits;
         match self.queue.find_seated(id) {
             Some(at) => {

@@ -112,7 +112,7 @@ impl Gate {
         let Some((issuer, _)) = self.copies.honoured(now, id) else {
             return false;
         };
-        self.copies.remove(id);
+        self.remove_copy(id);
         self.tell_of_logout(id, issuer);
         true
     }
@@ -233,6 +233,7 @@ impl Gate {
         let until = now + Duration::from_millis(left_ms);
         self.doubt(now, &from.readers, until);
         self.is_urgent = true;
+        self.queue.unsettled.note_all();
         let copy = self.copies.0.remove(&from.issuer);
         // A gate that has restarted may have no copy. The users then bring their seats themselves.
         let is_known = copy.as_ref().is_some_and(|copy| copy.is_complete);

@@ -214,6 +214,9 @@ impl Queue {
         self.loans.count -= u64::from(self.users[at].is_loan);
         self.forget_shortened(at);
         self.limits.holds.remove(&id);
+        if state == State::Seated {
+            self.unsettled.note(id);
+        }
         self.claims.withdraw(id);
         self.claims.forget(id);
         self.resumed.note_left(id, second);

@@ -15,7 +15,7 @@ pub const LOGOUT_PAGE_S: u32 = 20;
 /// Time for which a session outlasts the first of these pages at most, in seconds.
 const LOGOUT_S: u32 = 60;
 /// The page that answers a form may come this much later, in seconds.
-const FORM_S: u32 = 60;
+pub(super) const FORM_S: u32 = 60;
 
 /// How long limits wait, in seconds. By default they don't.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quota::SessionRules;
 
-use super::grace::{Grace, Hold, Stay};
+use super::grace::{FORM_S, Grace, Hold, Stay};
 use super::slab::{Entry, NONE};
 use super::{EndReason, Session};
 
@@ -66,6 +66,11 @@ impl SessionLimits {
     /// Second in which the session reaches its time limit.
     pub fn limit(&self, user: &Entry) -> u32 {
         user.ends.min(self.max_end(user))
+    }
+
+    /// Second before which a session with this time limit is neither near it nor warned of it.
+    pub fn calm_until_s(&self, limit_s: u32) -> u32 {
+        limit_s.saturating_sub(self.rules.warning_s.max(FORM_S))
     }
 
     /// Names that limit.

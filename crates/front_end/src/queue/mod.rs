@@ -22,7 +22,7 @@ mod loans;
 mod modes;
 mod portal;
 pub(crate) mod readers;
-mod recent;
+pub(crate) mod recent;
 mod renewal;
 mod resumed_sessions;
 mod sessions;
@@ -32,6 +32,7 @@ mod tally;
 #[cfg(test)]
 mod tests;
 mod timed_out;
+mod unsettled;
 mod users;
 mod wait;
 
@@ -53,6 +54,8 @@ pub use modes::Modes;
 pub use renewal::Report;
 pub(crate) use resumed_sessions::AtWork;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};
+#[doc(hidden)]
+pub use unsettled::Unsettled;
 pub use wait::Accuracy;
 
 /// Maximum number of users of one front-end, waiting and seated.
@@ -97,6 +100,7 @@ pub struct Queue {
     loans: loans::Loans,
     timed_out: timed_out::TimedOut,
     events: Vec<Event>,
+    pub(crate) unsettled: Unsettled,
     /// Whether the front-end is closing and admits no users.
     pub(crate) stopping: bool,
     /// Whether its gate has yet to meet the others, and so needs no spare slots.
@@ -125,6 +129,7 @@ impl Queue {
             loans: Default::default(),
             timed_out: Default::default(),
             events: Vec::new(),
+            unsettled: Unsettled::default(),
             stopping: false,
             is_joining: false,
             lapse: Duration::MAX..Duration::ZERO,

@@ -264,6 +264,7 @@ impl Queue {
         self.users
             .set_deadline(at, self.limits.session_end(&self.users[at]));
         self.readers.note_change(self.users[at].id);
+        self.unsettled.note(self.users[at].id);
     }
 
     /// Lets other gates know of a seated user's request, a few times within the idle limit.

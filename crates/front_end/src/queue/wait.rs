@@ -25,11 +25,15 @@ pub struct Waits {
 }
 
 impl Waits {
+    /// A forecast from before a surge would promise its users the wait of a quiet moment.
+    fn foresees(&self, arrival_s: u32) -> bool {
+        let unknown_s = self.forecast.made_s.saturating_sub(UNREPORTED_S);
+        arrival_s < unknown_s || self.arrivals.surged_s() < Some(unknown_s)
+    }
+
     fn expected_wait(&self, user: &Entry, waiting: &BySecond<0>, now_s: u32) -> Option<Wait> {
         let Entry { class, second, .. } = *user;
-        // A forecast from before a surge would promise its users the wait of a quiet moment.
-        let unknown_s = self.forecast.made_s.saturating_sub(UNREPORTED_S);
-        if second >= unknown_s && self.arrivals.surged_s() >= Some(unknown_s) {
+        if !self.foresees(second) {
             return None;
         }
         let before = |second| waiting.ahead(second);
@@ -42,9 +46,7 @@ impl Queue {
     pub(super) fn place(&mut self, at: u32, now_s: u32) -> Place {
         let Entry { class, second, .. } = self.users[at];
         let class = usize::from(class);
-        if self.waits.counted_s.replace(now_s) != Some(now_s) {
-            self.users.waiting.iter_mut().for_each(BySecond::count);
-        }
+        self.count_ahead(now_s);
         let waiting = &self.users.waiting[class];
         let ahead = waiting.ahead(second);
         let wait = self.waits.expected_wait(&self.users[at], waiting, now_s);
@@ -56,6 +58,36 @@ impl Queue {
             ahead,
             wait,
             enter_within_s: None,
+        }
+    }
+
+    /// Returns the place that another gate's user would have here, and their wait. `before` counts
+    /// the users at that gate who arrived before a second.
+    pub(crate) fn place_of(
+        &mut self,
+        class: u8,
+        second: u32,
+        now_s: u32,
+        before: &dyn Fn(u32) -> u64,
+    ) -> Place {
+        self.count_ahead(now_s);
+        let waiting = self.users.waiting.get(usize::from(class));
+        let wait = || {
+            self.waits
+                .forecast
+                .wait_in_queue(class, second, now_s, before)
+        };
+        Place {
+            class,
+            ahead: waiting.map_or(0, |it| it.ahead(second)),
+            wait: self.waits.foresees(second).then(wait).flatten(),
+            enter_within_s: None,
+        }
+    }
+
+    fn count_ahead(&mut self, now_s: u32) {
+        if self.waits.counted_s.replace(now_s) != Some(now_s) {
+            self.users.waiting.iter_mut().for_each(BySecond::count);
         }
     }
 

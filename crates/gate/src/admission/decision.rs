@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use client::tokens::{Kind, unverified_id};
-use client::{FrontEnd, QueueAnswer};
+use client::tokens::unverified_id;
+use client::{FrontEnd, SeatRequest};
 
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
 use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
-use super::{Activity, Admission, Answer, Asks, Found, passes_anywhere};
+use super::{Activity, Admission, Answer, Found};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
@@ -82,35 +82,33 @@ impl From<Answer> for Decision {
 }
 
 impl Admission {
-    /// Lets a request pass if its seat alone decides, as it does for most. This never waits, and
-    /// gives the same decision as [`Admission::decide`].
-    pub fn pass_seated(&self, user: &User, wanted: &PortalRequest) -> Option<Decision> {
-        let (front_end, token) = (self.front_end.get()?, user.tokens.first()?);
-        let is_ordinary = wanted.action.is_none() && !wanted.is_speculation;
-        let is_plain = (is_ordinary || wanted.action == Some(Action::Background))
-            && user.credential.is_none()
-            && Kind::of(token) == Some(Kind::Seat);
-        let id = unverified_id(token).filter(|&id| is_plain && front_end.is_seated(id))?;
-        // The gate renews the token that it remembers for a person.
-        let is_theirs = |person| self.places.get(person).is_some_and(|it| it.1 == *token);
-        if !user.person.as_ref().is_none_or(is_theirs) || !passes_anywhere(front_end, id, wanted) {
-            return None;
-        }
-        let class = self.class(front_end, user);
-        let asks = Asks {
-            front_end,
-            activity: activity(wanted),
-            class: class.as_deref(),
-            is_from_portal: false,
-        };
-        let seat = asks.poll(token).ok();
-        let seat = seat.filter(|answer| matches!(answer, QueueAnswer::Seated { .. }))?;
-        let answer = self.statuses.for_queue_answer(seat, Some(token));
-        self.remember_new(front_end, user, &answer);
+    /// Whether a request passes on a seat that has just passed, as most do. This takes no lock that
+    /// all users share, and agrees with [`Admission::decide`].
+    pub fn pass_seated(&self, user: &User, wanted: &PortalRequest) -> bool {
+        let is_plain = matches!(wanted.step, None | Some(Step::Page))
+            && (wanted.action.is_none() && !wanted.is_speculation
+                || wanted.action == Some(Action::Background))
+            && user.credential.is_none();
+        let both = self.front_end.get().zip(user.tokens.first());
+        let id = both.filter(|_| is_plain).and_then(|(front_end, seat)| {
+            front_end.pass_seated(SeatRequest {
+                seat,
+                person: user.person.as_ref().map(|it| &it.key[..]),
+                is_activity: activity(wanted) == Activity::User,
+                is_page: wanted.step.is_some(),
+            })
+        });
         let device = user.device;
-        self.hints.set(Hint::Seat { device }, id);
-        self.note_request(front_end, id, wanted);
-        Some(answer.into())
+        id.map(|id| self.hints.set(Hint::Seat { device }, id))
+            .is_some()
+    }
+
+    /// Lets the next requests of a user who is in pass by [`Admission::pass_seated`].
+    pub fn remember_seated(&self, user: &User, answer: &Answer) {
+        let seat = answer.token_of(user).filter(|_| user.credential.is_none());
+        if let Some((front_end, seat)) = self.front_end.get().zip(seat) {
+            front_end.remember_seat(seat, user.person.as_ref().map(|it| &it.key[..]));
+        }
     }
 
     /// Decides about a request to the portal. This may take a few seconds if few slots are free.

@@ -42,8 +42,11 @@ impl Default for Hints {
 impl Hints {
     pub fn set(&self, hint: Hint<'_>, new: u64) {
         let ([value, check], hash) = self.cell(hint);
-        value.store(new, Relaxed);
-        check.store(new ^ hash, Relaxed);
+        // Most requests repeat a hint, and a write would take its line out of other cores' caches.
+        if (value.load(Relaxed), check.load(Relaxed)) != (new, new ^ hash) {
+            value.store(new, Relaxed);
+            check.store(new ^ hash, Relaxed);
+        }
     }
 
     pub fn get(&self, hint: Hint<'_>) -> Option<u64> {

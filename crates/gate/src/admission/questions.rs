@@ -142,6 +142,24 @@ impl Admission {
         reply
     }
 
+    /// Answers the poll of a user who has only a ticket and goes on waiting, as most polls are.
+    /// That needs no other gate.
+    pub fn reply_to_waiting(&self, user: &User, question: &Question<'_>) -> Option<Reply> {
+        let is_nameless = user.person.is_none() && user.credential.is_none() && user.key.is_none();
+        let is_plain = is_nameless && user.pass.is_none() && matches!(question, Question::Check(_));
+        let ticket = match &user.tokens[..] {
+            [token] if is_plain && Kind::of(token) == Some(Kind::Ticket) => token,
+            _ => return None,
+        };
+        let front_end = self.front_end.get()?;
+        let answer = front_end.poll_waiting(ticket)?;
+        let answer: Answer = match self.tickets.acquire(ticket, self.started.elapsed()) {
+            Ok(()) => self.statuses.for_queue_answer(answer, Some(ticket)),
+            Err(wait) => self.statuses.rate_limited(wait).into(),
+        };
+        Some(Decision::from(answer).into())
+    }
+
     async fn reply_with_status(&self, user: &mut User, question: &Question<'_>) -> Reply {
         if user.tokens.is_empty() {
             user.tokens.extend(self.token_by_key(user));

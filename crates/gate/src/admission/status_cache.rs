@@ -52,6 +52,13 @@ impl StatusCache {
         latest.clone()
     }
 
+    /// Runs a function while no one can read the status.
+    #[cfg(test)]
+    pub fn while_locked<R>(&self, f: impl FnOnce() -> R) -> R {
+        let _locked = self.latest.write();
+        f()
+    }
+
     /// Reads the status again.
     pub fn refresh(&self, front_end: &FrontEnd) {
         let first_class = front_end.classes().into_iter().next().unwrap_or_default();

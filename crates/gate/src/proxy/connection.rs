@@ -43,6 +43,7 @@ impl Connection {
             // Old portals send these, and browsers accept them.
             .allow_spaces_after_header_name_in_responses(true)
             .allow_obsolete_multiline_headers_in_responses(true)
+            .ignore_invalid_headers_in_responses(true)
             .handshake(ReadsOn(stream))
             .await?;
         Ok(Self {

@@ -23,30 +23,30 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use axum::body::Body;
-use axum::http::header::{CONNECTION, EXPECT, HeaderValue, SET_COOKIE};
+use axum::http::header::{CONNECTION, EXPECT, HeaderValue};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Request, StatusCode, Version};
+use axum::http::{HeaderMap, StatusCode, Version};
 use axum::response::{IntoResponse as _, Response};
 use client::tokens::unverified_id;
 
-use crate::admission::{Basis, Reply};
-use crate::metrics::EntryPoint;
+use crate::admission::Basis;
 use crate::page::Unanswered;
-use crate::request::{PortalRequest, RequestKind, Target, host, is_from_balancer, peer};
+use crate::request::{PortalRequest, RequestKind};
 use crate::responses::no_store;
-use crate::server::{HangUp, ObservedBody, discard_body};
+use crate::server::{HangUp, ObservedBody};
 use crate::waiting_room::WaitingRoom;
-use activity::{Admitted, InProgress};
-use cache_control::make_private;
+use activity::InProgress;
 use login::{Sender, asks_for_login};
 use upstream::{Answer, Failure};
 use upstream_timeout::UpstreamTimer;
 
+pub use activity::Admitted;
+pub use cache_control::make_private;
 pub use health_address::HealthAddress;
 pub use login::Login;
 pub use upstream::Upstream;
 
-/// Passes requests on to the portal if their users are in.
+/// Passes the requests of users who are in on to the portal.
 pub struct Proxy {
     room: Arc<WaitingRoom>,
     upstream: Upstream,
@@ -69,46 +69,8 @@ impl Proxy {
         }
     }
 
-    /// Returns the portal's answer to a request, or the gate's if its user isn't in.
-    pub async fn pass(&self, request: Request<Body>, login: &Login) -> Response {
-        let (parts, body) = request.into_parts();
-        let (room, headers) = (&self.room, &parts.headers);
-        let uri = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-        let target = Target {
-            method: parts.method.clone(),
-            host: host(headers),
-            uri: uri.as_bytes(),
-        };
-        let (mut user, wanted) = room
-            .requests
-            .portal_request(peer(&parts), Some(&target), headers);
-        let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
-        if !reply.answer.is_in() {
-            Box::pin(discard_body(headers, body)).await;
-            let mut response = room.turn_away(EntryPoint::Proxy, &reply, &user, &wanted, headers);
-            close_if_offered(headers, &mut response);
-            return room.unless_cut(response, is_from_balancer(headers));
-        }
-        let Reply { answer, basis, .. } = reply;
-        if let (Basis::Session, Some(token)) = (&basis, answer.new_token()) {
-            user.set_token(token.clone());
-        }
-        let cookie = room.cookie(&answer, &user);
-        let admitted = Admitted {
-            room: Arc::clone(room),
-            user,
-            wanted,
-            basis,
-        };
-        let mut response = self.send(admitted, (parts, body), login).await;
-        if let Some(cookie) = cookie {
-            make_private(response.headers_mut());
-            response.headers_mut().append(SET_COOKIE, cookie);
-        }
-        response
-    }
-
-    async fn send(
+    /// Returns the portal's answer to a request, or the gate's if the portal has none.
+    pub async fn send(
         &self,
         admitted: Admitted,
         (mut parts, body): (Parts, Body),
@@ -203,7 +165,7 @@ fn is_overload(status: StatusCode) -> bool {
 }
 
 /// RFC 9110, section 10.1.1. Without this, Apache waits for the body and answers 500.
-fn close_if_offered(request: &HeaderMap, response: &mut Response) {
+pub fn close_if_offered(request: &HeaderMap, response: &mut Response) {
     if request.contains_key(EXPECT) {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);

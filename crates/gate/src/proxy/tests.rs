@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use axum::http::Request;
 use futures_util::FutureExt as _;
 use http_body_util::BodyExt as _;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -30,6 +31,7 @@ type Log = Arc<Mutex<Vec<String>>>;
 struct Setup {
     gate: SocketAddr,
     log: Log,
+    room: Arc<WaitingRoom>,
     _stop: DropGuard,
 }
 
@@ -88,18 +90,18 @@ async fn portal(mut stream: Stream, log: Log) -> Option<()> {
 }
 
 async fn start() -> Setup {
-    start_with(true, None).await
+    start_with(|_| {}).await
 }
 
-/// Starts a gate with one thread, which lets everyone in.
-async fn start_with(has_portal: bool, https: Option<Https>) -> Setup {
+/// Starts a gate with one thread, which by default lets everyone in.
+async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     let log = Log::default();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut config = Config::new("ent", "normandie", Vec::new());
-    // No server can have port 0.
-    let port = listener.local_addr().unwrap().port() * u16::from(has_portal);
+    let port = listener.local_addr().unwrap().port();
     (config.upstream, config.observe) = (Some(format!("http://127.0.0.1:{port}")), true);
     config.limits.upload_bytes = 64 << 20;
+    change(&mut config);
     let portal_log = Arc::clone(&log);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -117,7 +119,7 @@ async fn start_with(has_portal: bool, https: Option<Https>) -> Setup {
         stall_timeout: 30 * TIMEOUT,
         trusted_proxies: TrustedProxies::new(Vec::new()),
     };
-    let tls = https.map(|it| {
+    let tls = config.https.map(|it| {
         Certificate::load(&it, ["cert", "key"])
             .unwrap()
             .acceptor()
@@ -134,7 +136,12 @@ async fn start_with(has_portal: bool, https: Option<Https>) -> Setup {
         stop.clone(),
     ));
     let _stop = stop.drop_guard();
-    Setup { gate, log, _stop }
+    Setup {
+        gate,
+        log,
+        room,
+        _stop,
+    }
 }
 
 impl Setup {
@@ -215,7 +222,7 @@ async fn only_an_idempotent_request_is_sent_again_after_a_stale_connection() {
 
 #[tokio::test]
 async fn portal_that_is_down_gets_a_page_in_the_users_language_that_keeps_a_form() {
-    let setup = start_with(false, None).await;
+    let setup = start_with(|it| it.upstream = Some("http://127.0.0.1:0".into())).await;
     let (status, page) = setup.ask("GET /course?id=7", PAGE, 0).await;
     assert!(
         status == 502 && page.contains("Le site ne répond pas"),
@@ -315,7 +322,7 @@ async fn browsers_get_http_2_and_go_back_to_http_1_for_a_login_of_the_connection
     let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
     std::fs::write(&cert, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    let setup = start_with(true, Some(Https { cert, key })).await;
+    let setup = start_with(|it| it.https = Some(Https { cert, key })).await;
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();
     let config = ClientConfig::builder_with_provider(crypto::ring::default_provider().into());
@@ -349,6 +356,75 @@ async fn browsers_get_http_2_and_go_back_to_http_1_for_a_login_of_the_connection
     );
     // The gate closes the idle connection.
     let _ = connection.await.unwrap();
+}
+
+#[tokio::test]
+async fn seated_user_passes_while_another_thread_holds_the_locks_that_all_share() {
+    let setup = start_with(|it| it.observe = false).await;
+    // A front-end with a lease file needs no node.
+    let dir = tempfile::tempdir().unwrap();
+    let (now, end) = (client::clock::now(), client::clock::now() + 100 * TIMEOUT);
+    let run = serde_json::json!({
+        "pool": "ent", "region": "normandie", "holder": "gate", "epoch": 1,
+        "lease": { "id": 1, "slots": 1, "deadline": end },
+        "queue": { "reserve": 1, "deadline": end },
+        "rules": { "classes": [["all", quota::ClassPriority::Normal]] },
+        "saved": { "clock": client::clock::id(), "own": now, "cluster": TIMEOUT },
+    });
+    std::fs::write(dir.path().join("lease"), format!("preau-lease-1 {run}\n")).unwrap();
+    let file = client::LeaseFile::open(&dir.path().join("lease")).unwrap();
+    // Its task would block the test's only thread.
+    let threads = Workers::start().unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let node = silent.local_addr().unwrap().to_string();
+    let front_end = threads.next().spawn(async {
+        let builder = client::Holder::connect([node])
+            .pool("ent")
+            .region("normandie");
+        builder.name("gate").lease_file(file).front_end().await
+    });
+    let front_end = setup.room.admission.open(front_end.await.unwrap().unwrap());
+    let mut answer = front_end.arrive("all").unwrap();
+    let seat = loop {
+        match answer {
+            client::QueueAnswer::Waiting { ticket, .. } => {
+                sleep(TIMEOUT / 20).await;
+                answer = front_end.poll(&ticket).unwrap();
+            }
+            client::QueueAnswer::Seated { seat, .. } => break seat,
+            client::QueueAnswer::Checking => panic!("the ticket is unknown"),
+        }
+    };
+    let headers = format!("{PAGE}X-Preau-Ticket: {seat}\r\n");
+    assert_eq!(setup.ask("GET /", &headers, 0).await.0, 200);
+
+    let (room, locked) = (Arc::clone(&setup.room), CancellationToken::new());
+    let (release, released) = std::sync::mpsc::channel();
+    let is_locked = locked.clone();
+    let holder = std::thread::spawn(move || {
+        let hold = || {
+            is_locked.cancel();
+            released.recv_timeout(10 * TIMEOUT)
+        };
+        let front_end = room.admission.front_end().unwrap();
+        front_end.while_locked(|| room.status_cache.while_locked(hold))
+    });
+    locked.cancelled().await;
+    let mut user = setup.connect().await;
+    for (line, status) in [("GET /", 200), ("POST /", 200), ("GET /preau/auth", 204)] {
+        assert_eq!(ask(&mut user, line, &headers, 0).await.0, status);
+    }
+    let _ = release.send(());
+    holder
+        .join()
+        .unwrap()
+        .expect("a request has waited for a lock");
+
+    let forged = headers.replace(&seat, &format!("{}AAAA", &seat[..seat.len() - 4]));
+    assert_eq!(setup.ask("GET /preau/auth", &forged, 0).await.0, 401);
+    front_end.leave(&seat).unwrap();
+    front_end.arrive("all").unwrap();
+    assert_eq!(setup.ask("GET /preau/auth", &headers, 0).await.0, 401);
 }
 
 #[test]

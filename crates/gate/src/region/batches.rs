@@ -5,13 +5,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client::FrontEnd;
+use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 use super::messages::{Message, Response};
 use super::{Region, call_each};
 
-/// Time for which a poll waits for others.
+/// Longest time for which polls gather while earlier batches are on their way.
 const GATHER: Duration = Duration::from_millis(1);
 /// Most polls in a message. Each has at most 10 KiB.
 const MAX_POLLS: usize = 256;
@@ -59,16 +60,17 @@ impl Region {
         let (sender, mut polls) = mpsc::unbounded_channel();
         self.batches.0.get_or_init(|| sender);
         while let Some(first) = polls.recv().await {
-            if polls.len() < MAX_POLLS {
-                sleep(GATHER).await;
-            }
             let others = std::iter::from_fn(|| polls.try_recv().ok());
             let mut by_gate = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
             for (to, message, sender) in std::iter::once(first).chain(others).take(MAX_POLLS) {
                 by_gate.entry(to).or_default().extend([(message, sender)]);
             }
-            for (to, (messages, senders)) in by_gate {
-                tokio::spawn(Arc::clone(&self).send_batch(to, messages, senders));
+            let send = |(to, (messages, senders))| {
+                tokio::spawn(Arc::clone(&self).send_batch(to, messages, senders))
+            };
+            let sent = join_all(Vec::from_iter(by_gate.into_iter().map(send)));
+            if polls.len() < MAX_POLLS {
+                let _ = timeout(GATHER, sent).await;
             }
         }
     }

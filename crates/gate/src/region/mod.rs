@@ -142,6 +142,9 @@ impl Region {
             // With other keys, the gate would replace the user's token.
             return unreachable();
         }
+        if let Some(reply) = self.admission.reply_to_waiting(user, &question) {
+            return reply;
+        }
         let reply = match front_end().filter(|_| !is_plain) {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,

@@ -42,7 +42,7 @@ impl Activity {
             is_tunnel: false.into(),
             is_half_closed: false.into(),
         };
-        this.progress_ns.store(this.now_ns(), Relaxed);
+        this.note_progress();
         Arc::new(this)
     }
 
@@ -54,6 +54,10 @@ impl Activity {
             connection: Arc::clone(self),
             is_blocked: false,
         }
+    }
+
+    fn note_progress(&self) {
+        self.progress_ns.store(self.now_ns(), Relaxed);
     }
 
     /// Nanoseconds since the epoch.
@@ -113,7 +117,9 @@ impl ActiveRequest {
 
     fn set_blocked(&mut self, is_blocked: bool) {
         let connection = &*self.connection;
-        connection.progress_ns.store(connection.now_ns(), Relaxed);
+        if is_blocked {
+            connection.note_progress();
+        }
         match (
             std::mem::replace(&mut self.is_blocked, is_blocked),
             is_blocked,
@@ -134,6 +140,7 @@ impl Observer for ActiveRequest {
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
+        self.connection.note_progress();
         self.set_blocked(false);
         self.connection.requests.fetch_sub(1, Relaxed);
     }

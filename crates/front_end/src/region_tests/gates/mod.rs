@@ -6,20 +6,21 @@
 
 mod cluster;
 mod fences;
+mod polls;
 mod random;
 mod stories;
 mod work;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quota::{Command, LeaseId, RemoveHolder, Rules};
 
 use super::FrontEnd;
 use crate::fake_network::{Host, Names, Network};
-use crate::gates::{Gate, Shown};
+use crate::gates::{Gate, Shown, SteadySeat};
 use crate::lease::Keeper;
-use crate::queue::{self, Arrival, Grace, Queue, UserState};
+use crate::queue::{self, Arrival, Grace, Phase, Queue, UserState};
 use crate::tokens::{SeatTerm, Token};
 use cluster::Cluster;
 
@@ -36,6 +37,8 @@ struct Gates {
     avoided: BTreeSet<usize>,
     /// The leases that the cluster has listed as those of gates.
     listed: BTreeSet<LeaseId>,
+    /// By gate and process.
+    steady_seats: BTreeMap<(usize, u32), BTreeMap<u64, SteadySeat>>,
 }
 
 impl Gates {
@@ -48,6 +51,7 @@ impl Gates {
             fenced: Vec::new(),
             avoided: BTreeSet::new(),
             listed: BTreeSet::new(),
+            steady_seats: BTreeMap::new(),
         }
     }
 
@@ -157,12 +161,46 @@ impl Gates {
                 }
             }
             self.check_fences();
+            self.check_steady_seats();
             let users = self.let_in() as u64;
             assert!(
                 users <= self.net.links.capacity,
                 "over budget: {}",
                 self.describe()
             );
+        }
+    }
+
+    /// Keeps a table of steady seats as a gate's program does. It must let in no one else.
+    fn check_steady_seats(&mut self) {
+        let now = self.net.now();
+        for (at, host) in self
+            .net
+            .hosts
+            .iter_mut()
+            .enumerate()
+            .filter(|it| it.1.is_up())
+        {
+            let (now, gate) = (host.clock(now), &mut host.gate);
+            let table = self.steady_seats.entry((at, host.process)).or_default();
+            let (unsettled, horizon) = (gate.take_unsettled(), gate.horizon());
+            table.retain(|id, _| !unsettled.is_all && !unsettled.ids.contains(id));
+            let recent = self.tokens.iter().rev().take(25).map(|it| it.id);
+            for id in BTreeSet::from_iter(recent.chain(table.keys().copied())) {
+                let end = |it: &SteadySeat| {
+                    it.until.min(if it.is_copy {
+                        horizon.copies
+                    } else {
+                        horizon.own
+                    })
+                };
+                if table.get(&id).is_some_and(|it| now < end(it)) {
+                    assert!(gate.is_let_in(now, id), "gate {at} at {now:?}");
+                    assert_eq!(gate.phase(now, id), Some(Phase::Open));
+                } else if let Some(seat) = gate.steady(now, id) {
+                    table.insert(id, seat);
+                }
+            }
         }
     }
 

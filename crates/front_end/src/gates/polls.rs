@@ -1,0 +1,134 @@
+//! Answers the polls of another gate's users while their turn is far off.
+//!
+//! A ticket says when its user arrived, and each gate knows the others' queues. The poll goes to
+//! the ticket's gate with the next pull. That gate names the tickets that are no longer good, and
+//! their next polls go to it.
+
+use std::time::Duration;
+
+use quota::Mode;
+
+use super::Gate;
+use super::messages::{Changes, MAX_ROWS, Polled, Pull};
+use super::peers::before;
+use super::requests::Shown;
+use crate::queue::slab::State;
+use crate::queue::{Place, UserState};
+use crate::tokens::Token;
+
+/// A user with fewer users before them at their gate asks that gate.
+pub const FAR_AHEAD: u64 = 500;
+/// So does one who may enter within this time, in seconds.
+const FAR_WAIT_S: u32 = 10;
+/// And one who arrived more recently, in seconds: the queue that this gate knows may lack them.
+const KNOWN_AFTER_S: u32 = 3;
+/// Age of the last answer to a pull beyond which the other gate's queue is unknown.
+const FRESH: Duration = Duration::from_secs(1);
+/// Most polls that wait for a pull, and most tickets to name in its answer.
+const MAX_PENDING: usize = 4 * MAX_ROWS;
+
+impl Gate {
+    /// Answers a user who goes on waiting, here or at another gate. After `None`, their gate has
+    /// to be found, and [`Gate::show`] answers there.
+    pub fn poll_waiting(&mut self, now: Duration, token: &Token, own: u32) -> Option<Shown> {
+        if token.seat.is_some() || self.is_retiring || self.queue.is_lapsed(now) {
+            return None;
+        }
+        let Some(at) = self.queue.users.find(token.id) else {
+            return Some(Shown {
+                state: UserState::Waiting(self.poll_for_other(now, token)?),
+                issuer: token.issuer,
+                arrival: Some((token.class, token.second)),
+            });
+        };
+        let waits = self.queue.users[at].state == State::Waiting && token.issuer == own;
+        let state = waits.then(|| self.queue.peek(now, token.id))?;
+        Some(self.describe(token.id, own, state))
+    }
+
+    fn poll_for_other(&mut self, now: Duration, token: &Token) -> Option<Place> {
+        let (
+            Token {
+                id, class, second, ..
+            },
+            now_s,
+        ) = (*token, self.queue.second(now)?);
+        let peer = self.peers.get(&token.issuer)?;
+        let curve = peer.waiting.get(usize::from(class))?;
+        let is_known = peer.takes_polls
+            && peer.is_serving()
+            && peer.reached.is_some_and(|at| now < at + FRESH)
+            && peer.polled.len() < MAX_PENDING
+            && second.saturating_add(KNOWN_AFTER_S) <= now_s
+            && !self.void_tickets.contains(id);
+        // A pool that closes draws its order anew.
+        let keeps_order = !matches!(
+            self.queue.modes().of(class).0,
+            Mode::Closed | Mode::Draining
+        );
+        // Users of one second have no order, and slots may go to any of them.
+        if !is_known || !keeps_order || before(curve, second) < FAR_AHEAD {
+            return None;
+        }
+        let mut place = self
+            .queue
+            .place_of(class, second, now_s, &|it| before(curve, it));
+        place.ahead = place.ahead.saturating_add(self.ahead(class, second));
+        if place.wait.is_some_and(|wait| wait.p50_s < FAR_WAIT_S) {
+            return None;
+        }
+        self.peers.get_mut(&token.issuer)?.polled.insert(id, second);
+        Some(place)
+    }
+
+    /// Counts the polls in a pull, and names the tickets that its sender must no longer answer.
+    pub(super) fn take_polls(&mut self, now: Duration, pull: &Pull, changes: &mut Changes) {
+        for &Polled(id, second) in pull.polled.iter().take(MAX_ROWS) {
+            let user = self.queue.users.find(id).map(|at| self.queue.users[at]);
+            if user.is_some() {
+                self.queue.peek(now, id);
+            }
+            if user.is_none_or(|it| it.state != State::Waiting || it.second != second) {
+                changes.void.push(id);
+            }
+        }
+        if let Some(peer) = self.peers.get_mut(&pull.from) {
+            changes
+                .void
+                .extend(std::iter::from_fn(|| peer.void.pop()).take(MAX_ROWS));
+        }
+    }
+
+    /// Takes what the answer to a pull says about polls.
+    pub(super) fn polls_taken(
+        &mut self,
+        now: Duration,
+        issuer: u32,
+        pull: &Pull,
+        changes: &Changes,
+    ) {
+        let (Some(peer), Some(now_s)) = (self.peers.get_mut(&issuer), self.queue.second(now))
+        else {
+            return;
+        };
+        peer.takes_polls = changes.takes_polls;
+        for Polled(id, _) in &pull.polled {
+            peer.polled.remove(id);
+        }
+        for &id in &changes.void {
+            self.void_tickets.note(id, now_s);
+        }
+    }
+
+    /// Tells the other gates of a user who gives up their place, before they poll there.
+    pub(super) fn void_ticket(&mut self, id: u64) {
+        let user = self.queue.users.find(id).map(|at| &self.queue.users[at]);
+        if user.is_some_and(|it| it.state == State::Waiting) {
+            let peers = self
+                .peers
+                .values_mut()
+                .filter(|it| it.void.len() < MAX_PENDING);
+            peers.for_each(|peer| peer.void.push(id));
+        }
+    }
+}
