@@ -79,6 +79,10 @@ enum What {
     Gate(gate::Args),
     /// Compare a seated user's requests at a gate with the same requests at nginx.
     GateSpeed(environment::Args),
+    /// Compare a download and WebSockets through a gate with those through nginx.
+    GateStreams(environment::Args),
+    /// Compare polls at another gate than their tickets' with those at that gate.
+    GatePolls(environment::Args),
     /// Compare the calls of the session API with a proxy's question about a seated user.
     Sessions(environment::Args),
     /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
@@ -137,6 +141,8 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
         What::GateSpeed(args) => gate::speed::run(args).await,
+        What::GateStreams(args) => gate::streams::run(args).await,
+        What::GatePolls(args) => gate::polls::run(args).await,
         What::Sessions(args) => gate::sessions::run(args).await,
         What::Region(args) => gate::region::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,

@@ -7,11 +7,13 @@ mod crowd;
 mod gates;
 mod http;
 mod load;
+pub mod polls;
 pub mod region;
 mod report;
 mod servers;
 pub mod sessions;
 pub mod speed;
+pub mod streams;
 
 use std::collections::BTreeMap;
 use std::path::Path;
