@@ -164,6 +164,12 @@ impl Site {
         std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
+    /// Puts a stopped gate before another portal.
+    pub fn set_upstream(&self, nth: usize, url: &str) {
+        let own = format!("\"http://127.0.0.1:{}\"", self.portal.port);
+        self.reconfigure(nth, |config| config.replace(&own, &format!("{url:?}")));
+    }
+
     /// Restarts a gate with a changed configuration.
     pub async fn restart_with(&mut self, nth: usize, change: impl FnOnce(String) -> String) {
         self.kill_gate(nth);

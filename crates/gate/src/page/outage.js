@@ -1,8 +1,10 @@
+// @ts-check
 // Keeps the user's session while the portal is down, and opens their page again by itself.
 (function () {
   'use strict';
   // A forgotten tab gives up after half an hour.
   var polls = 90;
+  /** @returns {void} */
   function poll() {
     var request = new XMLHttpRequest();
     request.open('GET', '/preau/turn');
