@@ -1,13 +1,11 @@
 //! Lets a long request, such as a download or a WebSocket, count as activity of its user.
 
 use std::borrow::Cow;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Context;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::admission::{Basis, Question};
@@ -18,8 +16,6 @@ use crate::waiting_room::WaitingRoom;
 
 /// Interval at which a request in progress counts as activity.
 const ACTIVITY_EVERY: Duration = Duration::from_secs(15);
-/// Most requests end within this time, and need no task.
-const BRIEF: Duration = Duration::from_secs(1);
 
 /// A request that was let through to the portal.
 pub struct Admitted {
@@ -29,53 +25,43 @@ pub struct Admitted {
     pub basis: Basis,
 }
 
-/// Keeps the slot of a request until it is dropped.
+/// Keeps the slot of a request until it is dropped. Most requests end at once, and need no task.
 pub struct InProgress {
-    brief: Option<(Admitted, Pin<Box<Sleep>>)>,
+    brief: Option<Admitted>,
     /// What closes a tunnel, and what ends the task that keeps the slot.
     long: Option<(CancellationToken, DropGuard)>,
+    has_body_begun: bool,
 }
 
 impl InProgress {
     pub fn new(request: Admitted) -> Self {
         Self {
-            brief: Some((request, Box::pin(sleep(BRIEF)))),
+            brief: Some(request),
             long: None,
+            has_body_begun: false,
+        }
+    }
+
+    /// Notes that the request may take long.
+    pub fn go_on(&mut self) {
+        if let Some(request) = self.brief.take() {
+            self.long = Some(keep_active(request));
         }
     }
 
     /// Returns what tells a tunnel to close, and the guard that keeps its slot.
-    pub fn into_tunnel(self) -> (CancellationToken, DropGuard) {
-        let long = self.brief.map(|(request, _)| keep_active(request));
-        let none = || {
-            (
-                CancellationToken::new(),
-                CancellationToken::new().drop_guard(),
-            )
-        };
-        long.or(self.long).unwrap_or_else(none)
-    }
-
-    /// Waits for the head of the answer. Its body has to observe this value afterwards.
-    pub async fn until<T>(&mut self, mut head: Pin<&mut impl Future<Output = T>>) -> T {
-        poll_fn(|cx| {
-            self.look(cx);
-            head.as_mut().poll(cx)
-        })
-        .await
-    }
-
-    fn look(&mut self, cx: &mut Context<'_>) {
-        let is_long = |(_, timer): &mut (_, Pin<Box<Sleep>>)| timer.as_mut().poll(cx).is_ready();
-        if let Some((request, _)) = self.brief.take_if(is_long) {
-            self.long = Some(keep_active(request));
-        }
+    pub fn into_tunnel(mut self) -> Option<(CancellationToken, DropGuard)> {
+        self.go_on();
+        self.long
     }
 }
 
 impl Observer for InProgress {
-    fn on_poll(&mut self, cx: &mut Context<'_>, part: Part) -> Part {
-        self.look(cx);
+    fn on_poll(&mut self, _: &mut Context<'_>, part: Part) -> Part {
+        let is_further = std::mem::replace(&mut self.has_body_begun, true);
+        if part.is_pending() || is_further && matches!(part, Poll::Ready(Some(_))) {
+            self.go_on();
+        }
         part
     }
 }

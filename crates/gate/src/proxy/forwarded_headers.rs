@@ -30,7 +30,7 @@ impl ForwardedHeaders {
         keep_from_connection(headers);
         let host = headers.get(HOST).cloned().or(authority);
         if let Some(peer) = peer {
-            append(headers, X_FORWARDED_FOR, &peer.to_string());
+            append(headers, X_FORWARDED_FOR, peer.to_string());
             let node = || match peer.is_ipv6() {
                 true => format!("for=\"[{peer}]\""),
                 false => format!("for={peer}"),
@@ -39,9 +39,9 @@ impl ForwardedHeaders {
                 let host = host.as_ref().and_then(quotable);
                 let host = host.map_or(String::new(), |host| format!(";host=\"{host}\""));
                 let entry = format!("{}{host};proto={}", node(), self.scheme);
-                append(headers, FORWARDED, &entry);
+                append(headers, FORWARDED, entry);
             } else if headers.contains_key(FORWARDED) {
-                append(headers, FORWARDED, &node());
+                append(headers, FORWARDED, node());
             }
         }
         if let Some(host) = host {
@@ -87,10 +87,14 @@ fn keep_from_connection(headers: &mut HeaderMap) {
 }
 
 /// Appends an entry to a list, and joins the list if it is spread over several headers.
-fn append(headers: &mut HeaderMap, name: HeaderName, entry: &str) {
-    let lines = headers.get_all(&name).into_iter();
-    let lines = lines.filter_map(|line| line.to_str().ok()).chain([entry]);
-    if let Ok(list) = HeaderValue::from_str(&lines.collect::<Vec<_>>().join(", ")) {
+fn append(headers: &mut HeaderMap, name: HeaderName, entry: String) {
+    let mut list = entry;
+    if headers.contains_key(&name) {
+        let lines = headers.get_all(&name).into_iter();
+        let lines = lines.filter_map(|line| line.to_str().ok());
+        list = Vec::from_iter(lines.chain([&*list])).join(", ");
+    }
+    if let Ok(list) = HeaderValue::try_from(list) {
         headers.insert(name, list);
     }
 }

@@ -20,7 +20,7 @@ mod upstream_timeout;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::http::header::{CONNECTION, EXPECT, HeaderValue};
@@ -28,6 +28,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, Version};
 use axum::response::{IntoResponse as _, Response};
 use client::tokens::unverified_id;
+use tokio::time;
 
 use crate::admission::Basis;
 use crate::page::Unanswered;
@@ -45,6 +46,9 @@ pub use cache_control::make_private;
 pub use health_address::HealthAddress;
 pub use login::Login;
 pub use upstream::Upstream;
+
+/// Most answers begin within this time, and need only one timer.
+const BRIEF: Duration = Duration::from_secs(1);
 
 /// Passes the requests of users who are in on to the portal.
 pub struct Proxy {
@@ -95,16 +99,18 @@ impl Proxy {
             let login = (login, Sender { device, id });
             let mut sent = pin!(self.upstream.send((&mut parts, body), login, &timer));
             let limit = slow_after.map_or(timeout, |limit| limit.min(timeout));
-            let mut answer = in_progress
-                .until(pin!(timer.within(limit, &mut sent)))
-                .await;
+            let mut answer = time::timeout(BRIEF.min(limit), &mut sent).await.ok();
+            if answer.is_none() {
+                in_progress.go_on();
+                answer = timer.within(limit, &mut sent).await;
+            }
             if slow_after.is_some() {
                 let status =
                     |it: &Result<_, _>| it.as_ref().map_or_else(Failure::status, Answer::status);
                 admission.count_page(session, answer.as_ref().map(status).is_none_or(is_overload));
             }
             if answer.is_none() && limit < timeout {
-                answer = in_progress.until(pin!(timer.within(timeout, sent))).await;
+                answer = timer.within(timeout, sent).await;
             }
             answer.unwrap_or(Err(Failure::Timeout))
         };
@@ -121,8 +127,9 @@ impl Proxy {
                 answer.map(|body| Body::new(ObservedBody::new(body, in_progress)))
             }
             Ok(Answer::WebSocket(answer, tunnel)) => {
-                let (close, guard) = in_progress.into_tunnel();
-                tunnel.spawn(close, guard);
+                if let Some((close, guard)) = in_progress.into_tunnel() {
+                    tunnel.spawn(close, guard);
+                }
                 answer.map(|()| Body::empty())
             }
             Err(failure) => self.explain(&failure, &parts),

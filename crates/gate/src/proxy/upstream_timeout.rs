@@ -35,14 +35,13 @@ impl UpstreamTimer {
 
     /// Waits until the portal has kept the gate waiting for `timeout` without a break.
     pub async fn expired(&self, timeout: Duration) {
-        let mut expires = Instant::now() + timeout;
         loop {
-            sleep_until(expires).await;
             let now = Instant::now();
-            expires = self.waiting_since().unwrap_or(now) + timeout;
+            let expires = self.waiting_since().unwrap_or(now) + timeout;
             if expires <= now {
                 return;
             }
+            sleep_until(expires).await;
         }
     }
 

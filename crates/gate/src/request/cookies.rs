@@ -24,6 +24,8 @@ const PASS_SUFFIX: &str = "-pass";
 pub struct Cookies {
     secure_name: String,
     plain_name: String,
+    /// Names of the cookie of a pass: over plain HTTP, and over HTTPS.
+    pass_names: [String; 2],
     domain: Option<String>,
 }
 
@@ -37,6 +39,7 @@ impl Cookies {
         Self {
             secure_name: name(true),
             plain_name: name(false),
+            pass_names: [false, true].map(|secure| name(secure) + PASS_SUFFIX),
             domain: config.cookie.domain.clone(),
         }
     }
@@ -67,8 +70,9 @@ impl Cookies {
 
     /// Returns the proof of a pass in a request's cookies.
     pub fn pass(&self, headers: &HeaderMap, secure: bool) -> Option<String> {
-        let name = format!("{}{PASS_SUFFIX}", self.name(secure));
-        values(headers, &name).next().map(str::to_owned)
+        values(headers, &self.pass_names[usize::from(secure)])
+            .next()
+            .map(str::to_owned)
     }
 
     /// Returns the `Set-Cookie` header by which a browser keeps a token for `max_age_s` seconds.
@@ -78,8 +82,12 @@ impl Cookies {
 
     /// Returns the `Set-Cookie` header by which a browser keeps the proof of a pass for `max_age_s` seconds.
     pub fn set_pass(&self, proof: &str, max_age_s: u32, secure: bool) -> Option<HeaderValue> {
-        let name = format!("{}{PASS_SUFFIX}", self.name(secure));
-        self.build(&name, proof, max_age_s, secure)
+        self.build(
+            &self.pass_names[usize::from(secure)],
+            proof,
+            max_age_s,
+            secure,
+        )
     }
 
     fn build(&self, name: &str, value: &str, max_age_s: u32, secure: bool) -> Option<HeaderValue> {
