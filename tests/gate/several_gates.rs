@@ -335,3 +335,45 @@ async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once(
     }
     full.check_unnoticed(3).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: queues 1,500 users"]
+async fn user_far_from_their_turn_keeps_one_place_at_any_gate_and_none_after_leaving() {
+    const AHEAD: u64 = 1_500;
+    let (cluster, settings) = (
+        Cluster::start(&[]).await,
+        "[limits.rates]\naddress_burst = 9_000",
+    );
+    let site = Site::start_with(cluster, "", settings, 1, 2).await;
+    site.wait_until_met().await;
+    let ports = [0, 1].map(|nth| site.gate(nth).port);
+    User::new(ports[0]).get_in().await;
+    let mut user = User::new(ports[0]);
+    for _ in 0..AHEAD {
+        user.token = None;
+        user.queue().await;
+    }
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    user.token = None;
+    user.queue().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let bearer = format!("Bearer {}", user.token.as_deref().unwrap());
+    let ask = async |port| {
+        let (mut app, headers) = (User::new(port), [("authorization", bearer.as_str())]);
+        let answer = app.get("/preau/v1/ticket", &headers).await.unwrap();
+        serde_json::from_slice::<serde_json::Value>(&answer.body).unwrap()
+    };
+    for port in ports {
+        assert_eq!(ask(port).await["ahead"], AHEAD);
+    }
+    user.leave().await;
+    for port in ports {
+        eventually("no place", || async {
+            let status = ask(port).await;
+            (status["state"] == "lost")
+                .then_some(())
+                .ok_or(status.to_string())
+        })
+        .await;
+    }
+}

@@ -179,6 +179,13 @@ impl SharedQueue {
     pub fn poll_waiting(&self, now: Duration, text: &str) -> Option<QueueAnswer> {
         let (token, mut inner) = self.verify(now, text).ok()?;
         let shown = inner.gate.poll_waiting(now, &token, self.issuer())?;
+        // A gate that has restarted tells its earlier users by the age of their tickets.
+        if let UserState::Waiting(place) = shown.state
+            && shown.issuer != self.issuer()
+        {
+            let ticket = text.to_owned();
+            return Some(QueueAnswer::Waiting { ticket, place });
+        }
         self.sign_answer(&inner, now, token.id, shown, Some((text, &token)))
             .ok()
     }

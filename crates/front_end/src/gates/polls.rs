@@ -1,7 +1,7 @@
 //! Answers the polls of another gate's users while their turn is far off.
 //!
 //! A ticket says when its user arrived, and each gate knows the others' queues. The poll goes to
-//! the ticket's gate with the next pull. That gate names the tickets that are no longer good, and
+//! the ticket's gate with the next pull. The answer names the tickets that are no longer good, and
 //! their next polls go to it.
 
 use std::time::Duration;
@@ -18,10 +18,12 @@ use crate::tokens::Token;
 
 /// A user with fewer users before them at their gate asks that gate.
 pub const FAR_AHEAD: u64 = 500;
-/// So does one who may enter within this time, in seconds.
+/// A user who may enter within this time asks their gate, in seconds.
 const FAR_WAIT_S: u32 = 10;
-/// And one who arrived more recently, in seconds: the queue that this gate knows may lack them.
+/// Time after which the other gates know of an arrival, in seconds.
 const KNOWN_AFTER_S: u32 = 3;
+/// Age at which a ticket goes to its gate, which alone renews it, in seconds.
+const RENEW_AFTER_S: u32 = 600;
 /// Age of the last answer to a pull beyond which the other gate's queue is unknown.
 const FRESH: Duration = Duration::from_secs(1);
 /// Most polls that wait for a pull, and most tickets to name in its answer.
@@ -60,8 +62,9 @@ impl Gate {
             && peer.reached.is_some_and(|at| now < at + FRESH)
             && peer.polled.len() < MAX_PENDING
             && second.saturating_add(KNOWN_AFTER_S) <= now_s
+            && now_s < token.issued_s.saturating_add(RENEW_AFTER_S)
             && !self.void_tickets.contains(id);
-        // A pool that closes draws its order anew.
+        // A pool that closes draws a new order.
         let keeps_order = !matches!(
             self.queue.modes().of(class).0,
             Mode::Closed | Mode::Draining
