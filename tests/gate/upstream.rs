@@ -121,7 +121,7 @@ async fn portal_with_a_private_authority_is_trusted_as_the_book_says_and_the_sea
     site.wait_until_ready(0).await;
     let mut pupil = User::new(site.gate(0).port);
     assert_eq!(pupil.get("/", BROWSER).await.unwrap().status, 502);
-    // As the script of that page does.
+    // The script of that page polls like this.
     assert_eq!(pupil.state().await, "seated");
     User::new(site.gate(0).port).queue().await;
 

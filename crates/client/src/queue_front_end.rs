@@ -268,6 +268,12 @@ impl FrontEnd {
         self.queue.poll_waiting(clock::now(), ticket)
     }
 
+    /// The pool's idle limit, in seconds.
+    #[doc(hidden)]
+    pub fn idle_s(&self) -> Option<u32> {
+        self.queue.lock().rules.session.idle_s
+    }
+
     /// Remembers a seat on which this person has just been let in.
     #[doc(hidden)]
     pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {

@@ -1,6 +1,6 @@
 //! The way of a request at the gate's `listen` address, from top to bottom.
 //!
-//! A seated user's request skips the router, and stays on the thread of its connection: the gate
+//! A seated user's request skips the router, and stays on the thread of its connection. The gate
 //! reads its cookie, finds the seat in a table, and answers nginx or asks the portal.
 
 use std::sync::Arc;

@@ -58,7 +58,7 @@ struct Labels {
 #[derive(Debug, Clone, Default)]
 pub struct AnswerCounts {
     all: Family<Labels, Counter>,
-    /// Those of seated users, by entry point. The family has a lock that all threads share.
+    /// The counters of seated users, by entry point. The family has a lock that all threads share.
     seated: [OnceLock<Counter>; EntryPoint::Portal as usize + 1],
 }
 

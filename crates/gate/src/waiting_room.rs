@@ -301,7 +301,8 @@ impl WaitingRoom {
         headers: &HeaderMap,
     ) -> Response {
         let language = self.page.language(None, accepted_languages(headers));
-        self.page_response(code, None, self.page.outage(request, language))
+        let idle_s = self.admission.front_end().and_then(|it| it.idle_s());
+        self.page_response(code, None, self.page.outage(request, idle_s, language))
     }
 
     fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {

@@ -35,7 +35,7 @@ pub struct ResumedSessions {
     /// Slots of sessions whose users have not come back yet.
     awaited: u64,
     until_s: u32,
-    /// Those of them whose slots are kept beyond `until_s`: a pupil in a quiz may long be silent.
+    /// Users whose slots are kept beyond `until_s`: a pupil in a quiz may long be silent.
     at_work: AtWork,
     /// Users who have come back with a seat since the last grant.
     returned: Vec<u64>,

@@ -143,7 +143,7 @@ impl Admission {
     }
 
     /// Answers the poll of a user who has only a ticket and goes on waiting, as most polls are.
-    /// That needs no other gate.
+    /// The answer needs no other gate.
     pub fn reply_to_waiting(&self, user: &User, question: &Question<'_>) -> Option<Reply> {
         let is_nameless = user.person.is_none() && user.credential.is_none() && user.key.is_none();
         let is_plain = is_nameless && user.pass.is_none() && matches!(question, Question::Check(_));

@@ -2,16 +2,17 @@
 // Keeps the user's session while the portal is down, and opens their page again by itself.
 (function () {
   'use strict';
+  var script = document.getElementById('keep');
+  var everyMs = 1000 * Number(script && script.getAttribute('data-every'));
   // A forgotten tab gives up after half an hour.
-  var polls = 90;
+  var end = Date.now() + 1800000;
   /** @returns {void} */
   function poll() {
     var request = new XMLHttpRequest();
     request.open('GET', '/preau/turn');
     request.send();
-    polls -= 1;
-    if (polls > 0) {
-      setTimeout(poll, 20000);
+    if (Date.now() < end) {
+      setTimeout(poll, everyMs);
     }
   }
   poll();

@@ -5,7 +5,10 @@ use askama::Template;
 use super::Page;
 use super::texts::Language;
 
-/// What has become of a request that the portal didn't answer.
+/// Longest pause between the polls that keep a session, in seconds.
+const MAX_PAUSE_S: u32 = 60;
+
+/// Fate of a request that the portal didn't answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unanswered<'a> {
     /// It only opens the page at this path, and can be repeated.
@@ -23,6 +26,7 @@ struct OutageTemplate<'a> {
     rtl: bool,
     css: &'a str,
     js: &'a str,
+    every_s: u32,
     logo: Option<&'a str>,
     service: &'a str,
     title: String,
@@ -33,8 +37,13 @@ struct OutageTemplate<'a> {
 }
 
 impl Page {
-    /// Returns the page that says that the portal doesn't answer.
-    pub(crate) fn outage(&self, request: Unanswered<'_>, language: &Language) -> String {
+    /// Returns the page that says that the portal doesn't answer. `idle_s` is the pool's limit.
+    pub(crate) fn outage(
+        &self,
+        request: Unanswered<'_>,
+        idle_s: Option<u32>,
+        language: &Language,
+    ) -> String {
         let text = |id| self.translator(language).text(id, &[]);
         let (then, retry) = match request {
             Unanswered::Page(path) => ("then-again", Some((path, text("outage-retry")))),
@@ -46,6 +55,7 @@ impl Page {
             rtl: language.is_rtl(),
             css: &self.assets.css,
             js: &self.assets.outage_js,
+            every_s: idle_s.map_or(MAX_PAUSE_S, |it| (it / 3).clamp(1, MAX_PAUSE_S)),
             logo: self.logo.as_deref(),
             service: &self.service,
             title: text("outage-title"),

@@ -109,7 +109,8 @@ fn every_built_in_text_is_used() {
         Unanswered::UnsentForm,
         Unanswered::SentForm,
     ] {
-        page.outage(request, language);
+        let html = page.outage(request, Some(15), language);
+        assert!(html.contains("data-every=\"5\""), "{html}");
     }
     for state in State::ALL {
         page.banner(state, Some((60, true)), language);

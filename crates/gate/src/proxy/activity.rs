@@ -28,7 +28,7 @@ pub struct Admitted {
 /// Keeps the slot of a request until it is dropped. Most requests end at once, and need no task.
 pub struct InProgress {
     brief: Option<Admitted>,
-    /// What closes a tunnel, and what ends the task that keeps the slot.
+    /// The token that closes a tunnel, and the guard of the task that keeps the slot.
     long: Option<(CancellationToken, DropGuard)>,
     has_body_begun: bool,
 }

@@ -13,7 +13,7 @@ use super::connection::{Connection, poll_now};
 use super::login::{Login, Sender};
 use super::pool::Pool;
 
-/// Where a connection goes after its answer.
+/// Place of a connection after its answer.
 pub enum Home {
     Shared(Arc<Pool>),
     Private(Login, Sender),

@@ -29,7 +29,7 @@ pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigEr
     connector.set_nodelay(true);
     connector.enforce_http(false);
     let refuse = |why: String| {
-        let expected = "certificate authorities that the system trusts";
+        let expected = "the system's certificate authorities, or a PEM file in SSL_CERT_FILE";
         ConfigError::new(setting, why, expected)
     };
     let tls = ClientConfig::builder_with_provider(default_provider().into())
@@ -40,7 +40,10 @@ pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigEr
         Some("http") => tls.with_root_certificates(RootCertStore::empty()),
         _ => tls
             .with_native_roots()
-            .map_err(|why| refuse(why.to_string()))?,
+            .map_err(|_| match std::env::var_os("SSL_CERT_FILE") {
+                Some(file) => refuse(format!("no authority in {}", file.display())),
+                None => refuse("no authority".into()),
+            })?,
     };
     Ok(HttpsConnectorBuilder::new()
         .with_tls_config(tls.with_no_client_auth())

@@ -64,7 +64,7 @@ pub enum Failure {
 
 /// The body of a request.
 enum Payload {
-    /// That of a request which may be sent again.
+    /// The body of a request that may be sent again.
     Kept(Bytes),
     Once(Body),
 }
@@ -282,7 +282,15 @@ impl Failure {
 
     /// Names the failure with its causes.
     pub fn explain(&self) -> String {
-        Vec::from_iter(causes(self).map(ToString::to_string)).join(": ")
+        let text = Vec::from_iter(causes(self).map(ToString::to_string)).join(": ");
+        // rustls's error is hidden in several others.
+        match text.contains("invalid peer certificate") {
+            true => format!(
+                "{text}; the portal needs a certificate for its name, from an authority that the \
+                 system or SSL_CERT_FILE names"
+            ),
+            false => text,
+        }
     }
 }
 

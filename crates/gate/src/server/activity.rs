@@ -1,4 +1,4 @@
-//! What one connection is doing. Its requests write this without a lock.
+//! The state of one connection. Its requests write it without a lock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::observed_body::{Observer, Part};
 
-/// What one connection is doing.
+/// The state of one connection.
 #[derive(Debug)]
 pub struct Activity {
     /// Tells the connection to close after its requests in progress.
@@ -18,7 +18,7 @@ pub struct Activity {
     epoch: Instant,
     /// Requests without a complete answer.
     requests: AtomicU32,
-    /// Those of them for which the other end has yet to accept a part of the answer.
+    /// Requests for which the other end has yet to accept a part of the answer.
     blocked: AtomicU32,
     /// When the connection opened, or last got on with an answer, in nanoseconds since `epoch`.
     progress_ns: AtomicU64,

@@ -128,7 +128,7 @@ impl<H: Handler> Connection<H> {
         }
     }
 
-    /// Runs a connection. Once it is told to close, it lets the requests in progress end.
+    /// Runs a connection. After `close`, it lets the requests in progress end.
     async fn until_closed<C: Future>(&self, served: C, shut_down: impl FnOnce(Pin<&mut C>)) {
         let mut served = pin!(served);
         // Errors of a connection don't matter to the gate.

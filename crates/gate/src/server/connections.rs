@@ -46,7 +46,7 @@ enum Scope {
 struct Group {
     /// By number, with that time.
     members: HashMap<u64, (u64, Arc<Activity>)>,
-    /// The times and numbers of those that aren't closing.
+    /// The times and numbers of the connections that aren't closing.
     order: BTreeSet<(u64, u64)>,
 }
 
@@ -75,8 +75,8 @@ impl Connections {
         Arc::new(Self { max, open })
     }
 
-    /// Returns a permit for a connection from an address. Those of trusted proxies have no address,
-    /// because they serve many users.
+    /// Returns a permit for a connection from an address. A trusted proxy has none, because it
+    /// serves many users.
     pub fn acquire(
         self: &Arc<Self>,
         address: Option<IpAddr>,

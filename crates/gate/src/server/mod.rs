@@ -83,7 +83,7 @@ pub trait Handler: Send + Sync + 'static {
     /// Whether clients may use HTTP/2 without TLS too, and keep an idle connection of it.
     const SPEAKS_GRPC: bool = false;
 
-    /// What the handler keeps for each connection.
+    /// State that the handler keeps for each connection.
     type State: Default + Send + Sync;
 
     /// Answers a request. Its extensions have the peer's address, as `ConnectInfo`.

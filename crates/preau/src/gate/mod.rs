@@ -166,8 +166,14 @@ pub async fn start(mut config: Config, options: Options) -> Result<Gate, Failure
         9 + 8 * u64::from(config.upstream.is_some()) + 9 * u64::from(config.session_api.is_some());
     let wanted = (config.limits.connections as u64).saturating_mul(per_connection);
     let room = open_files::make_room(wanted.div_ceil(8)).saturating_mul(8) / per_connection;
-    if let Ok(room @ 1..) = usize::try_from(room) {
-        config.limits.connections = config.limits.connections.min(room);
+    if let Ok(connections @ 1..) = usize::try_from(room)
+        && connections < config.limits.connections
+    {
+        tracing::warn!(
+            connections,
+            "lowered limits.connections to fit the open files"
+        );
+        config.limits.connections = connections;
     }
     let gate = Gate::start_with(config, options).await.map_err(failure)?;
     let (listen, admin) = (gate.listen(), gate.admin());
