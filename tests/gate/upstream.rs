@@ -109,8 +109,9 @@ async fn portal_with_a_private_authority_is_trusted_as_the_book_says_and_the_sea
     };
     for line in [
         "req -x509 -newkey rsa:2048 -nodes -subj /CN=authority -keyout ca.key -out ca.pem",
-        "req -x509 -newkey rsa:2048 -nodes -subj /CN=portal -keyout tls.key -out tls.pem -CA ca.pem \
-         -CAkey ca.key -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE",
+        "req -x509 -newkey rsa:2048 -nodes -subj /CN=portal -keyout tls.key -out tls.pem \
+         -CA ca.pem -CAkey ca.key -addext subjectAltName=DNS:localhost \
+         -addext basicConstraints=CA:FALSE",
     ] {
         run(&mut openssl(line)).unwrap();
     }
