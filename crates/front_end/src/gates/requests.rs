@@ -105,6 +105,10 @@ impl Gate {
             self.logouts.note(now, id);
         }
         self.void_ticket(id);
+        // Another gate may be finding a new slot for the user, if their seat is an inherited one.
+        if self.queue.is_seated(id) {
+            self.tell_of_logout(id, self.issuer);
+        }
         let was_elsewhere = self.leave_copies(now, id);
         self.queue.leave(now, id) || was_elsewhere
     }

@@ -135,7 +135,7 @@ impl Gate {
         true
     }
 
-    fn tell_of_logout(&mut self, id: u64, issuer: u32) {
+    pub(super) fn tell_of_logout(&mut self, id: u64, issuer: u32) {
         for (&gate, peer) in &mut self.peers {
             peer.left.insert(id);
             peer.ended.extend((gate == issuer).then_some(id));

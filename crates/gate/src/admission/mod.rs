@@ -289,7 +289,9 @@ impl Admission {
                 let is_held = || unverified_id(token).is_some_and(|id| peers.holds(id));
                 retry_while(|is_pending| *is_pending, || is_held() && is_told()).await;
                 let is_session = has_left && Kind::of(token) == Some(Kind::Seat);
-                has_left && (!is_session || is_heard_since(front_end, began).await)
+                // A copy still has the seat. If this gate was cut off meanwhile, an heir would too.
+                let since = if is_held() { Instant::now() } else { began };
+                has_left && (!is_session || is_heard_since(front_end, since).await)
             }
             Err(TokenError::AlreadyUsed) => !self.status_cache.is_cut_off(),
             Err(_) => true,
