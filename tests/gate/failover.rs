@@ -327,10 +327,14 @@ impl Region {
                 return assert_eq!(users, SLOTS, "over capacity");
             }
             if at > began + FULL_WITHIN {
-                panic!(
-                    "slots are stuck: {users} in use; {:?}",
-                    self.users.take_harm()
-                );
+                let mut gates = Vec::new();
+                for nth in 0..self.peers.len() {
+                    for name in ["slots", "in_use_slots", "held_slots", "queue_users"] {
+                        gates.push((nth, name, self.site.metric_at(nth, name).await));
+                    }
+                }
+                let harm = self.users.take_harm();
+                panic!("slots are stuck: {users} in use; {harm:?}; {gates:?}");
             }
         }
     }
