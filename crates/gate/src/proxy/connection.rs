@@ -26,8 +26,8 @@ pub struct Connection {
     /// Reads and writes the socket; `None` once that is closed or has become a tunnel.
     driver: Option<BoxFuture<'static, hyper::Result<()>>>,
     opened_at: Instant,
-    /// When its last answer ended.
-    used_at: Option<Instant>,
+    /// When it opened, or its last answer ended.
+    used_at: Instant,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -46,11 +46,12 @@ impl Connection {
             .ignore_invalid_headers_in_responses(true)
             .handshake(ReadsOn(stream))
             .await?;
+        let opened_at = Instant::now();
         Ok(Self {
             sender,
             driver: Some(Box::pin(driver.with_upgrades())),
-            opened_at: Instant::now(),
-            used_at: None,
+            opened_at,
+            used_at: opened_at,
             _permit: permit,
         })
     }
@@ -91,13 +92,12 @@ impl Connection {
         now.saturating_duration_since(self.opened_at) < MAX_AGE
     }
 
-    /// Returns the time since the last answer; `None` if there was none.
-    pub fn idle_for(&self, now: Instant) -> Option<Duration> {
-        self.used_at.map(|at| now.saturating_duration_since(at))
+    pub fn idle_for(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.used_at)
     }
 
     pub fn note_used(&mut self, now: Instant) {
-        self.used_at = Some(now);
+        self.used_at = now;
     }
 }
 

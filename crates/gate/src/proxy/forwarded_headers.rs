@@ -4,6 +4,7 @@
 use axum::http::header::{CONNECTION, FORWARDED, HOST, HeaderMap, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 
+use super::hop_headers::entries;
 use crate::address::TrustedProxies;
 use crate::request::{X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, peer};
 
@@ -72,9 +73,7 @@ fn remove(headers: &mut HeaderMap, is_unwanted: impl Fn(&str) -> bool) {
 /// (RFC 9110, section 7.6.1).
 fn keep_from_connection(headers: &mut HeaderMap) {
     let is_protected = |name: &&str| is_forwarded(name) || name.eq_ignore_ascii_case(HOST.as_str());
-    let lines = headers.get_all(CONNECTION).into_iter();
-    let lines = lines.filter_map(|line| line.to_str().ok());
-    let names = lines.flat_map(|line| line.split(',')).map(str::trim);
+    let names = entries(headers, CONNECTION);
     let (protected, others): (Vec<_>, Vec<_>) = names.partition(is_protected);
     if protected.is_empty() {
         return;

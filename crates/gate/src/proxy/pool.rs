@@ -43,7 +43,7 @@ impl Pool {
     pub fn take(&self, now: Instant, max_idle: Duration) -> Option<Connection> {
         let mut idle = lock(self.idle.get()?);
         loop {
-            let mut connection = idle.pop_if(|it| it.idle_for(now) < Some(max_idle))?;
+            let mut connection = idle.pop_if(|it| it.idle_for(now) < max_idle)?;
             if connection.is_young(now) && connection.is_ready() {
                 return Some(connection);
             }
