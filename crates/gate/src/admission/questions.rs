@@ -94,6 +94,16 @@ pub struct Standing {
     pub id: u64,
 }
 
+impl Standing {
+    /// A place that the gate is about to give. Every real one is better.
+    pub const INTENDED: Self = Self {
+        waits: true,
+        second: u32::MAX,
+        since: None,
+        id: 0,
+    };
+}
+
 impl From<Decision> for Reply {
     fn from(Decision { answer, basis }: Decision) -> Self {
         Self {

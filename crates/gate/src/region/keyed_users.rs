@@ -1,16 +1,22 @@
 //! Finds a portal's keyed user at any gate of the region.
 
 use std::borrow::Cow;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use client::queue::Session;
 use client::tokens::unverified_id;
 use client::{FrontEnd, UserKey};
+use front_end::gates::Target;
+use tokio::time::sleep;
 
 use super::Region;
+use super::intents::Intent;
 use super::messages::{Message, Response};
-use crate::admission::{Answer, Question, Reply, is_heard_since};
+use crate::admission::{Answer, Question, Reply, Standing, is_heard_since};
 use crate::request::User;
+
+/// Longest pauses of a gate that has seen another one's intent, in milliseconds.
+const BACKOFF_MS: [u64; 6] = [10, 20, 40, 80, 160, 320];
 
 impl Region {
     /// Answers a question about the user with a key. A token of theirs only saves a search, or
@@ -39,6 +45,29 @@ impl Region {
             Answer::Invitation(_) => reply,
             Answer::Status(..) => found,
         }
+    }
+
+    /// Returns the gate that has the place of a user without a token, or else is to give them one.
+    /// If that is this gate, `intent` keeps the others from doing the same.
+    pub(super) async fn find_by_key<'a>(
+        &'a self,
+        front_end: &FrontEnd,
+        key: UserKey,
+        user: &User,
+        intent: &mut Option<Intent<'a>>,
+    ) -> Target {
+        let peers = front_end.peers();
+        for most_ms in BACKOFF_MS {
+            *intent = Some(self.intents.note(key));
+            match self.places(front_end, user).await.first() {
+                Some((Standing::INTENDED, _)) => *intent = None,
+                Some(&(_, gate)) => return Target::surely(gate),
+                None if peers.is_retiring() => break,
+                None => return Target::surely(None),
+            }
+            sleep(Duration::from_millis(fastrand::u64(..most_ms))).await;
+        }
+        Target::surely(peers.home(key.number()))
     }
 
     /// Notes that users are active, and returns the session of each.

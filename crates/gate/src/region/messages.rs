@@ -142,9 +142,13 @@ impl Region {
             }
             Message::Knows(id) => yes_if(peers.agrees(Query::Knows(id))),
             Message::AwaitsSeats => yes_if(peers.agrees(Query::AwaitsSeats)),
-            Message::Standing(user) => admission
-                .standing(front_end, &user)
-                .map_or(Response::No, Response::Standing),
+            Message::Standing(user) => {
+                // The intent first: it ends only after the place has begun.
+                let intent = user.key.filter(|&key| self.intents.contains(key));
+                let standing = admission.standing(front_end, &user);
+                let standing = standing.or(intent.map(|_| Standing::INTENDED));
+                standing.map_or(Response::No, Response::Standing)
+            }
             Message::GiveUp(person, id) => {
                 admission.give_up_place(front_end, &person, id).await;
                 Response::Yes

@@ -8,6 +8,7 @@ mod address;
 mod batches;
 #[cfg(test)]
 mod golden;
+mod intents;
 mod keyed_users;
 mod messages;
 mod pulls;
@@ -23,17 +24,19 @@ use std::time::{Duration, Instant};
 
 use client::FrontEnd;
 use client::queue::ForeignToken;
-use client::tokens::unverified_id;
+use client::tokens::{Kind, unverified_id};
 use front_end::gates::{Obstacle, StopStep};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
+use crate::admission::{Admission, Decision, Question, Reply, is_heard_since, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
+use crate::user_status::State;
 use batches::Batches;
+use intents::Intents;
 use transport::Transport;
 
 pub use address::own_url;
@@ -58,6 +61,7 @@ pub struct Region {
     /// `None` if the gate has no keys in common with others.
     transport: Option<Transport>,
     batches: Batches,
+    intents: Intents,
     /// Limits the calls that users without a ticket or seat can cause.
     strangers: AddressLimiter,
     is_warm: AtomicBool,
@@ -76,6 +80,7 @@ impl Region {
             is_warm: transport.is_none().into(),
             transport,
             batches: Batches::default(),
+            intents: Intents::default(),
             strangers: AddressLimiter::new(&config.limits.rates),
             out_of_service: Notify::new(),
             started: Instant::now(),
@@ -152,11 +157,25 @@ impl Region {
         };
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
-            _ => !reply.answer.is_in() && self.is_out_of_service(),
+            _ if reply.answer.is_in() => false,
+            _ => self.is_out_of_service() || self.misses_seat(user, &reply).await,
         };
         match is_void {
             true => unreachable(),
             false => reply,
+        }
+    }
+
+    /// Whether a seat is unknown here only because this gate is cut off. That takes up to 5 s to
+    /// show. A refusal meanwhile would fail a WebSocket, which follows no redirect.
+    async fn misses_seat(&self, user: &User, reply: &Reply) -> bool {
+        let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
+        let is_checking = reply.answer.state_name() == State::Checking.name();
+        match self.admission.front_end() {
+            Some(front_end) if is_checking && user.tokens.iter().any(is_seat) => {
+                !is_heard_since(front_end, Instant::now()).await
+            }
+            _ => false,
         }
     }
 

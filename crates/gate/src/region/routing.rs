@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use client::tokens::{Kind, unverified_id};
-use client::{FrontEnd, UserKey};
+use client::FrontEnd;
 use front_end::gates::{Route, Target};
 use tokio::time::{Instant, sleep};
 
@@ -27,13 +27,25 @@ impl Region {
         question: &Question<'_>,
     ) -> Reply {
         let (started, mut pauses) = (Instant::now(), MOVING_PAUSES.into_iter());
+        let (mut intent, mut silent) = (None, None);
         let (owner, reply) = loop {
             let owner = self.find_owner(front_end, user).await;
-            let Target { gate, is_final } = match owner {
-                Some(owner) => owner,
-                None => Target::surely(self.find_home(front_end, user).await),
+            let target = match (owner, user.key) {
+                (Some(owner), _) => owner,
+                (None, Some(key)) => self.find_by_key(front_end, key, user, &mut intent).await,
+                (None, None) => Target::surely(self.find_home(front_end, user).await),
             };
-            let reply = self.ask_at(front_end, gate, is_final, user, question).await;
+            let other = target.gate.filter(|&gate| Some(gate) != silent);
+            let asked = self.ask_other(front_end, other, target.is_final, user, question);
+            let reply = match asked.await {
+                Some(reply) => reply,
+                // The remaining gates must agree on one, or each would give the user a place.
+                None if other.is_some() && silent.is_none() => {
+                    silent = other;
+                    continue;
+                }
+                None => Box::pin(self.admission.reply(user, question)).await,
+            };
             let is_moving = reply.answer.state_name() == State::Checking.name();
             match pauses.next() {
                 Some(pause) if is_moving && started.elapsed() < pause => sleep(pause).await,
@@ -78,7 +90,6 @@ impl Region {
         let peers = front_end.peers();
         let person = user.person.as_ref().map(|it| u128::from_be_bytes(it.key));
         let known = person.or(user.credential).map(|key| key as u64);
-        let known = known.or(user.key.map(UserKey::number));
         let invited = || user.tokens.iter().find_map(|it| front_end.invited(it).ok());
         let Some(key) = known.or_else(invited).filter(|_| self.may_ask_for(user)) else {
             return peers
@@ -115,15 +126,25 @@ impl Region {
         user: &mut User,
         question: &Question<'_>,
     ) -> Reply {
-        let response = match gate {
-            Some(gate) => {
-                self.pass_on(front_end, (gate, is_final), user, question)
-                    .await
-            }
-            None => None,
-        };
-        let Some(Response::Reply(reply, token)) = response else {
-            return Box::pin(self.admission.reply(user, question)).await;
+        let asked = self.ask_other(front_end, gate, is_final, user, question);
+        match asked.await {
+            Some(reply) => reply,
+            None => Box::pin(self.admission.reply(user, question)).await,
+        }
+    }
+
+    /// Returns the reply of a gate; `None` if it is this one, or doesn't answer.
+    async fn ask_other(
+        &self,
+        front_end: &FrontEnd,
+        gate: Option<u32>,
+        is_final: bool,
+        user: &mut User,
+        question: &Question<'_>,
+    ) -> Option<Reply> {
+        let passed = Box::pin(self.pass_on(front_end, (gate?, is_final), user, question));
+        let Response::Reply(reply, token) = passed.await? else {
+            return None;
         };
         let is_in = reply.answer.is_in() && matches!(reply.basis, Basis::Session);
         let is_seat = |token: &String| is_in && Kind::of(token) == Some(Kind::Seat);
@@ -132,7 +153,7 @@ impl Region {
             self.admission.remember_for(front_end, user, &token);
             user.set_token(token);
         }
-        reply
+        Some(reply)
     }
 
     async fn pass_on(
@@ -160,7 +181,7 @@ impl Region {
     }
 
     /// Returns the places of a user's person or credential with their gates, the best first.
-    async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<(Standing, Option<u32>)> {
+    pub(super) async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<(Standing, Option<u32>)> {
         let ask = || Message::Standing(Cow::Owned(user.clone().without_tokens()));
         let responses = self.call_all_in_batch(front_end, ask).await.into_iter();
         let others = responses.filter_map(|(gate, response)| match response {
