@@ -6,13 +6,13 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::transport::{Endpoint, Uri};
 use tower::Service as _;
 
 pub use crate::connection::{CLUSTER_NAME, COMMENT, Connection, NAME, Statement, cluster_name};
+use crate::resolve;
 pub use crate::write_buffer::WriteBuffer;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -45,26 +45,22 @@ pub struct Connector {
 impl Connector {
     /// Returns a connection that opens on first use. [`Endpoint`]s limit the time that this may take.
     pub fn connect(&self, endpoint: &Endpoint) -> Connection {
-        let mut network = HttpConnector::new();
-        // The address may begin with `https`.
-        network.enforce_http(false);
-        network.set_nodelay(true);
         let connector = self.clone();
         let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |uri: Uri| {
-            let (connector, network) = (connector.clone(), network.clone());
-            async move { connector.open(network, uri).await.map(TokioIo::new) }
+            let connector = connector.clone();
+            async move { connector.open(uri).await.map(TokioIo::new) }
         }));
         Connection::new(channel, &self.statement)
     }
 
-    async fn open(&self, mut network: HttpConnector, uri: Uri) -> Result<Box<dyn Stream>, Error> {
+    async fn open(&self, uri: Uri) -> Result<Box<dyn Stream>, Error> {
         let host = uri.host().unwrap_or_default().to_owned();
         let stream: Box<dyn Stream> = match &self.dial {
             Some(dial) => {
                 let address = uri.authority().map_or(String::new(), ToString::to_string);
                 dial.dial(address).await?
             }
-            None => Box::new(network.call(uri).await?.into_inner()),
+            None => Box::new(resolve::connector().call(uri).await?.into_inner()),
         };
         let stream = WriteBuffer::new(stream);
         Ok(match &self.tls {

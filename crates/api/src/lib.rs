@@ -14,6 +14,8 @@ mod names;
 mod option;
 mod pass;
 mod queue;
+#[doc(hidden)]
+pub mod resolve;
 pub mod status;
 mod write_buffer;
 

@@ -61,6 +61,12 @@ impl<'a> Peers<'a> {
         peers.collect()
     }
 
+    /// Tells the others of this gate's address, and returns whether it is a new one.
+    #[doc(hidden)]
+    pub fn announce(self, address: &str) -> bool {
+        self.0.lock().gate.announce(address)
+    }
+
     /// Whether this gate is the only one that is running.
     pub fn is_alone(self) -> bool {
         let gate = &self.0.lock().gate;

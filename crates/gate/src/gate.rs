@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::resolve;
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
 use futures_util::FutureExt as _;
@@ -140,6 +141,10 @@ impl Gate {
             Some(api) => Some(bind("session_api.listen", api.listen)?),
             None => None,
         };
+        if let Some(url) = &config.upstream {
+            // The first user needn't wait for a slow look-up then.
+            let _ = resolve::known(resolve::host(url));
+        }
         let stop = CancellationToken::new();
         let mut tasks = Tasks::new(stop.clone());
 

@@ -1,13 +1,18 @@
 //! A connection to a cluster.
 
 use std::future::Future;
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use api::connect::Connection;
+use api::resolve::UNANSWERED;
 use client::{AddressError, Nodes, Options};
 use tonic::{Response, Status};
 
 use crate::failure::Failure;
+
+/// Time for the first look-up of a name, beyond a call's timeout.
+const LOOK_UP_WITHIN: Duration = Duration::from_secs(60);
 
 /// The nodes of a cluster, and how to call them.
 #[derive(Debug, Clone)]
@@ -59,8 +64,17 @@ impl Cluster {
         F: Fn(Connection) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let answer = self.nodes.call(self.timeout, f).await;
-        Ok(answer.map_err(Failure::from)?.into_inner())
+        let end = Instant::now() + LOOK_UP_WITHIN;
+        // Unlike a reference, this needs no `Sync`, which released callers may lack.
+        let f = Mutex::new(f);
+        let attempt = |channel| f.lock().unwrap_or_else(PoisonError::into_inner)(channel);
+        loop {
+            match self.nodes.call(self.timeout, attempt).await {
+                // The look-up may be this command's, or that of a node for a new member.
+                Err(why) if why.message().contains(UNANSWERED) && Instant::now() < end => {}
+                answer => return Ok(answer.map_err(Failure::from)?.into_inner()),
+            }
+        }
     }
 
     /// Returns the nodes' addresses, with those learnt from other nodes.

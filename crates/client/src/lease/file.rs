@@ -162,6 +162,12 @@ impl LeaseFile {
         Ok(Self(Arc::new(Mutex::new(Inner { file, run }))))
     }
 
+    /// Returns the address that the last run has announced to other gates.
+    #[doc(hidden)]
+    pub fn gate_address(&self) -> Option<String> {
+        Some(self.lock().run.as_ref()?.gates.address()?.to_owned())
+    }
+
     /// The last run that was saved.
     pub(crate) fn run(&self) -> Option<Run> {
         self.lock().run.clone()

@@ -310,7 +310,7 @@ impl Task {
                 tracing::warn!(
                     holder = self.names.holder,
                     status = status.message(),
-                    "no node answered a lease request; retrying"
+                    "a lease request has failed; retrying"
                 );
                 let pauses = self
                     .pauses

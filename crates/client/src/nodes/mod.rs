@@ -7,10 +7,11 @@ mod tests;
 
 use std::future::Future;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Once, PoisonError, RwLock};
 use std::time::Duration;
 
 use api::connect::Connection;
+use api::resolve;
 use api::status::Reason;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
@@ -45,6 +46,7 @@ struct Shared {
     /// Position of the node with which the next call begins: the one that answered last, unless a call has failed since.
     current: AtomicUsize,
     options: Options,
+    looked_up: Once,
 }
 
 /// Reaction to a failed attempt.
@@ -55,6 +57,22 @@ enum Retry {
     Elsewhere(Option<String>),
     /// Pause, then try the next node.
     After(Duration),
+}
+
+/// Cause of a failed attempt. The last one tells the caller most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Connection,
+    LookUp,
+    Answer,
+}
+
+fn with_cause(node: &Node, status: Status) -> (Cause, Status) {
+    match (reason(&status), resolve::failure(&node.address)) {
+        (Some(_), _) => (Cause::Answer, status),
+        (None, Some(why)) => (Cause::LookUp, Status::unavailable(why)),
+        (None, None) => (Cause::Connection, status),
+    }
 }
 
 fn retry(status: &Status) -> Retry {
@@ -118,6 +136,7 @@ impl Nodes {
                 given,
                 current: AtomicUsize::new(0),
                 options,
+                looked_up: Once::new(),
             }),
         })
     }
@@ -140,24 +159,25 @@ impl Nodes {
     /// if a node names one, and it respects `RetryInfo`.
     ///
     /// # Errors
-    /// The status of the last attempt, if a retry would not help or the time is up.
+    /// The status of the last attempt, if a retry would not help. If the time is up, that of the
+    /// last node that answered comes first.
     pub async fn call<T, F, Fut>(&self, within: Duration, f: F) -> Result<T, Status>
     where
         F: Fn(Connection) -> Fut,
         Fut: Future<Output = Result<T, Status>>,
     {
+        self.shared.looked_up.call_once(|| self.look_up_all());
         let end = Instant::now() + within;
         let longest_attempt = (within / ATTEMPT_PART).max(SHORTEST_ATTEMPT);
         let mut pauses = pauses();
         let mut at = self.shared.current.load(Ordering::Relaxed);
         let (mut attempts, mut hints) = (0, 0);
-        let mut failed: Option<Status> = None;
+        let mut failed: Option<(Cause, Status)> = None;
         loop {
             let left = end.saturating_duration_since(Instant::now());
             let node = self.node(at);
             if left.is_zero() {
-                self.shared.current.store(at, Ordering::Relaxed);
-                return Err(failed.unwrap_or_else(|| no_answer(&node, within)));
+                break;
             }
             let limit = left.min(longest_attempt);
             let status = match tokio::time::timeout(limit, f(node.channel())).await {
@@ -197,13 +217,15 @@ impl Nodes {
                 }
             };
             tracing::debug!(node = node.address, %status, ?pause, "call failed; retrying");
+            let both = failed.into_iter().chain([with_cause(&node, status)]);
+            failed = both.max_by_key(|it| it.0);
             if Instant::now() + pause >= end {
-                self.shared.current.store(at, Ordering::Relaxed);
-                return Err(status);
+                break;
             }
-            failed = Some(status);
             tokio::time::sleep(pause).await;
         }
+        self.shared.current.store(at, Ordering::Relaxed);
+        Err(failed.map_or_else(|| no_answer(&self.node(at), within), |it| it.1))
     }
 
     /// Replaces the addresses that were learnt from the cluster. The given addresses stay, because a firewall may block all
@@ -235,6 +257,16 @@ impl Nodes {
                 .nodes
                 .write()
                 .unwrap_or_else(PoisonError::into_inner) = nodes;
+            self.look_up_all();
+        }
+    }
+
+    /// Finds the addresses of the other nodes before the current one fails.
+    fn look_up_all(&self) {
+        if self.shared.options.connector.dial.is_none() {
+            for node in self.list() {
+                let _ = resolve::known(resolve::host(&node.address));
+            }
         }
     }
 

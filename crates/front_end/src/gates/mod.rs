@@ -112,6 +112,13 @@ pub struct SavedGates {
 }
 
 impl SavedGates {
+    /// Returns the address that the other gates have for this one.
+    pub fn address(&self) -> Option<&str> {
+        let (own, directory) = self.known.as_ref()?;
+        let entry = directory.gates.iter().find(|gate| gate.lease == *own)?;
+        Some(&entry.address)
+    }
+
     /// Whether this must outlast a power failure, because other gates rely on what has changed.
     pub fn must_outlast(&self, before: &Self) -> bool {
         !self.promises.binds_like(&before.promises)
@@ -298,6 +305,14 @@ impl Gate {
     /// Makes this front-end a gate, which other gates reach at an address.
     pub fn become_gate(&mut self, address: String) {
         (self.address, self.run) = (Some(address), self.queue.random.u64(1..));
+    }
+
+    /// Tells the other gates of this one's address, and returns whether it is a new one.
+    pub fn announce(&mut self, address: &str) -> bool {
+        let old = self.address.as_mut().filter(|old| *old != address);
+        let is_new = old.map(|old| address.clone_into(old)).is_some();
+        self.is_urgent |= is_new;
+        is_new
     }
 
     /// Takes the directory of an answer, before its grant. `None` if the cluster has none.

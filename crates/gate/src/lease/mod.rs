@@ -6,14 +6,14 @@ mod reopening;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use client::{ConnectError, FrontEnd, Holder, LeaseFile, Nodes};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, Options};
-use crate::region::own_url;
+use crate::region::OwnAddress;
 use crate::waiting_room::WaitingRoom;
 
 pub use nodes::{NodesError, node_tls, nodes};
@@ -37,8 +37,8 @@ pub async fn keep(
     lease_file: Option<LeaseFile>,
     stop: CancellationToken,
 ) {
-    let listen = room.region.is_shared().then_some(listen);
-    let lease = take(&settings, &nodes, listen, lease_file.as_ref());
+    let address = Some(OwnAddress::new(&settings.0, listen)).filter(|_| room.region.is_shared());
+    let lease = take(&settings, &nodes, address.as_ref(), lease_file.as_ref());
     let Some(front_end) = stop.run_until_cancelled(lease).await else {
         return;
     };
@@ -50,6 +50,11 @@ pub async fn keep(
     let mut was_superseded = false;
     while stop.run_until_cancelled(refresh.tick()).await.is_some() {
         room.status_cache.refresh(front_end);
+        if let Some(Ok(url)) = address.as_ref().map(OwnAddress::url)
+            && front_end.peers().announce(&url)
+        {
+            tracing::info!(url, "the gate has a new address");
+        }
         let status = *lease_status.borrow();
         // Without the task that renews the lease, users would stay in until it has expired.
         if lease_status.has_changed().is_err() && !lease_status.borrow().superseded {
@@ -89,11 +94,11 @@ pub async fn watch_capacity(
 async fn take(
     settings: &(Config, Options),
     nodes: &Nodes,
-    listen: Option<SocketAddr>,
+    address: Option<&OwnAddress<'_>>,
     lease_file: Option<&LeaseFile>,
 ) -> FrontEnd {
     loop {
-        match connect(settings, nodes.clone(), listen, lease_file).await {
+        match connect(settings, nodes.clone(), address, lease_file).await {
             Ok(front_end) => {
                 tracing::info!(name = front_end.name(), "the gate can admit users");
                 return front_end;
@@ -112,7 +117,7 @@ async fn take(
 async fn connect(
     (config, options): &(Config, Options),
     nodes: Nodes,
-    listen: Option<SocketAddr>,
+    address: Option<&OwnAddress<'_>>,
     lease_file: Option<&LeaseFile>,
 ) -> Result<FrontEnd, ConnectError> {
     let mut builder = Holder::on(Ok(nodes))
@@ -130,8 +135,27 @@ async fn connect(
     if let Some(file) = lease_file {
         builder = builder.lease_file(file.clone());
     }
-    if let Some(listen) = listen {
-        builder = builder.gate_address(own_url(config, listen).await);
+    if let Some(address) = address {
+        builder = builder.gate_address(first_url(address, lease_file).await?);
     }
     builder.front_end().await
+}
+
+/// Waits until the gate knows its address. One that resumes a lease must serve without the nodes'
+/// names too, so it goes on with the address that the other gates have.
+async fn first_url(
+    address: &OwnAddress<'_>,
+    lease_file: Option<&LeaseFile>,
+) -> Result<String, ConnectError> {
+    let (began, last) = (Instant::now(), lease_file.and_then(LeaseFile::gate_address));
+    loop {
+        match address.url().or_else(|why| last.clone().ok_or(why)) {
+            Ok(url) => return Ok(url),
+            Err(_) if began.elapsed() < CONNECT_TIMEOUT => sleep(REFRESH_EVERY).await,
+            Err(why) => {
+                let (within, why) = (CONNECT_TIMEOUT, why.to_string());
+                return Err(ConnectError::Unreachable { within, why });
+            }
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::resolve::{self, Resolver};
 use axum::http::Uri;
 use hyper_rustls::{ConfigBuilderExt as _, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -16,18 +17,16 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
 /// Opens connections, with TLS if their URL needs it.
-pub type Connector = HttpsConnector<HttpConnector>;
+pub type Connector = HttpsConnector<HttpConnector<Resolver>>;
 
 /// Returns a connector for the URL in a setting.
 ///
 /// # Errors
 /// If the URL needs TLS, and the system has no certificate authorities.
 pub fn connector(setting: &'static str, url: &Uri) -> Result<Connector, ConfigError> {
-    let mut connector = HttpConnector::new();
+    let mut connector = resolve::connector();
     connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
     connector.set_keepalive(Some(KEEPALIVE));
-    connector.set_nodelay(true);
-    connector.enforce_http(false);
     let refuse = |why: String| {
         let expected = "the system's certificate authorities, or a PEM file in SSL_CERT_FILE";
         ConfigError::new(setting, why, expected)

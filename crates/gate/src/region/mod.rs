@@ -39,7 +39,7 @@ use batches::Batches;
 use intents::Intents;
 use transport::Transport;
 
-pub use address::own_url;
+pub use address::OwnAddress;
 pub use messages::{Message, Response};
 pub use transport::{PEER_PATH, allowed_bytes};
 

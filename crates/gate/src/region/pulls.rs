@@ -115,7 +115,7 @@ impl Region {
         match (&changes, peer.is_reachable) {
             (Err(why), true) if !peer.is_retiring => tracing::warn!(
                 address = peer.address,
-                why,
+                why = api::resolve::failure(&peer.address).as_ref().unwrap_or(why),
                 "can't reach another gate of the region; if it is running, check its `listen`, \
                  `advertise` and `keys`"
             ),

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use client::tokens::{Kind, unverified_id};
 use client::FrontEnd;
+use client::tokens::{Kind, unverified_id};
 use front_end::gates::{Route, Target};
 use tokio::time::{Instant, sleep};
 
@@ -181,7 +181,11 @@ impl Region {
     }
 
     /// Returns the places of a user's person or credential with their gates, the best first.
-    pub(super) async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<(Standing, Option<u32>)> {
+    pub(super) async fn places(
+        &self,
+        front_end: &FrontEnd,
+        user: &User,
+    ) -> Vec<(Standing, Option<u32>)> {
         let ask = || Message::Standing(Cow::Owned(user.clone().without_tokens()));
         let responses = self.call_all_in_batch(front_end, ask).await.into_iter();
         let others = responses.filter_map(|(gate, response)| match response {

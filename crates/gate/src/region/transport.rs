@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::resolve::{self, Resolver};
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use base64::Engine as _;
@@ -34,14 +35,11 @@ const IDLE_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// A pool of connections to other gates.
 #[derive(Debug)]
-pub struct Transport(Client<HttpsConnector<HttpConnector>, Body>);
+pub struct Transport(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
 
 impl Transport {
     /// Returns `None` if TLS can't be set up, which only a faulty build can cause.
     pub fn new() -> Option<Self> {
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        connector.enforce_http(false);
         let provider = Arc::new(crypto::ring::default_provider());
         let schemes = provider
             .signature_verification_algorithms
@@ -56,7 +54,7 @@ impl Transport {
             .with_tls_config(tls)
             .https_or_http()
             .enable_http1()
-            .wrap_connector(connector);
+            .wrap_connector(resolve::connector());
         let mut client = Client::builder(TokioExecutor::new());
         client
             .pool_idle_timeout(IDLE_TIMEOUT)

@@ -68,7 +68,7 @@ impl Members {
         for address in cluster.nodes.iter().filter(|address| *address != own) {
             let other = self.peers.client(ANY_NODE, address).identify().await;
             let other = other.map_err(|status| {
-                let why = status.message();
+                let why = api::resolve::failure(address).unwrap_or_else(|| status.message().into());
                 MemberError::Unreachable(format!("{address} does not answer: {why}"))
             })?;
             if other.new_cluster != Some(cluster.to_string()) {

@@ -15,7 +15,7 @@ use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftStateMachin
 use openraft::{BasicNode, EntryPayload};
 use quota::{Command, LogEntry, State};
 use store::{OpenError, Options, Storage as _, Store};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use crate::config::Config;
@@ -103,7 +103,9 @@ async fn run(store: &Store, me: u64, lost: &BTreeSet<u64>) -> Result<Continued, 
         return Err(LastNodeError::OtherMembers { others });
     }
     for (id, node) in others() {
-        if let Ok(Ok(_)) = timeout(ANSWER_WITHIN, TcpStream::connect(&node.addr)).await {
+        // A slow look-up says nothing about the node.
+        let addresses = Vec::from_iter(lookup_host(&node.addr).await.into_iter().flatten());
+        if let Ok(Ok(_)) = timeout(ANSWER_WITHIN, TcpStream::connect(&addresses[..])).await {
             let node = name(id, node);
             return Err(LastNodeError::NotLost { node });
         }

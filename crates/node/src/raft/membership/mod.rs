@@ -281,7 +281,7 @@ impl Members {
     ) -> Result<(), MemberError> {
         let client = self.peers.client(node_id, address);
         let node = client.identify().await.map_err(|status| {
-            let why = status.message();
+            let why = api::resolve::failure(address).unwrap_or_else(|| status.message().into());
             match status.code() {
                 tonic::Code::FailedPrecondition => {
                     MemberError::Refused(format!("at {address}: {why}"))
