@@ -118,7 +118,13 @@ region = "normandie"
 nodes = ["127.0.0.1:4501"]
 name = "gate-1"
 listen = "0.0.0.0:80"
+keys = "/etc/preau/keys"
 SETTINGS
+on_machine sh -c 'preau key new >/etc/preau/keys && chmod 600 /etc/preau/keys'
+checked=$(on_machine preau gate --config /etc/preau/gate.toml --check 2>&1 || true)
+expect "the check of root's own key" "error: preau-gate runs as the user preau" "${checked%%,*}"
+on_machine chmod 640 /etc/preau/keys
+on_machine preau gate --config /etc/preau/gate.toml --check
 on_machine systemctl start preau-gate
 pid() {
     on_machine systemctl show --property=MainPID --value "$1"
@@ -164,6 +170,7 @@ on_machine apt-get remove --quiet --quiet --yes preau
 expect "preau-node after the removal" inactive "$(state preau-node)"
 test -n "$(ls "$machine/var/lib/preau")"
 test -s "$machine/etc/preau/node.toml"
+on_machine rm /etc/preau/keys
 on_machine apt-get purge --quiet --quiet --yes preau
 test ! -e "$machine/var/lib/preau"
 test ! -e "$machine/var/lib/preau-gate"

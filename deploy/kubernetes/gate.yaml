@@ -61,6 +61,10 @@ spec:
   serviceName: gate
   # Any gate serves any user. The gates reach each other at their pods' port 8080.
   replicas: 3
+  # Otherwise one unready gate keeps a lost one from being recreated.
+  podManagementPolicy: Parallel
+  # The Ingress must know a new gate before the next one stops.
+  minReadySeconds: 5
   selector:
     matchLabels:
       app: preau-gate
@@ -70,6 +74,8 @@ spec:
         app: preau-gate
     spec:
       automountServiceAccountToken: false
+      # A gate stops within drain_s + 25 s.
+      terminationGracePeriodSeconds: 40
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -87,12 +93,16 @@ spec:
       containers:
         - name: gate
           image: registry.example/preau:0.2.0   # ← your own
-          args: [gate, --config, /etc/preau/gate.toml, --name, $(POD_NAME)]
+          args: [gate, --config, /etc/preau/gate.toml, --name, $(POD_NAME), --advertise, $(POD_IP)]
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
           ports:
             - name: http
               containerPort: 8080

@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
@@ -87,6 +87,8 @@ pub struct Gate {
     room: Arc<WaitingRoom>,
     /// Keeps the lease file locked while requests are still in progress, so that no other gate resumes the lease.
     lease_file: Option<LeaseFile>,
+    /// Time for load balancers to notice that the gate stops.
+    drain: Duration,
 }
 
 impl Gate {
@@ -117,6 +119,7 @@ impl Gate {
 
     async fn open(config: Config, options: Options) -> Result<Self, StartError> {
         options.validate()?;
+        let drain = Duration::from_secs(options.drain_s.into());
         let Parts {
             node_tls,
             nodes,
@@ -191,7 +194,6 @@ impl Gate {
             room: Arc::clone(&room),
             tls: node_tls,
             https,
-            stop: stop.clone(),
         };
         let mut monitoring = JoinSet::new();
         monitoring.spawn(monitoring::serve(private, monitored));
@@ -261,6 +263,7 @@ impl Gate {
             _monitoring: monitoring,
             room,
             lease_file,
+            drain,
         })
     }
 
@@ -308,6 +311,12 @@ impl Gate {
     /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
     /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
+        // The only gate of a region would just be away for longer.
+        if self.room.readiness.stop() && !self.room.region.is_only_gate() {
+            let drain_s = self.drain.as_secs();
+            tracing::info!(drain_s, "serving on until load balancers have noticed");
+            sleep(self.drain).await;
+        }
         let has_file = self.lease_file.is_some();
         let returns = match self.room.admission.front_end() {
             Some(front_end) => self.room.region.stop(front_end, has_file).await,

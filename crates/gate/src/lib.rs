@@ -55,6 +55,7 @@ mod page;
 mod path_log;
 mod proxy;
 mod rate_limits;
+mod readiness;
 mod region;
 mod request;
 mod responses;

@@ -20,6 +20,7 @@ use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::page::{Page, Submission, Unanswered};
 use crate::path_log::PathLog;
+use crate::readiness::Readiness;
 use crate::region::Region;
 use crate::request::{
     PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites,
@@ -48,6 +49,8 @@ pub struct WaitingRoom {
     pub requests: RequestReader,
     /// Answers to users, for the metrics.
     pub answers: AnswerCounts,
+    /// Whether the gate is about to stop.
+    pub readiness: Readiness,
     refused_paths: PathLog,
     started: Instant,
 }
@@ -71,6 +74,7 @@ impl WaitingRoom {
             page,
             requests,
             answers: AnswerCounts::default(),
+            readiness: Readiness::default(),
             refused_paths: PathLog::default(),
             started: Instant::now(),
         })
@@ -91,6 +95,15 @@ impl WaitingRoom {
     /// # Errors
     /// With the reason why not.
     pub fn ready(&self) -> Result<(), String> {
+        self.readiness.check()?;
+        self.can_serve()
+    }
+
+    /// Checks whether the gate has a lease, and is in touch with its region.
+    ///
+    /// # Errors
+    /// With the reason why not.
+    pub fn can_serve(&self) -> Result<(), String> {
         let why = match self.status_cache.get() {
             None if self.admission.observer.is_some() => return Ok(()),
             None => "the coordinator hasn't granted a lease yet",

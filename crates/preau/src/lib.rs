@@ -27,6 +27,7 @@ mod replay;
 mod run;
 mod serve;
 mod server;
+mod service;
 mod signals;
 #[doc(hidden)]
 pub mod test_support;

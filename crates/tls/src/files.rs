@@ -72,7 +72,7 @@ pub fn private_key(field: &'static str, path: &Path) -> Result<PrivateKeyDer<'st
         if mode & OTHERS != 0 {
             let file = path.display();
             return Err(refuse(format!(
-                "every user of this machine can open it (mode {mode:03o}); run `chmod 600 {file}`"
+                "every user of this machine can open it (mode {mode:03o}); run `chmod o-rwx {file}`"
             )));
         }
     }

@@ -116,11 +116,13 @@ pub struct Options {
     pub grace_s: u32,
     /// Longest time for which the limits wait for a user on a path of a `work` rule, in seconds.
     pub work_s: u32,
+    /// Time for which a gate that stops goes on serving after its health checks fail, in seconds.
+    pub drain_s: u32,
 }
 
 impl Options {
     /// Their keys in the gate's file.
-    pub const KEYS: &[&str] = &["fencing", "grace_s", "work_s"];
+    pub const KEYS: &[&str] = &["fencing", "grace_s", "work_s", "drain_s"];
 
     /// Checks the settings.
     ///
@@ -128,6 +130,7 @@ impl Options {
     /// The first one that can't be used.
     pub fn validate(&self) -> Result<(), ConfigError> {
         check_range("grace_s", self.grace_s.into(), 0..=3_600)?;
+        check_range("drain_s", self.drain_s.into(), 0..=300)?;
         // A silent user's token must outlast their work.
         check_range("work_s", self.work_s.into(), 0..=TOKEN_LIFE_S.into())
     }
@@ -139,6 +142,8 @@ impl Default for Options {
             fencing: true,
             grace_s: 600,
             work_s: 7_200,
+            // By default, HAProxy needs three checks that are 2 s apart.
+            drain_s: 7,
         }
     }
 }

@@ -92,12 +92,17 @@ impl Region {
         self.transport.is_some()
     }
 
+    /// Whether the gate would know of others, and knows of none.
+    pub fn is_only_gate(&self) -> bool {
+        let front_end = self.admission.front_end();
+        self.is_shared() && front_end.is_none_or(|it| it.peers().is_alone())
+    }
+
     /// Returns the reason why a load balancer should send no users to this gate, because of the
     /// other gates.
     pub fn unreadiness(&self) -> Option<String> {
         let peers = self.admission.front_end()?.peers();
         match peers.obstacle() {
-            _ if peers.is_retiring() => Some("the gate is stopping".into()),
             Some(obstacle) => Some(explain(&obstacle)),
             None if self.is_warm.load(Relaxed) => None,
             None => Some("the gate is copying the other gates' seats".into()),

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use monitoring::{Metrics, Process};
-use tokio_util::sync::CancellationToken;
 
 use crate::admission::Observer;
 use crate::metrics::metrics;
@@ -18,8 +17,6 @@ pub struct Monitored {
     pub tls: Option<tls::Client>,
     /// The certificates for users and for portals.
     pub https: Vec<Arc<Certificate>>,
-    /// Cancelled when the gate stops.
-    pub stop: CancellationToken,
 }
 
 impl Process for Monitored {
@@ -41,9 +38,6 @@ impl Process for Monitored {
 
     /// Whether a load balancer should send users to this gate.
     async fn ready(&self) -> Result<(), String> {
-        match self.stop.is_cancelled() {
-            true => Err("the gate is stopping".into()),
-            false => self.room.ready(),
-        }
+        self.room.ready()
     }
 }

@@ -14,6 +14,7 @@ use gate::{Config, Gate, Options};
 use crate::log::{Log, LogFormat, parse_filter};
 use crate::open_files;
 use crate::server::{self, Hangups};
+use crate::service;
 use crate::signals::{Signals, notify_ready};
 
 /// Run a waiting room in front of a portal.
@@ -74,6 +75,9 @@ pub struct Args {
     /// Address for users, or for the proxy in front of the gate [default: 0.0.0.0:8080].
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
+    /// Address at which other gates reach this one. An IP address alone gets the port of --listen.
+    #[arg(long, value_name = "HOST:PORT")]
+    advertise: Option<String>,
     /// Address for metrics and health checks [default: 127.0.0.1:9180].
     #[arg(long, value_name = "IP:PORT")]
     admin: Option<SocketAddr>,
@@ -110,6 +114,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let (config, options) = args.config()?;
     if args.check {
         Gate::check(&config).map_err(failure)?;
+        service::GATE.check(args.config.as_deref())?;
         return print_line("the configuration is valid");
     }
     config
@@ -151,6 +156,10 @@ impl Args {
         config.keys = self.keys.clone().or(config.keys);
         config.lease_file = self.lease_file.clone().or(config.lease_file);
         config.listen = self.listen.unwrap_or(config.listen);
+        if let Some(address) = &self.advertise {
+            let with_port = |ip| SocketAddr::new(ip, config.listen.port()).to_string();
+            config.advertise = Some(address.parse().map_or(address.clone(), with_port));
+        }
         config.admin = self.admin.unwrap_or(config.admin);
         config.ext_authz = self.ext_authz.or(config.ext_authz);
         config.upstream = self.upstream.clone().or(config.upstream);

@@ -20,7 +20,7 @@ const SHARED_WITH_OPERATORS: [&str; 3] = ["tls.ca", "tls.cert", "tls.key"];
 pub struct ConfigArgs {
     /// Configuration file (TOML); - reads stdin. Environment variables and flags take precedence.
     #[arg(short, long, env = "PREAU_CONFIG", value_name = "FILE")]
-    config: Option<String>,
+    pub(super) config: Option<String>,
     #[command(flatten)]
     overrides: Overrides,
 }

@@ -6,6 +6,7 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use super::config::ConfigArgs;
+use crate::service;
 
 /// Check a node's configuration.
 #[derive(Debug, clap::Args)]
@@ -46,6 +47,7 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let Command::Check(check) = &args.command;
     let config = check.config.read_node()?;
     node::check(&config).map_err(|error| Failure::usage(error.to_string()))?;
+    service::NODE.check(check.config.config.as_deref())?;
     let checked = Checked {
         ok: true,
         node_id: config.node_id,

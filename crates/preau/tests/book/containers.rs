@@ -61,3 +61,23 @@ fn container_files_have_a_valid_gate_and_budget() {
         check_file(&format!("name = \"gate-0\"\n{settings}")).unwrap();
     }
 }
+
+#[test]
+fn containers_let_a_gate_stop_and_the_image_gets_its_files() {
+    for (file, key) in [
+        ("container/compose.yaml", "stop_grace_period: "),
+        ("kubernetes/gate.yaml", "terminationGracePeriodSeconds: "),
+    ] {
+        let text = read(file);
+        let grace = text.lines().find_map(|line| line.trim().strip_prefix(key));
+        let grace_s: u32 = grace.unwrap().trim_end_matches('s').parse().unwrap();
+        assert!(grace_s > gate::Options::default().drain_s + 25, "{file}");
+    }
+    let (image, ignored) = (read("container/Dockerfile"), read("../.dockerignore"));
+    let copies = image.lines().filter_map(|line| line.strip_prefix("COPY "));
+    for copy in copies.filter(|copy| !copy.starts_with("--from")) {
+        for source in copy.rsplit(' ').skip(1) {
+            assert!(ignored.contains(&format!("\n!{source}\n")), "{source}");
+        }
+    }
+}

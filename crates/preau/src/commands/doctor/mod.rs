@@ -20,6 +20,7 @@ use admin::toml_file;
 use serde::Serialize;
 
 use crate::serve::config;
+use crate::service;
 
 /// Check this machine and the cluster, and say what to repair first.
 ///
@@ -70,6 +71,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         match toml_file::load(Some(path), |text| config::read(text, &Default::default())) {
             Ok(settings) => {
                 machine::check_node(&settings.node, &mut report);
+                if let Err(why) = service::NODE.check(Some(path)) {
+                    report.failed(&why, "Let the service read its files.");
+                }
                 flags = flags.beside(&settings.node);
             }
             Err(why) => report.failed(&why, "Correct the file."),
