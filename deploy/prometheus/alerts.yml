@@ -4,6 +4,22 @@
 groups:
   - name: preau
     rules:
+      - alert: PreauUsersHarmed
+        # The leader has already waited for the symptom to last.
+        expr: max by (pool, region, code) (preau_region_symptom) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Users of {{ $labels.region }} ({{ $labels.pool }}) suffer {{ $labels.code }}.
+          runbook: docs/src/how-to/alerts.md#preauusersharmed
+
+      - alert: PreauGateProblem
+        expr: max by (pool, region, code) (preau_region_problem_gates) > 0
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: A gate of {{ $labels.region }} ({{ $labels.pool }}) reports {{ $labels.code }}.
+          runbook: docs/src/how-to/alerts.md#preaugateproblem
+
       - alert: PreauNoLeader
         expr: (max(preau_node_leads) or vector(0)) == 0
         for: 30s

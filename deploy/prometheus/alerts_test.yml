@@ -69,7 +69,13 @@ tests:
         values: 1x60
       - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
         values: 0x60
+      - series: 'preau_region_symptom{pool="ent", region="normandie", code="no_admission"}'
+        values: 0x60
     alert_rule_test:
+      - alertname: PreauUsersHarmed
+        eval_time: 10m
+      - alertname: PreauGateProblem
+        eval_time: 10m
       - alertname: PreauNoLeader
         eval_time: 10m
       - alertname: PreauGateCutOff
@@ -174,7 +180,25 @@ tests:
         values: 0x60
       - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
         values: 7x60
+      - series: 'preau_region_symptom{pool="ent", region="normandie", code="no_admission"}'
+        values: 1x60
+      - series: 'preau_region_problem_gates{pool="ent", region="normandie", code="unready"}'
+        values: 1x60
     alert_rule_test:
+      - alertname: PreauUsersHarmed
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {pool: ent, region: normandie, code: no_admission, severity: critical}
+            exp_annotations:
+              summary: Users of normandie (ent) suffer no_admission.
+              runbook: docs/src/how-to/alerts.md#preauusersharmed
+      - alertname: PreauGateProblem
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {pool: ent, region: normandie, code: unready, severity: warning}
+            exp_annotations:
+              summary: A gate of normandie (ent) reports unready.
+              runbook: docs/src/how-to/alerts.md#preaugateproblem
       - alertname: PreauNoLeader
         eval_time: 10m
         exp_alerts:

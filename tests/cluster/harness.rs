@@ -415,7 +415,7 @@ impl Cluster {
     }
 
     /// Leaves out the clock and the disk of the test's machine, unless a test has slowed it.
-    fn findings(&self) -> Result<Vec<Value>, String> {
+    pub fn findings(&self) -> Result<Vec<Value>, String> {
         let report = self.json(&["doctor"])?;
         let is_of_machine = |problem: &str| {
             let is_slowed = ["SLOW_DISK", "HUNG_DISK"].map(|fault| self.file(fault).exists());

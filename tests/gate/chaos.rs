@@ -25,7 +25,7 @@ const SHORT: Duration = Duration::from_secs(4);
 const LONG: Duration = Duration::from_secs(14);
 
 #[derive(Debug, Clone, Copy)]
-enum Fault {
+pub enum Fault {
     /// No gate reaches this one, which still reaches them.
     Unreachable(usize),
     /// No gate reaches another.
@@ -40,6 +40,30 @@ enum Fault {
 }
 
 impl Fault {
+    pub async fn inject(self, site: &mut Site, relays: &[Relay]) {
+        match self {
+            Self::Unreachable(nth) => relays[nth].set_cut(true),
+            Self::Split => relays.iter().for_each(|relay| relay.set_cut(true)),
+            Self::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::STOP)),
+            Self::Frozen(nth) => site.signal_gate(nth, Signal::STOP),
+            Self::Killed(nth) => site.kill_gate(nth),
+            Self::Stopped(nth) => site.stop_gate(nth).await,
+        }
+    }
+
+    pub async fn repair(self, site: &mut Site, relays: &[Relay]) {
+        match self {
+            Self::Unreachable(nth) => relays[nth].set_cut(false),
+            Self::Split => relays.iter().for_each(|relay| relay.set_cut(false)),
+            Self::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::CONT)),
+            Self::Frozen(nth) => site.signal_gate(nth, Signal::CONT),
+            Self::Killed(nth) | Self::Stopped(nth) => {
+                site.spawn_gate(nth);
+                site.wait_until_ready(nth).await;
+            }
+        }
+    }
+
     /// Returns the gate that doesn't run during the fault.
     fn gate(self) -> Option<usize> {
         match self {
@@ -49,7 +73,7 @@ impl Fault {
     }
 }
 
-const ROUNDS: [(&[Fault], Duration); 6] = [
+pub const ROUNDS: [(&[Fault], Duration); 6] = [
     (&[Fault::Unreachable(0)], SHORT),
     (&[Fault::Split], SHORT),
     (&[Fault::Frozen(1)], SHORT),
@@ -114,7 +138,8 @@ impl Chaos {
         // The copies have the sessions that began last.
         sleep(Duration::from_millis(500)).await;
         for &fault in faults {
-            self.inject(fault).await;
+            fault.inject(&mut self.full.site, &self.relays).await;
+            self.up.retain(|&nth| Some(nth) != fault.gate());
         }
         let (end, ports) = (Instant::now() + time, self.ports());
         let leaving = Vec::from_iter(self.full.seated.drain(..LOGOUTS));
@@ -131,7 +156,8 @@ impl Chaos {
             _ => {}
         }
         for &fault in faults {
-            self.repair(fault).await;
+            fault.repair(&mut self.full.site, &self.relays).await;
+            self.up.extend(fault.gate());
         }
         // A restarted gate may keep the slot of a session that ended just before the kill.
         let is_resumed = faults
@@ -153,34 +179,6 @@ impl Chaos {
         };
         let ports = join_all(self.ports().into_iter().map(check)).await;
         ports.into_iter().flatten().collect()
-    }
-
-    async fn inject(&mut self, fault: Fault) {
-        let site = &mut self.full.site;
-        match fault {
-            Fault::Unreachable(nth) => self.relays[nth].set_cut(true),
-            Fault::Split => self.relays.iter().for_each(|relay| relay.set_cut(true)),
-            Fault::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::STOP)),
-            Fault::Frozen(nth) => site.signal_gate(nth, Signal::STOP),
-            Fault::Killed(nth) => site.kill_gate(nth),
-            Fault::Stopped(nth) => site.stop_gate(nth).await,
-        }
-        self.up.retain(|&nth| Some(nth) != fault.gate());
-    }
-
-    async fn repair(&mut self, fault: Fault) {
-        let site = &mut self.full.site;
-        match fault {
-            Fault::Unreachable(nth) => self.relays[nth].set_cut(false),
-            Fault::Split => self.relays.iter().for_each(|relay| relay.set_cut(false)),
-            Fault::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::CONT)),
-            Fault::Frozen(nth) => site.signal_gate(nth, Signal::CONT),
-            Fault::Killed(nth) | Fault::Stopped(nth) => {
-                site.spawn_gate(nth);
-                site.wait_until_ready(nth).await;
-            }
-        }
-        self.up.extend(fault.gate());
     }
 
     /// Lets every user try every gate, and checks the budget. Returns how many requests of seated

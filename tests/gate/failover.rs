@@ -173,23 +173,31 @@ async fn five_gates_get_over_two_that_die_together() {
     region.check_recovery("two of five killed", began).await;
 }
 
-struct Region {
-    users: Turnover,
+pub struct Region {
+    pub users: Turnover,
     balancer: ProxyProcess,
-    site: Site,
+    pub site: Site,
     /// The ways to each gate from the others, and to each node.
-    peers: Vec<Relay>,
+    pub peers: Vec<Relay>,
     nodes: Vec<Relay>,
     /// Mean number of users in the portal before any fault.
-    usual: f64,
+    pub usual: f64,
 }
 
 impl Region {
     async fn start(gates: usize) -> Option<Self> {
+        Self::start_with(gates, "").await
+    }
+
+    /// Starts gates that have a further setting.
+    pub async fn start_with(gates: usize, setting: &str) -> Option<Self> {
         let haproxy = Proxy::Haproxy.find_or_skip().await?;
         let cluster = Cluster::start(&[]).await;
         let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
-        let (pool, lines) = ("[pool.session]\nidle_s = 600", format!("{SETTINGS}\n{api}"));
+        let (pool, lines) = (
+            "[pool.session]\nidle_s = 600",
+            format!("{setting}\n{SETTINGS}\n{api}"),
+        );
         let mut site = Site::prepare(cluster, pool, &lines, SLOTS, gates).await;
         let (mut peers, mut nodes) = (Vec::new(), Vec::new());
         for id in 1..=3 {
@@ -230,7 +238,7 @@ impl Region {
         })
     }
 
-    fn visits(&self) -> Visits {
+    pub fn visits(&self) -> Visits {
         Visits(self.site.portal.visits())
     }
 

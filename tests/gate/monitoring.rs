@@ -22,14 +22,14 @@ const USERS: usize = 300;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A running Prometheus.
-struct Prometheus {
+pub struct Prometheus {
     port: u16,
     process: Child,
 }
 
 impl Prometheus {
     /// Starts Prometheus with the configuration in `deploy`, for this site and with a scrape each second.
-    fn start(site: &Site) -> Self {
+    pub fn start(site: &Site) -> Self {
         let dir = site.cluster.file("prometheus");
         std::fs::create_dir(&dir).unwrap();
         let from = deploy().join("prometheus");
@@ -45,7 +45,7 @@ impl Prometheus {
             (nodes, targets(&site.cluster.admin_ports())),
             (
                 "gate-1.example:9180",
-                targets(&[0, 1].map(|nth| site.gate(nth).admin_port)),
+                targets(&Vec::from_iter(site.gates().iter().map(|it| it.admin_port))),
             ),
         ];
         let config = changes.iter().fold(config, |config, (from, to)| {
@@ -67,7 +67,7 @@ impl Prometheus {
     }
 
     /// Returns the result of a query as text, which is empty if there is no data.
-    fn query(&self, expression: &str) -> Result<String, String> {
+    pub fn query(&self, expression: &str) -> Result<String, String> {
         let server = format!("http://127.0.0.1:{}", self.port);
         run(Command::new("promtool").args(["query", "instant", &server, expression]))
     }
@@ -197,6 +197,8 @@ async fn prometheus_has_data_for_every_metric_alert_and_dashboard() {
     let end = Instant::now() + PATIENCE;
     while !expected.is_empty() {
         assert!(Instant::now() < end, "no data for {expected:#?}");
+        // Gives the full portal's gate a problem to report.
+        let _ = User::new(site.gate(0).port).get("/cas/validate", &[]).await;
         expected.retain(|query| prometheus.query(query).unwrap().is_empty());
         sleep(Duration::from_millis(500)).await;
     }

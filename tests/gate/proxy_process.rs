@@ -35,6 +35,37 @@ pub struct ProxyProcess {
     log: PathBuf,
 }
 
+impl ProxyProcess {
+    /// Starts HAProxy as a plain balancer before the gates: with its default checks, and no retry.
+    pub async fn plain_haproxy(binary: &Path, site: &Site) -> Self {
+        let (port, file) = (free_port(), site.cluster.file("balancer.cfg"));
+        let mut config = format!(
+            "listen gates\nbind 127.0.0.1:{port}\nmode http\nretries 0\nbalance roundrobin\n\
+             option httpchk GET /preau/ready\n"
+        );
+        for gate in site.gates() {
+            config += &format!("server gate-{0} 127.0.0.1:{0} check\n", gate.port);
+        }
+        std::fs::write(&file, config).unwrap();
+        let (log, mut command) = (file.with_extension("log"), Command::new(binary));
+        command
+            .args(["-db", "-f"])
+            .arg(file)
+            .stderr(File::create(&log).unwrap());
+        let this = Self {
+            port,
+            tls_port: None,
+            process: command.spawn().unwrap(),
+            log,
+        };
+        eventually("HAProxy", || async {
+            User::new(port).get("/preau/ready", &[]).await
+        })
+        .await;
+        this
+    }
+}
+
 impl Proxy {
     pub const ALL: [Self; 6] = [
         Self::Nginx,

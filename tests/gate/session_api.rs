@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, SECRET, is_installed, settings};
 use crate::harness::{Cluster, eventually};
+use crate::portal::id;
 use crate::site::{POOL, Site, run};
 use crate::user::{Answer, BROWSER, User};
 
@@ -128,6 +129,32 @@ async fn any_gate_takes_any_call_and_portals_share_the_queue_with_browsers() {
     assert_eq!(acquire(&site, 2, "last").await["state"], "waiting");
     release(&site, 1, "last").await;
     site.wait_for_sum("queue_users", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_at_once_give_a_user_one_place_while_a_gate_dies() {
+    let mut site = start(3, "", 3).await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    for gate in 0..3 {
+        wait_for(
+            &site,
+            gate,
+            json!({ "user": "a" }),
+            ("state", "paused".into()),
+        )
+        .await;
+    }
+    // Until their next pull, the others take this gate for running.
+    site.kill_gate(2);
+    let users = Vec::from_iter((0..40).map(|nth| format!("user-{nth}")));
+    let at_both = users
+        .iter()
+        .map(|user| join_all([0, 1].map(|gate| acquire(&site, gate, user))));
+    for answers in join_all(at_both).await {
+        let [first, second] = [0, 1].map(|at| id(answers[at]["token"].as_str().unwrap()));
+        assert_eq!(first, second);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,6 +10,7 @@ pub mod connect;
 mod connection;
 mod convert;
 mod gate;
+pub mod health;
 mod names;
 mod option;
 mod pass;

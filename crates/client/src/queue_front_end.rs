@@ -274,6 +274,12 @@ impl FrontEnd {
         self.queue.lock().rules.session.idle_s
     }
 
+    /// Counts the slots that serve no active user.
+    #[doc(hidden)]
+    pub fn unused(&self) -> front_end::queue::Unused {
+        self.queue.lock().gate.queue.unused(clock::now())
+    }
+
     /// Remembers a seat on which this person has just been let in.
     #[doc(hidden)]
     pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {

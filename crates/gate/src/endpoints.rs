@@ -14,6 +14,7 @@ use tower::ServiceExt as _;
 
 use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
+use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Login, Proxy, close_if_offered, make_private};
 use crate::request::{Target, host, is_from_balancer, peer};
 use crate::routes::{self, auth};
@@ -65,6 +66,14 @@ impl Handler for Endpoints {
                 room.unless_cut(self.router.answer(request, &()).await, may_retry)
             }
         }
+    }
+
+    fn note_refused(&self) {
+        let text = "the gate refuses connections; raise `limits.connections` and its open files";
+        self.room
+            .admission
+            .problems
+            .note(Urgent, "connections", text);
     }
 }
 

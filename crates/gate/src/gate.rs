@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::address::TrustedProxies;
 use crate::config::{Config, ConfigError, Options, SessionApi};
 use crate::endpoints::Endpoints;
+use crate::health::Health;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
 use crate::proxy::{HealthAddress, Proxy, Upstream};
@@ -178,11 +179,12 @@ impl Gate {
         let secrets = Secrets {
             room: Arc::clone(&room),
             portals: api.as_ref().map(|api| Arc::clone(&api.portals)),
+            failure: Arc::default(),
         };
         let https = https
             .into_iter()
             .chain(api.iter().flat_map(|api| api.https.clone()));
-        let https = https.collect();
+        let https = Vec::from_iter(https);
         let session_api = for_portals.as_ref().map(|(_, address)| *address);
         if let Some((api, (listener, _))) = api.zip(for_portals) {
             let tls = api.https.map(Certificate::acceptor);
@@ -190,6 +192,17 @@ impl Gate {
             let serve = server::serve((listener, tls), limits, api.server, workers, stop.clone());
             tasks.spawn("the server for portals", serve);
         }
+        let health = Health {
+            config: config.clone(),
+            secrets: secrets.clone(),
+            lease_file: lease_file.clone(),
+            node_tls: node_tls.clone(),
+            https: https.clone(),
+        };
+        // An observer may have no role but that of a viewer.
+        let reports = health.report(nodes.clone().filter(|_| !config.observe));
+        let reports = stop.clone().run_until_cancelled_owned(reports);
+        tasks.spawn("the reports of problems", reports.map(|_| ()));
         let monitored = admin::Monitored {
             room: Arc::clone(&room),
             tls: node_tls,

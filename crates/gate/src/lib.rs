@@ -25,6 +25,7 @@
 //! | folder or file | content |
 //! | --- | --- |
 //! | `gate.rs` | starts and stops the gate |
+//! | `health.rs` | tells the cluster of the gate's problems |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
 //! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
@@ -39,8 +40,8 @@
 //! | `config/` | settings |
 //!
 //! Each of them uses only those below it, and the small files beside them: `address.rs`,
-//! `metrics.rs`, `path_log.rs`, `rate_limits.rs`, `return_path.rs`, `tasks.rs` and
-//! `user_status.rs`.
+//! `metrics.rs`, `path_log.rs`, `problems.rs`, `rate_limits.rs`, `readiness.rs`, `return_path.rs`,
+//! `tasks.rs` and `user_status.rs`.
 
 mod address;
 mod admission;
@@ -49,10 +50,12 @@ mod endpoints;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
+mod health;
 mod lease;
 mod metrics;
 mod page;
 mod path_log;
+mod problems;
 mod proxy;
 mod rate_limits;
 mod readiness;

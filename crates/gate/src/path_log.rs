@@ -1,6 +1,7 @@
 //! Names the paths of refused programs in the log, so that the operator can write their rules.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -11,6 +12,9 @@ const MAX_PATHS: usize = 100;
 const MAX_PATH_CHARS: usize = 200;
 /// A word of this length with a digit, or of twice the length, may be a token.
 const SECRET_CHARS: usize = 16;
+
+/// Parts of the paths that servers call for a login or a logout.
+const LOGIN_WORDS: &str = "validate /token userinfo introspect jwks openid metadata backchannel";
 
 /// The paths that the log has named lately.
 #[derive(Debug, Default)]
@@ -28,6 +32,19 @@ impl PathLog {
             path
         })
     }
+}
+
+/// Returns a path as operators may read it, if the portal's own server has probably called it. A
+/// full portal also refuses scanners and monitors, and should.
+pub fn path_of_server(path: &str, program: Option<IpAddr>) -> Option<String> {
+    let path = path.split('?').next().unwrap_or_default();
+    let is_near = program.is_some_and(|address| match address {
+        IpAddr::V4(it) => it.is_loopback() || it.is_private(),
+        IpAddr::V6(it) => it.is_loopback() || it.is_unique_local(),
+    });
+    let lower = path.to_ascii_lowercase();
+    let is_login = LOGIN_WORDS.split(' ').any(|word| lower.contains(word));
+    (is_login || is_near && path != "/").then(|| without_secrets(path))
 }
 
 /// Drops the query and path parameters, and masks the segments that look like tokens.
@@ -69,6 +86,13 @@ mod tests {
         ] {
             assert_eq!(without_secrets(path), shown);
         }
+    }
+
+    #[test]
+    fn calls_for_a_login_or_from_nearby_are_the_portals_own() {
+        let is_own = |path, from: &str| path_of_server(path, from.parse().ok()).is_some();
+        assert!(is_own("/cas/serviceValidate", "192.0.2.1") && is_own("/cron.php", "10.0.0.1"));
+        assert!(!is_own("/wp-admin?token", "192.0.2.1") && !is_own("/?a", "10.0.0.1"));
     }
 
     #[test]

@@ -17,14 +17,10 @@ impl Readiness {
     /// If the gate is stopping.
     pub fn check(&self) -> Result<(), String> {
         self.is_checked.store(true, Relaxed);
-        match self.is_stopping() {
+        match self.is_stopping.load(Relaxed) {
             true => Err("the gate is stopping".into()),
             false => Ok(()),
         }
-    }
-
-    pub fn is_stopping(&self) -> bool {
-        self.is_stopping.load(Relaxed)
     }
 
     /// Lets health checks fail from now on, and returns whether there are any.

@@ -1,6 +1,6 @@
 //! Follows the files with the keys that verify identities, and with the secrets of portals.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -16,6 +16,7 @@ const REFRESH_EVERY: Duration = Duration::from_secs(30);
 pub struct Secrets {
     pub room: Arc<WaitingRoom>,
     pub portals: Option<Arc<Portals>>,
+    pub failure: Arc<Mutex<Option<String>>>,
 }
 
 impl Secrets {
@@ -33,11 +34,20 @@ impl Secrets {
     /// Reads the files again.
     pub fn refresh(&self) {
         let identity = self.room.requests.identity.as_ref();
-        if let Some(Err(error)) = identity.map(|keys| keys.refresh()) {
-            tracing::warn!(%error, "can't read the identity keys again; using the old ones");
+        let identity = identity.and_then(|it| Some(it.refresh().err()?.to_string()));
+        let portals = self.portals.as_ref();
+        let portals = portals.and_then(|it| Some(it.refresh().err()?.to_string()));
+        for error in identity.iter().chain(&portals) {
+            tracing::warn!(%error, "can't read a secret again; using the old one");
         }
-        if let Some(Err(error)) = self.portals.as_ref().map(|portals| portals.refresh()) {
-            tracing::warn!(%error, "can't read the portals' secrets again; using the old ones");
-        }
+        *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = identity.or(portals);
+    }
+
+    /// Says why the last reading has failed, if it has.
+    pub fn failure(&self) -> Option<String> {
+        self.failure
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }

@@ -1,6 +1,7 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
 use std::borrow::Cow;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -19,7 +20,8 @@ use crate::admission::{
 use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::page::{Page, Submission, Unanswered};
-use crate::path_log::PathLog;
+use crate::path_log::{PathLog, path_of_server};
+use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
 use crate::region::Region;
 use crate::request::{
@@ -184,6 +186,7 @@ impl WaitingRoom {
 
     fn record_as(&self, entry: EntryPoint, state: &'static str, answer: &Answer, user: &User) {
         self.answers.count(entry, state);
+        self.admission.note_refusal(user, answer);
         // A proxy that reads only the status doesn't tell the user when to poll.
         if entry != EntryPoint::Auth {
             self.admission.book_next_poll(answer, user);
@@ -214,7 +217,7 @@ impl WaitingRoom {
         let path = &wanted.path;
         let is_program = wanted.is_program() || !has_browser_name(headers);
         if is_program && user.tokens.is_empty() && user.credential.is_none() && !answer.is_in() {
-            self.log_refused(path);
+            self.log_refused(path, user.address.filter(|_| wanted.is_program()));
         }
         // If the browser has hidden its cookie, it would do so after a new login too.
         let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
@@ -269,7 +272,16 @@ impl WaitingRoom {
         response
     }
 
-    fn log_refused(&self, path: &str) {
+    fn log_refused(&self, path: &str, program: Option<IpAddr>) {
+        if let Some(path) = path_of_server(path, program) {
+            let text = format!(
+                "a program without cookies is refused at {path}; if a server of yours calls this \
+                 path, give it a bypass rule"
+            );
+            self.admission
+                .problems
+                .note(Warning, "program_refused", text);
+        }
         if let Some(path) = self.refused_paths.due(path, self.started.elapsed()) {
             tracing::warn!(
                 path,

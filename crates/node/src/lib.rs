@@ -2,12 +2,13 @@
 //!
 //! [`Node`] starts and stops the parts: `server` accepts connections, `services` answers the calls of front-ends and
 //! operators, `raft` replicates the budget, `calendar` applies entries when they are due, and `leadership` records who leads.
-//! `metrics` tells operators how the node is doing.
+//! `metrics` tells operators how the node is doing, and `diagnosis` whether users get in.
 
 mod access;
 pub mod calendar;
 mod config;
 mod connections;
+mod diagnosis;
 mod forecasts;
 #[doc(hidden)]
 pub mod fuzzing;

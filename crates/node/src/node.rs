@@ -214,6 +214,7 @@ impl Node {
         background.spawn(make_forecasts(replica.clone()));
         if let Some(history) = history {
             background.spawn(history::record(replica.clone(), history));
+            background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));
         }
         let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));
         let monitored = Monitored::new(context.clone(), places.clone(), &config);

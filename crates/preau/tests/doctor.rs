@@ -9,7 +9,7 @@ fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
     let well = cluster.run(&["doctor"]);
     // Whether this machine's clock is synchronised is no matter of this test.
     assert!(
-        well.out.starts_with("All is well. Checked: ")
+        well.out.starts_with("No problem found. Checked: ") && well.out.contains("no budget")
             || well
                 .out
                 .starts_with("WARNING: This machine does not synchronise its clock."),
@@ -26,6 +26,14 @@ fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
                 "ERROR: node 3 ({dead}) can't be reached from here: "
             ))
     });
+
+    cluster.nodes[1].signal(Signal::KILL);
+    cluster.nodes[1].wait();
+    let alone = cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
+    assert!(
+        alone.code == 3 && !alone.err.contains("no node answered"),
+        "{alone:?}"
+    );
 }
 
 #[test]

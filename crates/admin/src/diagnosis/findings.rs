@@ -3,7 +3,11 @@
 use serde::Serialize;
 
 use super::problem::Problem;
+use super::supervisor::command;
 use crate::output::thousands;
+
+/// Shows where each pod runs, or why it doesn't.
+const PODS: Option<&str> = Some("kubectl -n preau get pods -o wide");
 
 /// How much a problem matters. The worst comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -72,15 +76,21 @@ impl Problem {
     pub fn command(&self) -> Option<String> {
         Some(match self {
             Self::NoCluster => "preau init".into(),
-            Self::NoMajority { .. } | Self::NodeDown { .. } => "systemctl start preau-node".into(),
-            Self::NoCommit { .. } | Self::NodeStalled { .. } => {
-                "systemctl restart preau-node".into()
+            Self::NoMajority { .. } | Self::NodeDown { .. } => {
+                command("systemctl start preau-node", PODS)?
             }
-            Self::NoLeader | Self::NodeCutOff { .. } => "journalctl -u preau-node".into(),
+            Self::NoCommit { leader: node } | Self::NodeStalled { node } => {
+                let delete = format!("kubectl -n preau delete pod node-{node}");
+                command("systemctl restart preau-node", Some(&delete))?
+            }
+            Self::NoLeader | Self::NodeCutOff { .. } => {
+                let logs = "kubectl -n preau logs --prefix -l app=preau-node";
+                command("journalctl -u preau-node", Some(logs))?
+            }
             Self::NodeBehind { .. } | Self::DiskSlow { .. } | Self::DataRolledBack { .. } => {
-                "preau doctor --config /etc/preau/node.toml".into()
+                command("preau doctor --config /etc/preau/node.toml", PODS)?
             }
-            Self::GatesMissing { .. } => "systemctl start preau-gate".into(),
+            Self::GatesMissing { .. } => command("systemctl start preau-gate", PODS)?,
             Self::SlotsStuck {
                 holder,
                 restarted: true,
@@ -97,7 +107,7 @@ impl Problem {
             }
             Self::NodeMoved { node, to, .. } => format!("preau member move {node}={}", word(to)),
             Self::StateDiffers { node } => format!("preau member replace {node} NEW=HOST:PORT"),
-            Self::ClockWrong { .. } => "timedatectl set-ntp true".into(),
+            Self::ClockWrong { .. } => command("timedatectl set-ntp true", None)?,
             Self::CertificateExpires { .. } => "preau cert new --help".into(),
             Self::Overridden { pool, regions } => match &regions[..] {
                 [region] => format!("preau pool reset {} --region {}", word(pool), word(region)),

@@ -1,16 +1,20 @@
 //! Finds the problems of a cluster, for `preau doctor`, `preau status` and the console.
 //!
 //! A [`Survey`] returns a [`Status`], and [`diagnose`] its [`Problem`]s. `findings` puts them into
-//! words for a terminal. The console's page has its own, in two languages.
+//! words for a terminal. The console's page has its own, in two languages. These are causes. The
+//! [`Outcome`] says whether users are harmed, even if no cause is known.
 
 mod budget;
 mod findings;
 mod nodes;
+mod outcome;
 mod problem;
 pub mod status;
+mod supervisor;
 mod survey;
 
 pub use findings::{Finding, Severity};
+pub use outcome::{Outcome, Report};
 pub use problem::Problem;
 pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};
 pub use survey::Survey;

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tonic::{Code, Response};
 
+use super::outcome::Outcome;
 use super::status::{Node, Status};
 use crate::cluster::{Cluster, host_port, maintenance};
 use crate::failure::Failure;
@@ -139,6 +140,17 @@ impl Survey {
             missing_gates: probed.missing,
             stuck_leases: probed.stuck,
         })
+    }
+
+    /// Returns whether users get in. Only a cluster that commits can tell.
+    pub async fn outcome(&self, status: &Status) -> Outcome {
+        if status.commits != Some(true) {
+            return Outcome::default();
+        }
+        let request = v1::DiagnoseRequest::default();
+        let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
+        let answer = self.cluster.call(diagnose).await;
+        answer.map(Outcome::from).unwrap_or_default()
     }
 
     /// Returns whether the cluster commits, and what the leader knows of the gates.

@@ -130,6 +130,8 @@ struct Inner {
     file: File,
     /// Content of the file.
     run: Option<Run>,
+    /// Why the last write has failed.
+    failure: Option<String>,
 }
 
 impl LeaseFile {
@@ -159,13 +161,20 @@ impl LeaseFile {
         let read = (&file).take(MAX_BYTES).read_to_end(&mut bytes);
         read.map_err(unusable)?;
         let run = parse(&bytes).map_err(|Foreign| LeaseFileError::Foreign { path: shown })?;
-        Ok(Self(Arc::new(Mutex::new(Inner { file, run }))))
+        let failure = None;
+        Ok(Self(Arc::new(Mutex::new(Inner { file, run, failure }))))
     }
 
     /// Returns the address that the last run has announced to other gates.
     #[doc(hidden)]
     pub fn gate_address(&self) -> Option<String> {
         Some(self.lock().run.as_ref()?.gates.address()?.to_owned())
+    }
+
+    /// Says why the last write has failed, if it has.
+    #[doc(hidden)]
+    pub fn failure(&self) -> Option<String> {
+        self.lock().failure.clone()
     }
 
     /// The last run that was saved.
@@ -180,7 +189,10 @@ impl LeaseFile {
         // A power failure ends the use of the lease, but not of the reserve.
         let is_bound = inner.run.iter().any(|it| run.gates.must_outlast(&it.gates));
         let must_last = reserve != run.queue.reserve || is_bound;
-        if let Err(error) = write(&inner.file, &run, must_last) {
+        inner.failure = write(&inner.file, &run, must_last)
+            .err()
+            .map(|it| it.to_string());
+        if let Some(error) = &inner.failure {
             tracing::warn!(%error, "can't write the lease file; a restart would end all sessions");
             // An old content could name slots that others have by now.
             let _ = inner.file.set_len(0);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Problem, Status, Survey, diagnose};
+use admin::diagnosis::{Outcome, Problem, Report, Status, Survey, diagnose};
 use admin::failure::Failure;
 use admin::output::json;
 use admin::week::Week;
@@ -34,6 +34,10 @@ struct Picture<'a> {
     fresh_unix_ms: i64,
     /// The most urgent first.
     problems: Vec<Mendable<'a>>,
+    /// The regions' symptoms, and the gates' own problems.
+    reports: &'a [Report],
+    /// Whether the leader has looked for them.
+    is_checked: bool,
     #[serde(flatten)]
     status: &'a Status,
     /// Events of the last hours, oldest first.
@@ -84,6 +88,7 @@ struct Polled {
     audited: Option<(u64, u64)>,
     /// The last state; the nodes may have stopped answering since.
     status: Status,
+    outcome: Outcome,
     fresh_unix_ms: i64,
     timeline: Timeline,
     picture: Arc<str>,
@@ -97,6 +102,7 @@ impl Feed {
             at: None,
             audited: None,
             status: Status::default(),
+            outcome: Outcome::default(),
             fresh_unix_ms: 0,
             timeline: Timeline::new(LINES_MS / speed.max(1)),
             picture: Arc::from(""),
@@ -113,12 +119,15 @@ impl Feed {
         let mut polled = self.polled.lock().await;
         if polled.at.is_none_or(|at| at.elapsed() >= POLL_INTERVAL) {
             let problems = polled.poll(&self.cluster).await;
+            let problems = polled.outcome.refine(problems);
             // Later than the start of the poll, so that a slow cluster is polled less often.
             polled.at = Some(Instant::now());
             let picture = json(&Picture {
                 unix_ms: Timestamp::now().as_millisecond(),
                 fresh_unix_ms: polled.fresh_unix_ms,
                 problems: problems.iter().map(Mendable::from).collect(),
+                reports: &polled.outcome.reports,
+                is_checked: polled.outcome.unheard_gates.is_some(),
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 region_names: region_names(),
@@ -170,6 +179,7 @@ impl Polled {
             Err(failure) => {
                 self.status.stale = true;
                 self.status.gates.clear();
+                self.outcome = Outcome::default();
                 for node in &mut self.status.nodes {
                     node.reachable = false;
                 }
@@ -181,6 +191,7 @@ impl Polled {
             status.budget = self.status.budget.take();
             status.stale = true;
         }
+        self.outcome = self.survey.outcome(&status).await;
         self.status = status;
         if self.status.stale {
             return diagnose(&self.status);

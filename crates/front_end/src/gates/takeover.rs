@@ -69,13 +69,12 @@ impl Gate {
         Some((token_of(&row, issuer), session))
     }
 
-    /// Notes a request for the gate that needs to know: the seat's issuer if sessions can become
-    /// idle, or the gate at which the user of a lost issuer queues. That may be this one.
+    /// Notes a request for the gate that needs to know: the seat's issuer, or the gate at which
+    /// the user of a lost issuer queues. That may be this one.
     fn pass_on_activity(&mut self, now: Duration, id: u64, issuer: u32) {
         let gate = match self.needs_new_slot(now, issuer) {
             true => self.home(id),
-            false if self.queue.limits.rules.idle_s.is_some() => Some(issuer),
-            false => return,
+            false => Some(issuer),
         };
         match gate.and_then(|gate| self.peers.get_mut(&gate)) {
             Some(peer) => drop(peer.active.insert(id)),

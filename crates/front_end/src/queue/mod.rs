@@ -33,6 +33,7 @@ mod tally;
 mod tests;
 mod timed_out;
 mod unsettled;
+mod usage;
 mod users;
 mod wait;
 
@@ -56,6 +57,8 @@ pub(crate) use resumed_sessions::AtWork;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};
 #[doc(hidden)]
 pub use unsettled::Unsettled;
+#[doc(hidden)]
+pub use usage::Unused;
 pub use wait::Accuracy;
 
 /// Maximum number of users of one front-end, waiting and seated.

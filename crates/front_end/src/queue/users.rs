@@ -127,6 +127,10 @@ impl Users {
         }
     }
 
+    pub fn sessions(&self) -> u64 {
+        self.sessions.len()
+    }
+
     pub fn add_session(&mut self, at: u32, start_s: u32) {
         self.sessions.push(&mut self.slab, at, start_s);
     }

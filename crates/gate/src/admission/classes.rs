@@ -4,6 +4,7 @@ use client::queue::NoEntry;
 use client::{FrontEnd, QueueAnswer};
 
 use super::{Admission, retry_while};
+use crate::problems::Level::Warning;
 use crate::request::User;
 
 impl Admission {
@@ -48,7 +49,9 @@ impl Admission {
             return class;
         }
         if self.pages.acquire(&class, self.started.elapsed()).is_ok() {
-            tracing::warn!(class, "the pool has no such class; using its first one");
+            let text =
+                format!("{class:?}: the pool has no such class; its users get the first one");
+            self.problems.note(Warning, "unknown_class", text);
         }
         self.first_class()
     }

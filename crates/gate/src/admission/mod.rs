@@ -6,6 +6,7 @@ mod arrivals;
 mod classes;
 mod credentials;
 mod decision;
+mod harm;
 mod hints;
 mod invitations;
 mod keyed_hash;
@@ -33,6 +34,7 @@ use front_end::queue::Grace;
 use serde::{Deserialize, Serialize};
 
 use crate::config::{Action, Config, Options};
+use crate::problems::Problems;
 use crate::rate_limits::{AddressLimiter, RateLimiter};
 use crate::request::User;
 use crate::request::identity::Person;
@@ -94,6 +96,8 @@ pub struct Admission {
     grace: Grace,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
+    /// Whatever the gate knows to be wrong.
+    pub problems: Problems,
     started: Instant,
 }
 
@@ -178,6 +182,7 @@ impl Admission {
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
             observer: config.observe.then(|| Observer::new(config.trial)),
+            problems: Problems::default(),
             started: Instant::now(),
         }
     }
@@ -466,7 +471,10 @@ impl Admission {
             }
             Err(TokenError::AlreadyUsed) if is_seat => UserStatus::new(State::Over),
             Err(TokenError::AlreadyUsed) => UserStatus::new(State::Lost),
-            Err(_) => return None,
+            Err(error) => {
+                self.note_invalid(token, error);
+                return None;
+            }
         };
         Some(status.into())
     }

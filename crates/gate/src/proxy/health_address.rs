@@ -12,11 +12,14 @@ use http_body_util::{BodyExt as _, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use tokio::task::JoinSet;
+use tokio::time::error::Elapsed;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::connector::{Connector, connector};
 use crate::config::{Config, ConfigError};
+use crate::problems::Level::Warning;
+use crate::problems::Problems;
 use crate::waiting_room::WaitingRoom;
 
 /// Time between two requests.
@@ -81,8 +84,28 @@ impl HealthAddress {
                 Some(answer) = asked.join_next() => answer,
             };
             let answer = answer.unwrap_or_else(|panicked| Err(panicked.into()));
+            note_problem(&room.admission.problems, &answer);
             if let Some(is_slow) = history.add(&self.uri, &answer) {
                 room.admission.count_portal_answer(is_slow);
+            }
+        }
+    }
+}
+
+fn note_problem(problems: &Problems, answer: &Answer) {
+    match answer {
+        // The coordinator finds a portal that is only slow.
+        Err(why) if why.is::<Elapsed>() => {}
+        Err(why) => {
+            let causes = std::iter::successors(Some(&**why as &dyn Error), |&it| it.source());
+            let why = causes.last().map(ToString::to_string).unwrap_or_default();
+            problems.count_portal(Some(format!("portal_health_url: {why}")));
+        }
+        Ok(status) => {
+            let text = || format!("portal_health_url answers {status}");
+            problems.count_portal(status.is_server_error().then(text));
+            if status.is_client_error() {
+                problems.note(Warning, "health_url", text() + "; give it a public page");
             }
         }
     }

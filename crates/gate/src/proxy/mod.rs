@@ -115,6 +115,11 @@ impl Proxy {
             answer.unwrap_or(Err(Failure::Timeout))
         };
 
+        admission.problems.count_portal(match &answer {
+            Ok(it) if it.status().is_server_error() => Some(format!("it answers {}", it.status())),
+            Ok(_) | Err(Failure::Refused(_)) => None,
+            Err(failure) => Some(failure.explain()),
+        });
         match answer {
             Ok(Answer::Plain(mut answer)) => {
                 // Browsers make such a login only over HTTP/1.1 (RFC 9113, section 7).

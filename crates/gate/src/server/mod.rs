@@ -92,6 +92,9 @@ pub trait Handler: Send + Sync + 'static {
         request: Request<Body>,
         state: &Self::State,
     ) -> impl Future<Output = Response> + Send;
+
+    /// Learns that the server has no room for a connection.
+    fn note_refused(&self) {}
 }
 
 /// Serves until `stop`, and then lets the requests in progress end.
@@ -110,6 +113,7 @@ pub async fn serve<H: Handler>(
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "can't accept a connection; retrying");
+                handler.note_refused();
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -119,6 +123,7 @@ pub async fn serve<H: Handler>(
         let activity = Activity::new(epoch, stop.child_token());
         let Some(permit) = make_room(&connections, address, &activity).await else {
             refuse(stream);
+            handler.note_refused();
             continue;
         };
         // If this fails, answers only take longer.

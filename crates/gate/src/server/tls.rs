@@ -44,6 +44,8 @@ struct Current {
     key: Arc<CertifiedKey>,
     stamp: Stamp,
     looked_at: Instant,
+    /// Why the files could not be read after their last change.
+    failure: Option<String>,
 }
 
 impl Certificate {
@@ -56,6 +58,7 @@ impl Certificate {
             stamp: Stamp::of([&https.cert, &https.key]),
             key: read(https, fields)?,
             looked_at: Instant::now(),
+            failure: None,
         };
         Ok(Arc::new(Self {
             https: https.clone(),
@@ -82,6 +85,17 @@ impl Certificate {
         self.current().cert.iter().filter_map(tls::expires).min()
     }
 
+    /// Returns the key of the setting that names the certificate.
+    pub fn setting(&self) -> &'static str {
+        self.fields[0]
+    }
+
+    /// Says why the gate keeps an earlier certificate, if it does.
+    pub fn failure(&self) -> Option<String> {
+        let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        current.failure.clone()
+    }
+
     fn current(&self) -> Arc<CertifiedKey> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.looked_at.elapsed() >= LOOK_EVERY {
@@ -89,7 +103,9 @@ impl Certificate {
             let stamp = Stamp::of([&self.https.cert, &self.https.key]);
             if stamp != current.stamp {
                 current.stamp = stamp;
-                match read(&self.https, self.fields) {
+                let read = read(&self.https, self.fields);
+                current.failure = read.as_ref().err().map(ToString::to_string);
+                match read {
                     Ok(key) => {
                         current.key = key;
                         tracing::info!("reloaded {}", self.fields[0]);

@@ -1,7 +1,10 @@
 //! Metrics of pools, regions and queues.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::health::{MAX_PROBLEMS, SYMPTOMS};
+use api::v1::RegionFinding;
 use monitoring::Metrics;
 use quota::{ClassView, Mode, PoolView, QueueView, RegionHealth, RegionView, State, UserTotals};
 
@@ -22,6 +25,7 @@ pub struct Budget {
     has_more: bool,
     /// Cluster time, in seconds.
     now_s: u64,
+    findings: Vec<RegionFinding>,
 }
 
 #[derive(Debug)]
@@ -44,9 +48,10 @@ impl Region {
 
 impl Budget {
     /// Reads the figures.
-    pub fn read(state: &State, forecasts: &Forecasts) -> Self {
+    pub fn read(state: &State, forecasts: &Forecasts, findings: Vec<RegionFinding>) -> Self {
         let mut this = Self {
             now_s: state.now_ms() / 1_000,
+            findings,
             ..Self::default()
         };
         // It has the regions in the same order.
@@ -85,6 +90,37 @@ impl Budget {
         self.add_pools(to);
         self.add_regions(to);
         self.add_queues(to);
+        self.add_findings(to);
+    }
+
+    fn add_findings(&self, to: &mut Metrics) {
+        let mut by_region = BTreeMap::<_, BTreeMap<&str, f64>>::new();
+        for it in &self.findings {
+            let codes = by_region.entry((&*it.pool, &*it.region)).or_default();
+            *codes.entry(&it.code).or_default() += 1.0;
+        }
+        let (mut symptoms, mut problems) = (Vec::new(), Vec::new());
+        for [pool, region] in self.regions.iter().map(|it| &it.labels) {
+            let mut codes = by_region.remove(&(&**pool, &**region)).unwrap_or_default();
+            let labels = |code: &str| [pool.clone(), region.clone(), code.into()];
+            for code in SYMPTOMS {
+                symptoms.push((labels(code), codes.remove(code).unwrap_or(0.0)));
+            }
+            let codes = codes.into_iter().take(MAX_PROBLEMS);
+            problems.extend(codes.map(|(code, gates)| (labels(code), gates)));
+        }
+        to.gauges(
+            "region_symptom",
+            ["pool", "region", "code"],
+            "1 while the region's users are harmed in this way, else 0",
+            symptoms,
+        );
+        to.gauges(
+            "region_problem_gates",
+            ["pool", "region", "code"],
+            "Gates that report this problem. Missing while none does",
+            problems,
+        );
     }
 
     fn add_pools(&self, to: &mut Metrics) {

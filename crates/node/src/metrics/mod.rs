@@ -96,8 +96,10 @@ impl Process for Monitored {
             cluster_version: replica.with_state(State::version),
             lost_entries: replica.lost_entries(),
             differing: members.filter(|&id| gossip.differs(id)).collect(),
-            budget: leads
-                .then(|| replica.with_state(|state| Budget::read(state, replica.forecasts()))),
+            budget: leads.then(|| {
+                let findings = self.context.diagnosis.findings();
+                replica.with_state(|state| Budget::read(state, replica.forecasts(), findings))
+            }),
             status,
         };
         figures.metrics()

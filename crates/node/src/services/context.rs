@@ -16,6 +16,7 @@ use super::forward::{self, Forwarder};
 use super::standing::Permissions;
 use crate::access::{Caller, RequestLimiter};
 use crate::config::Config;
+use crate::diagnosis::Diagnosis;
 use crate::forecasts::Forecasts;
 use crate::history::History;
 use crate::raft::{Gossip, Leader, Replica, RequestError, Role};
@@ -33,6 +34,7 @@ pub(crate) struct Shared {
     pub limiter: RequestLimiter,
     pub permissions: Permissions,
     pub calls: CallCounts,
+    pub diagnosis: Arc<Diagnosis>,
     /// `None`: this node does not use TLS.
     pub tls: Option<tls::Client>,
     forwarder: Forwarder,
@@ -63,6 +65,7 @@ impl Context {
             limiter: RequestLimiter::new(&config.limits),
             permissions: Permissions::new(config.first_admin.clone()),
             calls: CallCounts::default(),
+            diagnosis: Arc::default(),
             tls: connector.tls.clone(),
             forwarder: Forwarder::new(connector),
             started: Instant::now(),

@@ -1,13 +1,15 @@
 //! `GateService`: renewals of gates, which learn of each other from the answers.
 
-use api::v1;
+use api::health::{MAX_CODE_BYTES, MAX_PROBLEMS, MAX_TEXT_BYTES};
 use api::v1::gate_service_client::GateServiceClient as Client;
 use api::v1::gate_service_server::GateService;
 use api::v1::lease_service_server::LeaseService as _;
-use quota::{Fence, GateReport, LeaseId, State};
+use api::{status, v1};
+use quota::{Command, Fence, GateReport, LeaseId, Operation, State, Take};
+use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
-use super::context::Context;
+use super::context::{Context, refuse};
 use super::lease::Leases;
 use crate::access::Caller;
 
@@ -58,9 +60,47 @@ impl GateService for Gates {
         let there = |channel, request| async { Client::new(channel).renew_fenced(request).await };
         self.0.at_leader(request, here, there).await
     }
+
+    async fn report_health(
+        &self,
+        request: Request<v1::ReportHealthRequest>,
+    ) -> Result<Response<v1::ReportHealthResponse>, Status> {
+        let here = |context: Context, caller, report| async move {
+            context.check_health_report(&caller, &report).await?;
+            context.diagnosis.take_report(Instant::now(), report);
+            Ok(v1::ReportHealthResponse::default())
+        };
+        let there = |channel, request| async { Client::new(channel).report_health(request).await };
+        self.0.at_leader(request, here, there).await
+    }
 }
 
 impl Context {
+    /// A caller may report for the regions in which it may take a lease.
+    async fn check_health_report(
+        &self,
+        caller: &Caller,
+        report: &v1::ReportHealthRequest,
+    ) -> Result<(), Status> {
+        let (pool, region) = (&report.pool, &report.region);
+        let take = Operation::from(Command::Take(Take {
+            pool: pool.into(),
+            region: region.into(),
+            holder: report.holder.as_str().into(),
+            epoch: 1,
+            seq: 1,
+            wanted: 0,
+            kept: 0,
+        }));
+        take.check().map_err(|why| status::refused(&why))?;
+        self.authorize(caller, take).await?;
+        if !self.replica.with_state(|it| it.has_region(pool, region)) {
+            let expected = format!("a region of pool {pool:?}");
+            return Err(refuse("region", format!("{region:?}"), expected));
+        }
+        check_problems(&report.problems)
+    }
+
     /// A gate that inherits has seen the version, even if this node lags behind.
     fn knows_gates(&self, message: &v1::RenewGateRequest) -> bool {
         self.replica.with_state(State::version) >= GATES_VERSION || !message.inherit.is_empty()
@@ -95,6 +135,23 @@ impl Context {
         response.fences = fences.into_iter().map(Into::into).collect();
         Ok(response)
     }
+}
+
+fn check_problems(problems: &[v1::GateProblem]) -> Result<(), Status> {
+    let at_most = |field, count: usize, most| match count <= most {
+        true => Ok(()),
+        false => Err(refuse(field, count, format!("a length of at most {most}"))),
+    };
+    at_most("problems", problems.len(), MAX_PROBLEMS)?;
+    for v1::GateProblem { code, text, .. } in problems {
+        at_most("problems.text", text.len(), MAX_TEXT_BYTES)?;
+        at_most("problems.code", code.len(), MAX_CODE_BYTES)?;
+        if code.is_empty() || !code.bytes().all(|it| matches!(it, b'a'..=b'z' | b'_')) {
+            let expected = "lower-case letters and _";
+            return Err(refuse("problems.code", format!("{code:?}"), expected));
+        }
+    }
+    Ok(())
 }
 
 fn without_fences(renewal: v1::RenewGateResponse) -> v1::RenewFencedResponse {

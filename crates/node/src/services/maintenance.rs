@@ -41,6 +41,23 @@ impl MaintenanceService for Maintenance {
         self.0.at_leader(request, here, there).await
     }
 
+    async fn diagnose(
+        &self,
+        request: Request<v1::DiagnoseRequest>,
+    ) -> Result<Response<v1::DiagnoseResponse>, Status> {
+        let here = |context: Context, caller, _| async move {
+            context.barrier().await?;
+            let health = context.read(&caller, |state| Ok(state.health(state.now_ms())))?;
+            let mut response = v1::DiagnoseResponse::default();
+            response.unheard_gates = context.diagnosis.unheard(health);
+            response.findings = context.diagnosis.findings();
+            response.findings.truncate(MAX_LISTED);
+            Ok(response)
+        };
+        let there = |channel, request| async { Client::new(channel).diagnose(request).await };
+        self.0.at_leader(request, here, there).await
+    }
+
     async fn move_members(
         &self,
         request: Request<v1::MoveMembersRequest>,

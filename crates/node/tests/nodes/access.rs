@@ -95,6 +95,12 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let gate = v1::RenewGateRequest { address: "http://gate:80".into(), ..gate };
     let mut fenced = v1::RenewFencedRequest::default();
     fenced.renewal = Some(gate.clone());
+    let health = |region: &str| {
+        let mut report = v1::ReportHealthRequest::default();
+        (report.pool, report.region, report.holder) = ("ent".into(), region.into(), "h".into());
+        report
+    };
+    let diagnose = v1::DiagnoseRequest::default();
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
@@ -110,6 +116,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Leases.renew(renew), "LeaseService/Renew", "--x----"),
         row!(Gates.renew_gate(gate), "GateService/RenewGate", "--x----"),
         row!(Gates.renew_fenced(fenced), "GateService/RenewFenced", "--x----"),
+        row!(Gates.report_health(health("normandie")), "GateService/ReportHealth", "--x----"),
+        row!(Gates.report_health(health("bretagne")), "GateService/ReportHealth", "-------"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.inspect(stale), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.r#return(v1::ReturnRequest { lease_id, seq: 3 }), "LeaseService/Return", "--x----"),
@@ -133,6 +141,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Cluster.promote_member(v1::PromoteMemberRequest { node_id: 99, replaces: 0 }), "ClusterService/PromoteMember", "-----x-"),
         row!(Cluster.remove_member(v1::RemoveMemberRequest { node_id: 99 }), "ClusterService/RemoveMember", "-----x-"),
         row!(Cluster.transfer_leader(v1::TransferLeaderRequest { node_id: 99 }), "ClusterService/TransferLeader", "-----x-"),
+        row!(Repair.diagnose(diagnose), "MaintenanceService/Diagnose", "-xxxxx-"),
         row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),
         row!(Repair.move_members(no_move), "MaintenanceService/MoveMembers", "-----x-"),
         row!(Gossip.exchange(v1::ExchangeRequest::default()), "GossipService/Exchange", "------x"),

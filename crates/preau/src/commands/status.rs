@@ -1,7 +1,7 @@
 //! `preau status`: the state of every node, pool and region.
 
 use admin::cluster;
-use admin::diagnosis::{Finding, NO_CLUSTER, Node, Problem, Status, Survey, diagnose};
+use admin::diagnosis::{Finding, NO_CLUSTER, Node, Report, Status, Survey, diagnose};
 use admin::failure::Failure;
 use admin::output::pool_tables::{pools_table, regions_table};
 use admin::output::pools::Pool;
@@ -37,6 +37,8 @@ struct Diagnosed {
     status: Status,
     /// Problems that `preau doctor` finds in the cluster.
     findings: Vec<Finding>,
+    /// The symptoms and the gates' problems among them, with their codes.
+    reports: Vec<Report>,
 }
 
 impl Diagnosed {
@@ -47,10 +49,15 @@ impl Diagnosed {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let status = Survey::new(cluster).take().await?;
-    let problems = diagnose(&status);
-    let findings = problems.iter().filter_map(Problem::finding).collect();
-    output.show(&Diagnosed { status, findings }, Diagnosed::text)
+    let mut survey = Survey::new(cluster);
+    let status = survey.take().await?;
+    let outcome = survey.outcome(&status).await;
+    let diagnosed = Diagnosed {
+        findings: outcome.findings(diagnose(&status)),
+        reports: outcome.reports,
+        status,
+    };
+    output.show(&diagnosed, Diagnosed::text)
 }
 
 fn node_row(node: &Node) -> Vec<String> {

@@ -140,6 +140,12 @@ impl State {
         self.find_pool(name).map(pool_view)
     }
 
+    /// Whether a pool has a region.
+    pub fn has_region(&self, pool: &str, region: &str) -> bool {
+        let pool = self.find_pool(pool);
+        pool.is_some_and(|pool| pool.regions.iter().any(|(_, own)| own.name == region))
+    }
+
     /// The regions of a pool, by name. Empty if the pool does not exist.
     pub fn regions(&self, pool: &str) -> Vec<RegionView> {
         let Some(pool) = self.find_pool(pool) else {

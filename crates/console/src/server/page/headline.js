@@ -12,6 +12,8 @@ export const LEVELS = {
   data_rolled_back: 'busy', disk_slow: 'busy', clock_wrong: 'busy',
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   overridden: 'note', school_calendar_ends: 'busy',
+  no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
+  portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
 const SIGNS = { bad: '✕', busy: '!', note: 'i', fine: '✓' };
@@ -22,6 +24,13 @@ const SHOWN_GATES = 100;
 const ANNOUNCE_MS = 60_000;
 
 let announced = { text: '', kinds: '', at: 0 };
+
+// Returns the symptoms, and then all known causes.
+export function problemsOf({ reports, problems }) {
+  const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
+    .map((it) => ({ ...it, kind: !it.gates.length && LEVELS[it.code] ? it.code : kind }));
+  return [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
+}
 
 // Shows problems, the first one large. `extra` is more advice for it. Regions of another pool than `shown` need its name.
 export function showProblems(problems, extra = '', shown = '') {

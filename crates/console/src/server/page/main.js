@@ -1,7 +1,7 @@
 // Polls the server and shows what it says.
 import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
-import { showGates, showNodes, showProblems } from './headline.js';
+import { problemsOf, showGates, showNodes, showProblems } from './headline.js';
 import { showLines } from './lines.js';
 import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
 import { call, hasSecret } from './server.js';
@@ -52,9 +52,12 @@ function show() {
   say(get('demo'), demo ? t.demo(demo.speed, demo.scale) : '');
   const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
+  const problems = problemsOf(picture);
   // Without a front-end, nothing shows that users can get in.
-  const isUnused = !picture.problems.length && pools().every(({ leases }) => !leases);
-  const problems = isUnused ? [{ kind: 'no_gates' }] : picture.problems;
+  if (!problems.length && pools().every(({ leases }) => !leases)) {
+    problems.push({ kind: pools().length ? 'no_gates' : 'no_budget' });
+  }
+  if (!problems.length && !picture.is_checked) problems.push({ kind: 'not_checked' });
   if (isLost) showProblems([{ kind: 'lost' }], stale);
   else showProblems(problems, picture.stale ? stale : '', pool?.name);
   set(document.body, 'class', isLost || picture.stale ? 'stale' : null);

@@ -24,8 +24,8 @@ use crate::service;
 
 /// Check this machine and the cluster, and say what to repair first.
 ///
-/// It checks that the cluster commits, that each node keeps up, that each gate reports, that no
-/// slots are stuck in dead leases, and whether a pause is in force.
+/// It first checks that users get in and stay in. Then it looks for causes: the problems that gates
+/// report, a cluster that doesn't commit, nodes that lag, slots in dead leases, and pauses.
 ///
 /// With --config, it also checks the node on this
 /// machine: its settings and certificates, its limit of open files, and how long its disk takes to

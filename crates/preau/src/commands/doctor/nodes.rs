@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Problem, Status, Survey, diagnose};
+use admin::diagnosis::{Status, Survey, diagnose};
 use admin::output::pools::Pool;
 use api::status::Reason;
 
@@ -11,7 +11,8 @@ use super::Report;
 
 /// Checks every node that one of them knows. Returns what they say, if one answers.
 pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
-    let status = match Survey::new(cluster.clone()).take().await {
+    let mut survey = Survey::new(cluster.clone());
+    let status = match survey.take().await {
         Ok(status) => status,
         Err(why) if why.is(Reason::NoAccess) || why.is(Reason::AmbiguousName) => {
             let what = "the other nodes (this certificate has no role; give that of an operator, with --tls-cert)";
@@ -24,10 +25,8 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
             return None;
         }
     };
-    let problems = diagnose(&status);
-    report
-        .findings
-        .extend(problems.iter().filter_map(Problem::finding));
+    let outcome = survey.outcome(&status).await;
+    report.findings.extend(outcome.findings(diagnose(&status)));
     let pools = status.budget.iter().flat_map(|budget| &budget.pools);
     report.not_checked.extend(unwatched_portals(pools));
     let count = |count, thing| match count {
@@ -40,10 +39,29 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         report.checked.push("a commit".into());
     }
     let has_pools = status.budget.iter().any(|budget| !budget.pools.is_empty());
-    match status.gates.len() {
-        0 if has_pools => report.skipped("gates (none holds a lease)"),
-        0 => {}
-        gates => report.checked.push(count(gates, "gate")),
+    if !status.gates.is_empty() {
+        report.checked.push(count(status.gates.len(), "gate"));
+    }
+    match outcome.unheard_gates {
+        None => report.skipped("whether users get in (no leader can tell)"),
+        _ if !has_pools => {
+            report.skipped("whether users get in (there is no budget; see preau apply)")
+        }
+        _ if status.gates.is_empty() => report.skipped("gates (none holds a lease)"),
+        Some(0) => {
+            let checks = [
+                "admissions",
+                "idle slots",
+                "refused users",
+                "the gates' own problems",
+            ];
+            report.checked.extend(checks.map(String::from));
+        }
+        Some(gates) => {
+            report.checked.push("admissions".into());
+            let gates = count(gates as usize, "gate");
+            report.skipped(&format!("the problems of {gates} (no report has come)"));
+        }
     }
     Some(status)
 }

@@ -11,6 +11,13 @@ export const texts = (f) => {
   // "Normandie, Corse and 4 others".
   const some = (names) => (names.length > 4 ? f.list([...names.slice(0, 3), `${names.length - 3} others`]) : f.list(names));
   const modes = { paused: 'paused', closed: 'closed', draining: 'closing', frozen: 'frozen', open: 'open' };
+  const cause = 'If no other line names the cause, read the logs of its gates.';
+  const symptom = (what, advice = cause) => ({ region }, named) => [
+    `${named(region)}: ${what}`, advice,
+  ];
+  const ofGates = (what) => ({ region, gates, text }, named) => [
+    `${named(region)}: ${what} at ${some(gates)}`, `The gate says: “${text}”`,
+  ];
   return {
     f,
     languages: 'Language',
@@ -70,6 +77,14 @@ export const texts = (f) => {
       days < 0 ? `The certificate of node ${node} has expired` : `The certificate of node ${node} expires in ${f.count(days, 'day', 'days')}`,
       'Replace its files. No restart is needed.',
     ],
+    no_admission: symptom('people wait, and no one gets in'),
+    idle_slots: symptom('slots are unused while people wait'),
+    seated_refused: symptom('people who were in are turned away'),
+    places_lost: symptom('people lose their place in the queue'),
+    portal_fails: symptom('the portal fails', 'Call its operators.'),
+    gate_error: ofGates('a fault'),
+    gate_warning: ofGates('something to check'),
+    no_budget: ['The nodes work, but have no budget', 'Load one with preau apply.'],
     no_gates: ['The nodes work, but no gate holds a lease', 'Start a gate before each portal.'],
     not_checked: ['The leader’s release can’t check the gates', 'Upgrade the nodes.'],
     no_commit: ({ leader }) => [

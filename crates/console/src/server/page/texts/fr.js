@@ -14,6 +14,14 @@ export const texts = (f) => {
   const pools = { paused: 'en pause', closed: 'fermé', draining: 'en cours de fermeture', frozen: 'figé', open: 'ouvert' };
   // Seule la classe par défaut a un nom que personne n’a choisi.
   const className = (name) => (name === 'everyone' ? 'tout le monde' : name);
+  const cause = 'Si aucune autre ligne n’en donne la cause, lisez le journal des salles d’attente.';
+  const symptom = (what, advice = cause) => ({ region }, named) => [
+    `${named(region)} : ${what}`, advice,
+  ];
+  const ofGates = (what) => ({ region, gates, text }, named) => [
+    `${named(region)} : ${what} sur ${some(gates)}`,
+    `Message de la salle d’attente, en anglais : « ${text} »`,
+  ];
   return {
     f,
     languages: 'Langue',
@@ -100,6 +108,14 @@ export const texts = (f) => {
         : `Le certificat du nœud ${node} expire dans ${f.count(days, 'jour', 'jours')}`,
       'Remplacez ses fichiers. Il n’y a rien à redémarrer.',
     ],
+    no_admission: symptom('on attend, et personne n’entre'),
+    idle_slots: symptom('des places restent vides malgré l’attente'),
+    seated_refused: symptom('des personnes déjà entrées sont refusées'),
+    places_lost: symptom('des personnes perdent leur tour'),
+    portal_fails: symptom('le portail est en panne', 'Appelez ses exploitants.'),
+    gate_error: ofGates('une panne'),
+    gate_warning: ofGates('un point à vérifier'),
+    no_budget: ['Les nœuds fonctionnent, mais n’ont pas de budget', 'Chargez-le avec preau apply.'],
     no_gates: [
       'Les nœuds fonctionnent, mais aucune salle d’attente n’a de bail',
       'Démarrez-en une devant chaque portail.',

@@ -1,0 +1,150 @@
+//! Whether users get in: the regions' symptoms, and the problems that gates report.
+
+use api::health::{IDLE_SLOTS, NO_ADMISSION, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED};
+use api::v1;
+use serde::Serialize;
+
+use super::findings::{Finding, Severity};
+use super::problem::Problem;
+
+/// The leader's view of the regions' users.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The symptoms first.
+    pub reports: Vec<Report>,
+    /// Front-ends with a queue that don't report their health; `None` if the leader gave no view.
+    pub unheard_gates: Option<u64>,
+}
+
+/// A symptom of a region, or a problem of some of its gates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    pub code: String,
+    pub pool: String,
+    pub region: String,
+    /// Empty for a symptom.
+    pub gates: Vec<String>,
+    pub text: String,
+    /// Whether users notice it now.
+    pub urgent: bool,
+}
+
+impl From<v1::DiagnoseResponse> for Outcome {
+    fn from(response: v1::DiagnoseResponse) -> Self {
+        let mut reports: Vec<Report> = Vec::new();
+        for it in response.findings {
+            let gate = Some(it.gate).filter(|gate| !gate.is_empty());
+            // A gate may quote what a stranger has sent.
+            let text = input::echo::message(&it.text.replace('\n', " "));
+            let same = reports.iter_mut().rfind(|own| {
+                [&own.pool, &own.region, &own.code, &own.text]
+                    == [&it.pool, &it.region, &it.code, &text]
+            });
+            match same {
+                Some(same) => same.gates.extend(gate),
+                None => reports.push(Report {
+                    code: it.code,
+                    pool: it.pool,
+                    region: it.region,
+                    gates: Vec::from_iter(gate),
+                    text,
+                    urgent: it.urgent,
+                }),
+            }
+        }
+        Self {
+            reports,
+            unheard_gates: Some(response.unheard_gates),
+        }
+    }
+}
+
+impl Outcome {
+    /// Leaves out that a portal is slow if it fails.
+    pub fn refine(&self, mut problems: Vec<Problem>) -> Vec<Problem> {
+        problems.retain_mut(|problem| {
+            let Problem::SlowPortals { pool, regions } = problem else {
+                return true;
+            };
+            for it in self.reports.iter().filter(|it| it.code == PORTAL_FAILS) {
+                regions.retain(|slow| it.pool != *pool || it.region != slow.region);
+            }
+            !regions.is_empty()
+        });
+        problems
+    }
+
+    /// Returns the symptoms in words, and then all known causes.
+    pub fn findings(&self, problems: Vec<Problem>) -> Vec<Finding> {
+        let mut findings = Vec::from_iter(self.reports.iter().map(Report::finding));
+        findings.extend(self.refine(problems).iter().filter_map(Problem::finding));
+        findings.sort_by_key(|it| it.severity);
+        findings
+    }
+}
+
+impl Report {
+    fn finding(&self) -> Finding {
+        const CAUSES: &str = "If no other finding names the cause, read the logs of its gates.";
+        let (place, text) = (format!("{} ({})", self.region, self.pool), &self.text);
+        let symptom =
+            |what: &str, action: &str| (format!("In {place}, {what}: {text}."), action.to_owned());
+        let (problem, action) = match &*self.code {
+            NO_ADMISSION => symptom("users wait, and none is admitted", CAUSES),
+            IDLE_SLOTS => symptom("slots are free or held while users wait", CAUSES),
+            SEATED_REFUSED => symptom("seated users are refused", CAUSES),
+            PLACES_LOST => symptom("users lose their places", CAUSES),
+            PORTAL_FAILS => symptom(
+                "the portal fails",
+                "Call its operators. If it runs, check its address in the gates' settings.",
+            ),
+            code if self.gates.is_empty() => symptom(code, CAUSES),
+            _ => {
+                let names = Vec::from_iter(self.gates.iter().map(|it| format!("{it:?}")));
+                let gates = if names.len() == 1 { "Gate" } else { "Gates" };
+                let (what, cure) = text
+                    .rsplit_once("; ")
+                    .unwrap_or((text, "read the gate's log"));
+                let mut cure = format!("{cure}.");
+                if let Some(first) = cure.get_mut(..1) {
+                    first.make_ascii_uppercase();
+                }
+                (
+                    format!("{gates} {} of {place}: {what}.", names.join(", ")),
+                    cure,
+                )
+            }
+        };
+        Finding {
+            severity: match self.urgent {
+                true => Severity::Error,
+                false => Severity::Warning,
+            },
+            problem,
+            action,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_problem_of_two_gates_is_one_finding_that_cannot_command_a_terminal() {
+        let mut response = v1::DiagnoseResponse::default();
+        for gate in ["a", "b"] {
+            let mut it = v1::RegionFinding::default();
+            (it.pool, it.region, it.gate) = ("ent".into(), "corse".into(), gate.into());
+            (it.code, it.text) = ("new".into(), "x\n\x1b[2J; mend it".into());
+            response.findings.push(it);
+        }
+        let found = Outcome::from(response).findings(Vec::new());
+        assert_eq!(
+            Vec::from_iter(found.iter().map(Finding::text)),
+            ["WARNING: Gates \"a\", \"b\" of corse (ent): x \\u{1b}[2J.\n  Mend it."]
+        );
+    }
+}

@@ -1,0 +1,28 @@
+//! Codes and limits of the reports by which gates tell the leader of their health.
+
+/// Most problems in a report.
+pub const MAX_PROBLEMS: usize = 16;
+/// Longest code of a problem, in bytes.
+pub const MAX_CODE_BYTES: usize = 32;
+/// Longest text of a problem, in bytes.
+pub const MAX_TEXT_BYTES: usize = 512;
+
+/// Users wait, none is admitted, and active users don't fill the portal.
+pub const NO_ADMISSION: &str = "no_admission";
+/// Slots are free or held while users wait.
+pub const IDLE_SLOTS: &str = "idle_slots";
+/// Users are turned away although their session has not ended.
+pub const SEATED_REFUSED: &str = "seated_refused";
+/// Waiting users lose their places, or get none.
+pub const PLACES_LOST: &str = "places_lost";
+/// Most requests to the portal fail.
+pub const PORTAL_FAILS: &str = "portal_fails";
+
+/// The ways in which a region's users can be harmed, whatever the cause.
+pub const SYMPTOMS: &[&str] = &[
+    NO_ADMISSION,
+    IDLE_SLOTS,
+    SEATED_REFUSED,
+    PLACES_LOST,
+    PORTAL_FAILS,
+];

@@ -1,0 +1,185 @@
+//! Tells the log and the cluster's leader of the gate's problems.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime};
+
+use api::health::MAX_PROBLEMS;
+use api::v1::gate_service_client::GateServiceClient;
+use api::v1::{GateProblem, ReportHealthRequest};
+use client::keys::KeyFile;
+use client::{FrontEnd, LeaseFile, Nodes};
+use tokio::time::sleep;
+use tonic::Code;
+
+use crate::config::Config;
+use crate::problems::Level::{self, Urgent, Warning};
+use crate::problems::{codes, problem};
+use crate::secrets::Secrets;
+use crate::server::Certificate;
+
+/// Interval between two reports, and the timeout of each.
+const REPORT_EVERY: Duration = Duration::from_secs(2);
+/// Pause after a node has refused a report, as those of 0.2.0 do.
+const REFUSED_PAUSE: Duration = Duration::from_secs(10);
+/// Time for which a condition must hold. Most of them do for a moment when a gate starts.
+const LASTS: Duration = Duration::from_secs(5);
+/// Time before its expiry from which a certificate is a problem. Its alert has the same.
+const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 86_400);
+
+/// The parts of a gate whose health it reports.
+pub struct Health {
+    pub config: Config,
+    pub secrets: Secrets,
+    pub lease_file: Option<LeaseFile>,
+    pub node_tls: Option<tls::Client>,
+    pub https: Vec<Arc<Certificate>>,
+}
+
+impl Health {
+    /// Reports without end. A gate without nodes only logs.
+    pub async fn report(self, nodes: Option<Nodes>) {
+        let (mut since, mut logged) = (BTreeMap::new(), BTreeSet::new());
+        let mut report = ReportHealthRequest::default();
+        (report.pool, report.region) = (self.config.pool.clone(), self.config.region.clone());
+        report.run = fastrand::u64(..);
+        loop {
+            let name = self.front_end().map(FrontEnd::name);
+            report.holder = name
+                .or(self.config.name.as_deref())
+                .unwrap_or("gate")
+                .into();
+            let unused = self.front_end().map(FrontEnd::unused).unwrap_or_default();
+            (report.held, report.silent) = (unused.held, unused.called + unused.endless);
+            report.problems = self.problems(&mut since);
+            for it in report
+                .problems
+                .iter()
+                .filter(|it| !logged.contains(&it.code))
+            {
+                tracing::warn!(code = it.code, why = it.text, "the gate has a problem");
+            }
+            logged = codes(&report.problems);
+            let is_refused = match &nodes {
+                Some(nodes) => is_refused(nodes, &report).await,
+                None => false,
+            };
+            sleep(if is_refused {
+                REFUSED_PAUSE
+            } else {
+                REPORT_EVERY
+            })
+            .await;
+        }
+    }
+
+    /// Returns each condition's level and code, with a text while it holds.
+    fn conditions(&self) -> Vec<(Level, &'static str, Option<String>)> {
+        let expired = self.expires_within(Duration::ZERO);
+        let expiring = self
+            .expires_within(EXPIRY_WARNING)
+            .filter(|_| expired.is_none());
+        vec![
+            (Urgent, "unready", self.secrets.room.can_serve().err()),
+            (Urgent, "peer_unreachable", self.unreachable_peer()),
+            (Urgent, "certificate_expired", expired),
+            (Warning, "certificate_expires", expiring),
+            (Warning, "file_unusable", self.unusable_file()),
+            (Warning, "endless_sessions", self.endless_sessions()),
+        ]
+    }
+
+    /// Returns the problems, the urgent ones first. `since` has the start of each condition.
+    fn problems(&self, since: &mut BTreeMap<&'static str, Instant>) -> Vec<GateProblem> {
+        let room = &self.secrets.room;
+        let status = room.status_cache.get();
+        let users = status.map_or(0, |it| it.queue.lease.in_use);
+        let mut problems = room.admission.problems.list(users);
+        for (level, code, text) in self.conditions() {
+            let Some(text) = text else {
+                since.remove(code);
+                continue;
+            };
+            if since.entry(code).or_insert_with(Instant::now).elapsed() >= LASTS {
+                problems.push(problem(level, code, &text));
+            }
+        }
+        problems.sort_by_key(|it| !it.urgent);
+        problems.truncate(MAX_PROBLEMS);
+        problems
+    }
+
+    fn front_end(&self) -> Option<&FrontEnd> {
+        self.secrets.room.admission.front_end()
+    }
+
+    fn unreachable_peer(&self) -> Option<String> {
+        let mut peers = self.front_end()?.peers().list().into_iter();
+        let address = peers
+            .find(|it| !it.is_reachable && !it.is_retiring)?
+            .address;
+        let cure = "if it runs, check the network, and its `listen`, `advertise` and `keys`";
+        let cure = api::resolve::failure(&address).unwrap_or_else(|| cure.into());
+        Some(format!("the gate at {address} is out of reach; {cure}"))
+    }
+
+    fn expires_within(&self, time: Duration) -> Option<String> {
+        let to_nodes = self
+            .node_tls
+            .iter()
+            .map(|it| ("tls.cert", it.certificate_expires()));
+        let all = self
+            .https
+            .iter()
+            .map(|it| (it.setting(), it.expires()))
+            .chain(to_nodes);
+        let (at, setting) = all.filter_map(|(setting, at)| Some((at?, setting))).min()?;
+        let day = jiff::Timestamp::try_from(at).ok()?.strftime("%F");
+        let ends = if time.is_zero() { "expired" } else { "expires" };
+        let cure = "replace the files, which needs no restart";
+        (at <= SystemTime::now() + time).then(|| {
+            format!("the certificate in {setting}, or its issuer, {ends} on {day}; {cure}")
+        })
+    }
+
+    fn unusable_file(&self) -> Option<String> {
+        if let Some(why) = self.lease_file.as_ref().and_then(LeaseFile::failure) {
+            return Some(format!(
+                "lease_file: {why}; a restart would end all sessions"
+            ));
+        }
+        let keys = self
+            .config
+            .keys
+            .as_ref()
+            .filter(|it| !it.exists() || it.is_file());
+        let keys = keys.and_then(|it| Some(KeyFile::open(it).err()?.to_string()));
+        let https = || self.https.iter().find_map(|it| it.failure());
+        let why = keys.or_else(https).or_else(|| self.secrets.failure())?;
+        Some(format!(
+            "the gate goes on with a file's old content, and could not restart: {why}"
+        ))
+    }
+
+    fn endless_sessions(&self) -> Option<String> {
+        let front_end = self.front_end().filter(|it| it.others_wait())?;
+        let text = "silent users hold most slots while others wait, because sessions have no end; \
+                    set `idle_s` under [pool.session] in the budget";
+        (front_end.unused().endless * 2 > front_end.status().lease.in_use).then(|| text.into())
+    }
+}
+
+/// Sends a report, and returns whether a node has refused it. The lease's task logs an outage.
+async fn is_refused(nodes: &Nodes, report: &ReportHealthRequest) -> bool {
+    let send = |channel| async {
+        GateServiceClient::new(channel)
+            .report_health(report.clone())
+            .await
+    };
+    nodes.call(REPORT_EVERY, send).await.is_err_and(|it| {
+        matches!(
+            it.code(),
+            Code::Unimplemented | Code::PermissionDenied | Code::InvalidArgument
+        )
+    })
+}

@@ -1,0 +1,174 @@
+//! Finds out whether users get in, from the regions' figures and the gates' own reports.
+//!
+//! None of this is replicated: gates repeat their reports, so a new leader has them within seconds.
+
+mod flow;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api::health::SYMPTOMS;
+use api::v1::{RegionFinding, ReportHealthRequest};
+use quota::{Forecast, Mode, RegionHealth, State};
+use tokio::time::{Instant, sleep};
+
+use crate::raft::Replica;
+use flow::{Flow, Sample};
+
+/// Shortest time between two samples.
+const EVERY: Duration = Duration::from_secs(1);
+/// The node pauses this many times as long as a sample took, because it applies no entry meanwhile.
+const REST: u32 = 200;
+/// Time for which a gate's report counts.
+const REPORT_LIFE: Duration = Duration::from_secs(10);
+/// Most reports of one region.
+const MAX_REPORTS: usize = 128;
+
+/// Names of a pool and a region.
+type Place = (String, String);
+
+/// What this node knows of the regions in which users wait or gates report.
+#[derive(Debug, Default)]
+pub(crate) struct Diagnosis(Mutex<BTreeMap<Place, Region>>);
+
+#[derive(Debug, Default)]
+struct Region {
+    /// With their times, the newest last.
+    reports: Vec<(Instant, ReportHealthRequest)>,
+    /// Set while users wait.
+    flow: Option<Flow>,
+}
+
+impl Region {
+    fn report_of(&self, holder: &str) -> Option<&ReportHealthRequest> {
+        let mut reports = self.reports.iter().map(|it| &it.1);
+        reports.rfind(|it| it.holder == holder)
+    }
+}
+
+impl Diagnosis {
+    /// Keeps a report, whose caller and fields have been checked.
+    pub fn take_report(&self, now: Instant, report: ReportHealthRequest) {
+        let (mut regions, place) = (self.lock(), (report.pool.clone(), report.region.clone()));
+        let reports = &mut regions.entry(place).or_default().reports;
+        reports.retain(|(_, last)| last.run != report.run);
+        if reports.len() >= MAX_REPORTS {
+            reports.remove(0);
+        }
+        reports.push((now, report));
+    }
+
+    /// Returns the symptoms, and then the gates' problems, the urgent ones first.
+    pub fn findings(&self) -> Vec<RegionFinding> {
+        let mut found = BTreeMap::new();
+        for (place, region) in self.lock().iter() {
+            let mut add = |gate: &str, code: &str, text: &str, urgent: bool| {
+                let is_symptom = SYMPTOMS.contains(&code);
+                let mut it = RegionFinding::default();
+                (it.pool, it.region) = place.clone();
+                it.gate = if is_symptom { "" } else { gate }.into();
+                (it.code, it.text, it.urgent) = (code.into(), text.into(), urgent || is_symptom);
+                let which = (place.clone(), it.gate.clone(), it.code.clone());
+                found.insert((!is_symptom, !it.urgent, which), it);
+            };
+            for (code, text) in region.flow.iter().flat_map(Flow::symptoms) {
+                add("", code, &text, true);
+            }
+            // In a fixed order, so that a symptom's text stays that of one gate.
+            let mut reports = Vec::from_iter(region.reports.iter().map(|it| &it.1));
+            reports.sort_by_key(|it| it.run);
+            for report in reports {
+                for problem in &report.problems {
+                    add(&report.holder, &problem.code, &problem.text, problem.urgent);
+                }
+            }
+        }
+        found.into_values().collect()
+    }
+
+    /// Counts the front-ends with a queue that have sent no report.
+    pub fn unheard(&self, health: Vec<RegionHealth>) -> u64 {
+        let regions = self.lock();
+        let counts = health.into_iter().map(|it| {
+            let region = regions.get(&(it.pool, it.region));
+            let is_unheard = |holder| region.and_then(|it| it.report_of(holder)).is_none();
+            it.gates.iter().filter(|it| is_unheard(&it.holder)).count() as u64
+        });
+        counts.sum()
+    }
+
+    /// Takes samples for as long as the node runs.
+    pub async fn watch(self: Arc<Self>, replica: Replica) {
+        loop {
+            let began = Instant::now();
+            let (samples, health) = replica.with_state(|state| {
+                let samples = samples(state);
+                let health = (!samples.is_empty()).then(|| state.health(state.now_ms()));
+                (samples, health.unwrap_or_default())
+            });
+            self.add_samples(began, samples, health);
+            sleep((began.elapsed() * REST).clamp(EVERY, REPORT_LIFE / 2)).await;
+        }
+    }
+
+    fn add_samples(
+        &self,
+        now: Instant,
+        samples: BTreeMap<Place, Sample>,
+        health: Vec<RegionHealth>,
+    ) {
+        let mut regions = self.lock();
+        regions.retain(|place, region| {
+            region.reports.retain(|(at, _)| now < *at + REPORT_LIFE);
+            region.flow.take_if(|_| !samples.contains_key(place));
+            region.flow.is_some() || !region.reports.is_empty()
+        });
+        for health in health {
+            let place = (health.pool, health.region);
+            let Some(mut sample) = samples.get(&place).copied() else {
+                continue;
+            };
+            let region = regions.entry(place).or_default();
+            for gate in health.gates {
+                let (held, silent) = match region.report_of(&gate.holder) {
+                    // Its users may have left long ago.
+                    _ if gate.is_silent => (gate.in_use, 0),
+                    report => report.map_or((0, 0), |it| (it.held, it.silent)),
+                };
+                sample.used = sample.used.saturating_sub(held.min(gate.in_use));
+                sample.silent += silent.min(gate.in_use);
+            }
+            let flow = region.flow.get_or_insert_with(|| Flow::new(now));
+            flow.add(now, sample);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Place, Region>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the figures of the regions in which users wait, unless a pause or closing explains that.
+fn samples(state: &State) -> BTreeMap<Place, Sample> {
+    let mut samples = BTreeMap::new();
+    for pool in state.pools() {
+        let free = pool.capacity.saturating_sub(pool.held + pool.reserved);
+        let queues = state.queues(&pool.name, &Forecast::default());
+        for (region, queue) in state.regions(&pool.name).into_iter().zip(queues) {
+            if queue.mode == Mode::Open && queue.waiting > 0 {
+                let sample = Sample {
+                    waiting: queue.waiting,
+                    admitted: queue.totals.iter().map(|it| it.admitted).sum(),
+                    slots: region.target.clamp(region.held, region.held + free),
+                    used: queue.in_use,
+                    silent: 0,
+                };
+                samples.insert((pool.name.clone(), region.name), sample);
+            }
+        }
+    }
+    samples
+}

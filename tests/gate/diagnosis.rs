@@ -1,0 +1,225 @@
+//! Judges `preau doctor` and the alerts by what users get.
+//!
+//! Every harm must show as a symptom, so none of these tests needs the check of a cause to see it.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use crate::chaos::{Fault, ROUNDS};
+use crate::failover::Region;
+use crate::full::{Full, SETTINGS};
+use crate::harness::{Cluster, eventually, free_port, said};
+use crate::monitoring::Prometheus;
+use crate::proxy_process::on_path;
+use crate::site::{POOL, Site};
+use crate::turnover::EVERY;
+use crate::user::{BROWSER, User};
+
+/// Harm that lasts for this time must show.
+const HARM: Duration = Duration::from_secs(30);
+/// By then, a fault that harms users has emptied the portal.
+const FELT_WITHIN: Duration = Duration::from_secs(15);
+const SYMPTOM_ALERT: &str = "ALERTS{alertname='PreauUsersHarmed', alertstate='firing'}";
+const URGENT_ALERTS: &str = "ALERTS{severity='critical'}";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each fault takes 20 s or more"]
+async fn through_every_fault_users_are_unharmed_or_operators_are_told() {
+    let Some(mut judge) = Judge::start("").await else {
+        return;
+    };
+    for (faults, _) in ROUNDS {
+        // Only a double fault outlasts a failover.
+        assert_eq!(judge.harms(faults).await, faults.len() > 1, "{faults:?}");
+        judge.repair(faults).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: users are harmed for 30 s"]
+async fn stall_of_gates_without_a_fence_shows_until_it_ends() {
+    if let Some(mut judge) = Judge::start("fencing = false").await {
+        assert!(judge.harms(&[Fault::Split]).await);
+        judge.repair(&[Fault::Split]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each fault takes a minute"]
+async fn every_fault_without_a_fence_shows_if_it_harms() {
+    for (faults, _) in ROUNDS {
+        if let Some(mut judge) = Judge::start("fencing = false").await {
+            let is_clean = matches!(faults, [Fault::Stopped(_)]);
+            assert_eq!(judge.harms(faults).await, !is_clean, "{faults:?}");
+        }
+    }
+}
+
+struct Judge {
+    prometheus: Prometheus,
+    region: Region,
+}
+
+impl Judge {
+    async fn start(setting: &str) -> Option<Self> {
+        needs::or_skip(on_path("prometheus"))?;
+        let region = Region::start_with(3, setting).await?;
+        let prometheus = Prometheus::start(&region.site);
+        let this = Self { prometheus, region };
+        // Users have then waited for longer than a symptom takes.
+        for _ in 0..10 {
+            sleep(EVERY * 3).await;
+            assert_eq!(this.region.site.cluster.findings(), Ok(Vec::new()));
+        }
+        this.wait_until_green().await;
+        Some(this)
+    }
+
+    /// Whether the portal counts less than half of its usual users.
+    fn is_emptied(&self) -> bool {
+        let end = Instant::now() - EVERY * 2;
+        self.region.visits().mean_users(end - EVERY * 5, end) < self.region.usual / 2.0
+    }
+
+    /// Injects faults, and returns whether they harm users for long. If so, that must show.
+    async fn harms(&mut self, faults: &[Fault]) -> bool {
+        for fault in faults {
+            fault
+                .inject(&mut self.region.site, &self.region.peers)
+                .await;
+        }
+        let (began, mut well_at) = (Instant::now(), Instant::now());
+        while well_at.elapsed() < HARM {
+            sleep(EVERY).await;
+            if !self.is_emptied() {
+                well_at = Instant::now();
+                if began.elapsed() > FELT_WITHIN {
+                    return false;
+                }
+            }
+        }
+        let (site, alerts) = (&self.region.site, |it| self.prometheus.query(it).unwrap());
+        let findings = site.cluster.findings().unwrap();
+        println!("{faults:?}: {findings:#?}\n{}", alerts("ALERTS"));
+        assert!(!findings.is_empty() && !alerts(URGENT_ALERTS).is_empty());
+        if !faults.iter().any(|it| matches!(it, Fault::NoCluster)) {
+            assert!(codes(site).contains(&"idle_slots".into()));
+            assert_ne!(alerts(SYMPTOM_ALERT), "");
+        }
+        true
+    }
+
+    async fn repair(&mut self, faults: &[Fault]) {
+        for fault in faults {
+            fault
+                .repair(&mut self.region.site, &self.region.peers)
+                .await;
+        }
+        self.region.site.wait_until_met().await;
+        self.wait_until_green().await;
+    }
+
+    async fn wait_until_green(&self) {
+        let end = Instant::now() + HARM * 3;
+        loop {
+            let findings = self.region.site.cluster.findings().unwrap();
+            let alerts = self.prometheus.query(URGENT_ALERTS);
+            if findings.is_empty() && alerts.as_deref() == Ok("") && !self.is_emptied() {
+                return;
+            }
+            assert!(Instant::now() < end, "{findings:#?}, {alerts:?}");
+            sleep(EVERY * 2).await;
+        }
+    }
+}
+
+/// Returns the codes of the symptoms, and of the gates' problems.
+fn codes(site: &Site) -> Vec<String> {
+    let status = site.cluster.json(&["status"]).unwrap();
+    let reports = status["reports"].as_array().unwrap().iter();
+    Vec::from_iter(reports.map(|it| it["code"].as_str().unwrap().into()))
+}
+
+async fn wait_for_codes(site: &Site, wanted: &[&str]) {
+    eventually(&format!("{wanted:?}"), || async {
+        let found = codes(site);
+        (found == wanted).then_some(()).ok_or(format!("{found:?}"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for a minute"]
+async fn quiet_portal_is_well_with_long_sessions_but_not_with_silent_ones_that_never_end() {
+    let mut full = Full::start().await;
+    // Most users then never come to their own gate.
+    full.ports.truncate(1);
+    let end = Instant::now() + HARM;
+    while Instant::now() < end {
+        full.check_unnoticed(1).await;
+        assert_eq!(full.site.cluster.findings(), Ok(Vec::new()));
+        sleep(Duration::from_secs(2)).await;
+    }
+    let site = &full.site;
+    let report = site.cluster.json(&["doctor"]).unwrap();
+    assert!(
+        report["checked"]
+            .to_string()
+            .contains("the gates' own problems")
+    );
+    sleep(HARM - FELT_WITHIN / 2).await;
+    wait_for_codes(site, &["no_admission", "endless_sessions"]).await;
+    let advice = site.cluster.wait_for_finding("sessions have no end").await;
+    assert!(advice.contains("idle_s"), "{advice}");
+
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    sleep(Duration::from_secs(6)).await;
+    assert!(!codes(site).contains(&"no_admission".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for reports"]
+async fn quiet_gate_reports_login_calls_a_dead_portal_other_keys_and_its_certificate() {
+    let mut site = Site::start_with(Cluster::start(&[]).await, "", SETTINGS, 4, 1).await;
+    let port = site.gate(0).port;
+    let mut users = Vec::from_iter((0..8).map(|_| User::new(port)));
+    join_all(users[..4].iter_mut().map(User::get_in)).await;
+    join_all(users[4..].iter_mut().map(User::queue)).await;
+    let mut moodle = User::new(port);
+    let refused = moodle.get("/cas/serviceValidate?ticket=ST-1", &[]).await;
+    assert_eq!(refused.unwrap().status, 429);
+    site.cluster
+        .wait_for_finding("refused at /cas/serviceValidate.")
+        .await;
+
+    site.set_upstream(0, &format!("http://127.0.0.1:{}", free_port()));
+    site.restart_with(0, |same| same).await;
+    for user in &mut users[..4] {
+        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 502);
+    }
+    site.cluster.wait_for_finding("the portal fails").await;
+    assert!(!said(&site.cluster.preau(&["doctor"])).contains("portals are slow"));
+
+    site.give_other_keys(0);
+    site.restart_with(0, |same| same).await;
+    join_all(users.iter_mut().map(|user| user.get("/", BROWSER))).await;
+    site.cluster
+        .wait_for_finding("seated users are refused")
+        .await;
+    site.cluster
+        .wait_for_finding("users lose their places")
+        .await;
+
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut expired = rcgen::CertificateParams::default();
+    expired.not_after = rcgen::date_time_ymd(2021, 4, 6);
+    let pem = expired.self_signed(&key).unwrap().pem() + &key.serialize_pem();
+    let file = site.cluster.file("expired.pem");
+    std::fs::write(&file, pem).unwrap();
+    let https = format!("[https]\ncert = {file:?}\nkey = {file:?}\n");
+    site.restart_with(0, |config| config + &https).await;
+    site.cluster.wait_for_finding("expired on 2021-04-06").await;
+}
