@@ -92,6 +92,8 @@ nextest() {
 copy_build_to() {
     mkdir -p "$1"
     [ -d "$1/debug" ] || cp -a target/debug "$1"
+    # Otherwise the gigabytes would stall the syncs of the first tests.
+    sync --file-system "$1"
 }
 
 # Installs, upgrades and removes the Debian package of the program in a profile.

@@ -11,6 +11,11 @@ use crate::harness::{Cluster, eventually, said};
 
 /// Restarts nodes with a fault of `faults.c`, which lasts while the file of its name exists.
 fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
+    ids.iter().for_each(|&id| cluster.kill(id));
+    start_with_fault(cluster, ids, fault);
+}
+
+fn start_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
     let library = cluster.file("faults.so");
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/cluster/faults.c");
     let built = Command::new("cc")
@@ -19,7 +24,6 @@ fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
         .output()
         .unwrap();
     assert!(built.status.success(), "{}", said(&built));
-    ids.iter().for_each(|&id| cluster.kill(id));
     for &id in ids {
         let switch = cluster.file(fault);
         cluster.spawn_with(id, |node| {
@@ -232,4 +236,19 @@ async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
     cluster.signal(leader, rustix::process::Signal::CONT);
     cluster.spawn(other);
     cluster.wait_for_health().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each sync takes half a second"]
+async fn init_waits_for_slow_disks() {
+    let mut cluster = Cluster::start(&[]).await;
+    (1..=3).for_each(|id| cluster.kill(id));
+    (1..=3).for_each(|id| cluster.delete_data(id));
+    start_with_fault(&mut cluster, &[1, 2, 3], "SLOW_DISK");
+    for id in 1..=3 {
+        let answer = || async { cluster.status(id).await.ok_or("none".to_owned()) };
+        eventually("an answer", answer).await;
+    }
+    std::fs::write(cluster.file("SLOW_DISK"), "").unwrap();
+    cluster.run(&["init"]);
 }

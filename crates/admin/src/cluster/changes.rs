@@ -1,11 +1,14 @@
 //! Changes to a cluster: its founding, and its pools and regions.
 
+use std::time::Duration;
+
 use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
 use serde::Serialize;
+use tonic::Request;
 
-use super::connection::Cluster;
+use super::connection::{Cluster, despite_look_ups};
 use super::services::{budget, cluster, request_id};
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
@@ -14,6 +17,8 @@ use crate::output::thousands;
 
 /// A change is tried this many times if others change the budget between its read and its write.
 const MAX_TRIES: usize = 3;
+/// Timeout for founding a cluster, which takes several syncs on each node.
+const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Result of a change.
 #[derive(Debug, Serialize)]
@@ -29,11 +34,18 @@ pub struct Changed {
 impl Cluster {
     /// Founds a cluster.
     pub async fn init(&self, request: v1::InitRequest) -> Result<(), Failure> {
-        let founded = self.call(|channel| {
-            let request = request.clone();
-            async move { cluster(channel).init(request).await }
+        // A retry would meet the first attempt and be refused, so one node gets all the time.
+        let founder = self.call(|channel| async move {
+            let mut node = cluster(channel);
+            Ok(node.status(v1::StatusRequest {}).await?.map(|_| node))
         });
-        founded.await.map(drop)
+        let founder = founder.await?;
+        let found = || async {
+            let mut request = Request::new(request.clone());
+            request.set_timeout(FOUNDED_WITHIN);
+            founder.clone().init(request).await
+        };
+        despite_look_ups(found).await.map(drop)
     }
 
     /// Makes all changes or none. An `expected_revision` other than 0 refuses them if the budget has changed since.

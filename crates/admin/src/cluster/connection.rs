@@ -64,22 +64,29 @@ impl Cluster {
         F: Fn(Connection) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let end = Instant::now() + LOOK_UP_WITHIN;
         // Unlike a reference, this needs no `Sync`, which released callers may lack.
         let f = Mutex::new(f);
         let attempt = |channel| f.lock().unwrap_or_else(PoisonError::into_inner)(channel);
-        loop {
-            match self.nodes.call(self.timeout, attempt).await {
-                // The look-up may be this command's, or that of a node for a new member.
-                Err(why) if why.message().contains(UNANSWERED) && Instant::now() < end => {}
-                answer => return Ok(answer.map_err(Failure::from)?.into_inner()),
-            }
-        }
+        despite_look_ups(|| self.nodes.call(self.timeout, attempt)).await
     }
 
     /// Returns the nodes' addresses, with those learnt from other nodes.
     pub fn addresses(&self) -> Vec<String> {
         self.nodes.addresses()
+    }
+}
+
+/// Repeats a call that has waited for a look-up: this command's, or a node's for a new member.
+pub(super) async fn despite_look_ups<T, Fut>(call: impl Fn() -> Fut) -> Result<T, Failure>
+where
+    Fut: Future<Output = Result<Response<T>, Status>>,
+{
+    let end = Instant::now() + LOOK_UP_WITHIN;
+    loop {
+        match call().await {
+            Err(why) if why.message().contains(UNANSWERED) && Instant::now() < end => {}
+            answer => return Ok(answer?.into_inner()),
+        }
     }
 }
 
