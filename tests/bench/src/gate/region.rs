@@ -94,6 +94,9 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 async fn measure(args: &Args, gates: &mut Gates) -> Result<Measured, Failure> {
     let (_, empty) = gates.usage()?;
     let seated = seat(&gates.addresses, args.seats).await?;
+    // Requests fill the gates' tables of seats.
+    let visits = Round::share(seated.clone(), Visit::Page, Instant::now());
+    run_all(gates, visits).await?;
     let (_, with_seated) = gates.usage()?;
     let waiting = queue(&gates.addresses, args.users as usize).await?;
     tokio::time::sleep(CALM).await;
