@@ -16,14 +16,7 @@ fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
 }
 
 fn start_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
-    let library = cluster.file("faults.so");
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/cluster/faults.c");
-    let built = Command::new("cc")
-        .args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-o"])
-        .args([&library, &source])
-        .output()
-        .unwrap();
-    assert!(built.status.success(), "{}", said(&built));
+    let library = cluster.compile("cluster/faults.c");
     for &id in ids {
         let switch = cluster.file(fault);
         cluster.spawn_with(id, |node| {

@@ -348,6 +348,16 @@ impl Cluster {
         self.dir.path().join(format!("node-{id}.log"))
     }
 
+    /// Compiles a C file below `tests` into a library for `LD_PRELOAD`.
+    pub fn compile(&self, source: &str) -> PathBuf {
+        let library = self.file("preloaded.so");
+        let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests");
+        let mut cc = Command::new("cc");
+        cc.args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-o"]);
+        needs::run(cc.arg(&library).arg(tests.join(source))).unwrap();
+        library
+    }
+
     /// Runs a `preau` command on this cluster.
     pub fn preau(&self, args: &[&str]) -> Output {
         self.preau_as("admin", args)

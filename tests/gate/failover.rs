@@ -199,6 +199,7 @@ impl Region {
             format!("{setting}\n{SETTINGS}\n{api}"),
         );
         let mut site = Site::prepare(cluster, pool, &lines, SLOTS, gates).await;
+        site.preloaded = Some(site.cluster.compile("gate/own_address.c"));
         let (mut peers, mut nodes) = (Vec::new(), Vec::new());
         for id in 1..=3 {
             let address = site.cluster.address(id).to_owned();

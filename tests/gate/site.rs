@@ -28,6 +28,8 @@ pub const IDENTITY_SECRET: &str = "a secret that the login and the gates share";
 pub struct Site {
     pub cluster: Cluster,
     pub portal: Portal,
+    /// A library for the gates that start from now on.
+    pub preloaded: Option<PathBuf>,
     gates: Vec<Gate>,
 }
 
@@ -107,6 +109,7 @@ impl Site {
         let mut this = Self {
             portal: Portal::start(&cluster.file("keys")).await,
             cluster,
+            preloaded: None,
             gates: Vec::new(),
         };
         for nth in 0..gates {
@@ -247,6 +250,7 @@ impl Site {
         command
             .args(["gate", "--config"])
             .arg(self.gate_file(nth, "toml"))
+            .envs(self.preloaded.iter().map(|it| ("LD_PRELOAD", it)))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);
