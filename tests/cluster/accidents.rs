@@ -1,6 +1,5 @@
 //! Ordinary accidents of disks, clocks, addresses and data directories.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 

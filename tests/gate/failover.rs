@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::connected_portal::{PORTAL, settings};
 use crate::full::SETTINGS;
@@ -14,7 +14,7 @@ use crate::harness::Cluster;
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::relay::Relay;
 use crate::site::Site;
-use crate::turnover::{EVERY, Turnover, Visits};
+use crate::turnover::{EVERY, Turnover, Visits, queue};
 use crate::user::User;
 
 const SLOTS: usize = 24;
@@ -74,7 +74,8 @@ async fn three_gates_get_over_one_that_is_cut_off() {
 
     // This user's WebSocket goes through the gate itself.
     let mut user = User::new(region.site.gate(2).port);
-    user.get_in().await;
+    let seated = timeout(FULL_WITHIN, queue(&mut user, u64::MAX)).await;
+    assert_eq!(seated, Ok(Ok(())));
     let mut socket = user.socket().await.unwrap();
     socket.check_echo("before the cut").await;
     let began = Instant::now();

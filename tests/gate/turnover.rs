@@ -237,7 +237,7 @@ async fn poll(user: &mut User) -> Option<String> {
 }
 
 /// Waits for a seat. Fails with the state of a user who has lost their place.
-async fn queue(user: &mut User, visit: u64) -> Result<(), String> {
+pub async fn queue(user: &mut User, visit: u64) -> Result<(), String> {
     while user.token.is_none() {
         if open(user, visit, BROWSER).await.is_ok() {
             return Ok(());

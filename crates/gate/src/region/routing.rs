@@ -8,8 +8,8 @@ use client::tokens::{Kind, unverified_id};
 use front_end::gates::{Route, Target};
 use tokio::time::{Instant, sleep};
 
-use super::Region;
 use super::messages::{Message, Response};
+use super::{LOOK_EVERY, Region};
 use crate::admission::{Answer, Basis, Decision, Question, Reply, Standing};
 use crate::request::{RequestKind, User};
 use crate::user_status::State;
@@ -17,6 +17,8 @@ use crate::user_status::State;
 /// Pauses before asking again about a user whom no gate has. They may be on their way from a gate
 /// that retires, or from one that this gate has yet to hear of.
 const MOVING_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(600)];
+/// Proxies try another gate after 5 s.
+const PROXY_GIVES_UP: Duration = Duration::from_secs(6);
 
 impl Region {
     /// Answers a question at the gate that has the user.
@@ -44,6 +46,9 @@ impl Region {
                     silent = other;
                     continue;
                 }
+                None if owner.is_none() && silent.is_some() && reaches_no_gate(front_end) => {
+                    return self.leave_to_others(started).await;
+                }
                 None => Box::pin(self.admission.reply(user, question)).await,
             };
             let is_moving = reply.answer.state_name() == State::Checking.name();
@@ -67,6 +72,15 @@ impl Region {
             }
         }
         reply
+    }
+
+    /// Lets the proxy take a newcomer to another gate. The gate that fell silent may have given
+    /// them a place, and a second one here would leave that one to hold a slot for minutes.
+    async fn leave_to_others(&self, started: Instant) -> Reply {
+        while !self.is_cut() && started.elapsed() < PROXY_GIVES_UP {
+            sleep(LOOK_EVERY).await;
+        }
+        Decision::from(self.admission.unreachable()).into()
     }
 
     /// Returns the gate of a user's ticket or seat; `None` if they have neither.
@@ -239,4 +253,10 @@ impl Region {
         let mut responses = self.call_all(front_end, message).await.into_iter();
         responses.find_map(|(gate, response)| matches!(response, Response::Yes).then_some(gate))
     }
+}
+
+/// Whether other gates are running, and none of them answers this one.
+fn reaches_no_gate(front_end: &FrontEnd) -> bool {
+    let peers = front_end.peers().list();
+    !peers.is_empty() && peers.iter().all(|it| !it.is_reachable && !it.is_retiring)
 }
