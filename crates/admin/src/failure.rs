@@ -118,7 +118,9 @@ impl From<Status> for Failure {
                     reason,
                     ..Self::new(kind(row), message)
                 };
-                if advises {
+                if lacks_majority(row, &status) {
+                    failure.hint("If this lasts, most nodes are out of reach. Run: preau status")
+                } else if advises {
                     failure
                 } else {
                     failure.hint(row.action)
@@ -135,6 +137,12 @@ impl From<Status> for Failure {
             None => Self::operation(message),
         }
     }
+}
+
+/// Whether a node has answered, but reaches too few others to serve the call.
+fn lacks_majority(row: &Row, status: &Status) -> bool {
+    matches!(row.reason, Reason::LeaderUnreachable)
+        || status.message().contains("no quorum confirms")
 }
 
 /// Returns the kind of failure that a node's refusal is.

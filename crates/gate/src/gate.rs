@@ -341,7 +341,12 @@ impl Gate {
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");
             }
-        } else {
+        } else if self
+            .room
+            .status_cache
+            .get()
+            .is_some_and(|it| it.queue.lease.slots > 0)
+        {
             tracing::info!("the slots stay in the lease file; start this gate before the others");
         }
     }

@@ -79,9 +79,11 @@ impl Health {
         let expiring = self
             .expires_within(EXPIRY_WARNING)
             .filter(|_| expired.is_none());
+        let unready = self.secrets.room.can_serve().err();
+        let unreachable = self.unreachable_peer().filter(|_| unready.is_none());
         vec![
-            (Urgent, "unready", self.secrets.room.can_serve().err()),
-            (Urgent, "peer_unreachable", self.unreachable_peer()),
+            (Urgent, "unready", unready),
+            (Urgent, "peer_unreachable", unreachable),
             (Urgent, "certificate_expired", expired),
             (Warning, "certificate_expires", expiring),
             (Warning, "file_unusable", self.unusable_file()),
@@ -118,7 +120,7 @@ impl Health {
         let address = peers
             .find(|it| !it.is_reachable && !it.is_retiring)?
             .address;
-        let cure = "if it runs, check the network, and its `listen`, `advertise` and `keys`";
+        let cure = "start that gate, or check its network, `listen`, `advertise` and `keys`";
         let cure = api::resolve::failure(&address).unwrap_or_else(|| cure.into());
         Some(format!("the gate at {address} is out of reach; {cure}"))
     }

@@ -149,7 +149,7 @@ impl Problem {
                     "Only {answering} of {voters} voters answer, and {needed} are needed. No \
                      front-end gets more slots."
                 ),
-                "Repair the others' network, or start them on their machines",
+                "Repair the others' network, or find and start them",
             ),
             Self::NoLeader => (
                 "No node leads.".into(),
@@ -205,7 +205,7 @@ impl Problem {
                 expected,
             } => (
                 format!("In {region} ({pool}), {reporting} of {expected} gates report."),
-                "Start the others on their machines",
+                "Find the missing ones, and start them",
             ),
             Self::SlotsStuck {
                 pool,

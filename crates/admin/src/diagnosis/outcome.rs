@@ -62,16 +62,22 @@ impl From<v1::DiagnoseResponse> for Outcome {
 }
 
 impl Outcome {
-    /// Leaves out that a portal is slow if it fails.
+    /// Leaves out that a portal is slow if it fails, and that a region is full if it is stuck.
     pub fn refine(&self, mut problems: Vec<Problem>) -> Vec<Problem> {
-        problems.retain_mut(|problem| {
-            let Problem::SlowPortals { pool, regions } = problem else {
-                return true;
-            };
-            for it in self.reports.iter().filter(|it| it.code == PORTAL_FAILS) {
-                regions.retain(|slow| it.pool != *pool || it.region != slow.region);
+        let has = |pool: &str, region: &str, code: &str| {
+            let mut reports = self.reports.iter();
+            reports.any(|it| it.pool == pool && it.region == region && it.code == code)
+        };
+        problems.retain_mut(|problem| match problem {
+            Problem::SlowPortals { pool, regions } => {
+                regions.retain(|it| !has(pool, &it.region, PORTAL_FAILS));
+                !regions.is_empty()
             }
-            !regions.is_empty()
+            Problem::Full { pool, regions } => {
+                regions.retain(|it| !has(pool, &it.region, NO_ADMISSION));
+                !regions.is_empty()
+            }
+            _ => true,
         });
         problems
     }
