@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::problem::Problem;
-use super::supervisor::command;
+use super::supervisor::{CHECK, command};
 use crate::output::thousands;
 
 /// Shows where each pod runs, or why it doesn't.
@@ -44,6 +44,7 @@ impl Problem {
     pub fn finding(&self) -> Option<Finding> {
         let (problem, advice) = self.words()?;
         let action = match self.command() {
+            Some(command) if command == CHECK => format!("{advice}. Then check: {command}"),
             Some(command) => format!("{advice}: {command}"),
             None => format!("{advice}."),
         };
@@ -77,20 +78,20 @@ impl Problem {
         Some(match self {
             Self::NoCluster => "preau init".into(),
             Self::NoMajority { .. } | Self::NodeDown { .. } => {
-                command("systemctl start preau-node", PODS)?
+                command("systemctl start preau-node", PODS)
             }
             Self::NoCommit { leader: node } | Self::NodeStalled { node } => {
                 let delete = format!("kubectl -n preau delete pod node-{node}");
-                command("systemctl restart preau-node", Some(&delete))?
+                command("systemctl restart preau-node", Some(&delete))
             }
             Self::NoLeader | Self::NodeCutOff { .. } => {
                 let logs = "kubectl -n preau logs --prefix -l app=preau-node";
-                command("journalctl -u preau-node", Some(logs))?
+                command("journalctl -u preau-node", Some(logs))
             }
             Self::NodeBehind { .. } | Self::DiskSlow { .. } | Self::DataRolledBack { .. } => {
-                command("preau doctor --config /etc/preau/node.toml", PODS)?
+                command("preau doctor --config /etc/preau/node.toml", PODS)
             }
-            Self::GatesMissing { .. } => command("systemctl start preau-gate", PODS)?,
+            Self::GatesMissing { .. } => command("systemctl start preau-gate", PODS),
             Self::SlotsStuck {
                 holder,
                 restarted: true,
@@ -107,7 +108,7 @@ impl Problem {
             }
             Self::NodeMoved { node, to, .. } => format!("preau member move {node}={}", word(to)),
             Self::StateDiffers { node } => format!("preau member replace {node} NEW=HOST:PORT"),
-            Self::ClockWrong { .. } => command("timedatectl set-ntp true", None)?,
+            Self::ClockWrong { .. } => command("timedatectl set-ntp true", None),
             Self::CertificateExpires { .. } => "preau cert new --help".into(),
             Self::Overridden { pool, regions } => match &regions[..] {
                 [region] => format!("preau pool reset {} --region {}", word(pool), word(region)),

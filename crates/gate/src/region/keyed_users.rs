@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use client::queue::Session;
-use client::tokens::unverified_id;
+use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, UserKey};
-use front_end::gates::Target;
+use front_end::gates::{Owner, Target};
 use tokio::time::sleep;
 
 use super::Region;
@@ -31,7 +31,11 @@ impl Region {
         let is_theirs = |token: &String| unverified_id(token).map(UserKey::of) == Some(key);
         let shown = user.tokens.pop().filter(is_theirs);
         user.key = Some(key);
-        user.tokens = Vec::from_iter(front_end.token_by_key(key).or(shown));
+        let token = match (front_end.token_by_key(key), shown) {
+            (None, Some(shown)) if self.is_spare(front_end, user, &shown).await => None,
+            (known, shown) => known.or(shown),
+        };
+        user.tokens = Vec::from_iter(token);
         if user.tokens.is_empty() {
             return self.ask(user, question).await;
         }
@@ -45,6 +49,18 @@ impl Region {
             Answer::Invitation(_) => reply,
             Answer::Status(..) => found,
         }
+    }
+
+    /// Whether a token is the ticket of a lost gate, and its user has another place too.
+    async fn is_spare(&self, front_end: &FrontEnd, user: &User, token: &str) -> bool {
+        let ticket = Some(token).filter(|it| Kind::of(it) == Some(Kind::Ticket));
+        let Some((id, Owner::Lost)) = ticket.and_then(|it| front_end.peers().owner(it)) else {
+            return false;
+        };
+        let places = Box::pin(self.places(front_end, user)).await;
+        places
+            .first()
+            .is_some_and(|(it, _)| *it != Standing::INTENDED && it.id != id)
     }
 
     /// Returns the gate that has the place of a user without a token, or else is to give them one.

@@ -1,6 +1,7 @@
 //! Finds the gate that has a user, and asks it.
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::time::Duration;
 
 use client::FrontEnd;
@@ -17,8 +18,8 @@ use crate::user_status::State;
 /// Pauses before asking again about a user whom no gate has. They may be on their way from a gate
 /// that retires, or from one that this gate has yet to hear of.
 const MOVING_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(600)];
-/// Proxies try another gate after 5 s.
-const PROXY_GIVES_UP: Duration = Duration::from_secs(6);
+/// Proxies try another gate after about 5 s.
+const PROXY_RETRIES: Range<Duration> = Duration::from_secs(4)..Duration::from_secs(6);
 
 impl Region {
     /// Answers a question at the gate that has the user.
@@ -26,7 +27,7 @@ impl Region {
         &self,
         front_end: &FrontEnd,
         user: &mut User,
-        question: &Question<'_>,
+        mut question: &Question<'_>,
     ) -> Reply {
         let (started, mut pauses) = (Instant::now(), MOVING_PAUSES.into_iter());
         let (mut intent, mut silent) = (None, None);
@@ -44,10 +45,14 @@ impl Region {
                 // The remaining gates must agree on one, or each would give the user a place.
                 None if other.is_some() && silent.is_none() => {
                     silent = other;
+                    if owner.is_none() && !self.may_place_anew(front_end, started).await {
+                        return self.leave_to_others(started).await;
+                    }
+                    // No time is left to hold the request.
+                    if user.key.is_none() && matches!(question, Question::Enter) {
+                        question = &Question::Arrive;
+                    }
                     continue;
-                }
-                None if owner.is_none() && silent.is_some() && reaches_no_gate(front_end) => {
-                    return self.leave_to_others(started).await;
                 }
                 None => Box::pin(self.admission.reply(user, question)).await,
             };
@@ -74,10 +79,19 @@ impl Region {
         reply
     }
 
-    /// Lets the proxy take a newcomer to another gate. The gate that fell silent may have given
-    /// them a place, and a second one here would leave that one to hold a slot for minutes.
+    /// Whether a newcomer whose gate fell silent may get another place. Not if this gate is the one
+    /// that is cut off, or if the proxy is about to retry: the spare place would hold a slot.
+    async fn may_place_anew(&self, front_end: &FrontEnd, started: Instant) -> bool {
+        // Any question shows which gates still answer.
+        self.call_all(front_end, &Message::AwaitsSeats).await;
+        let peers = front_end.peers().list();
+        let has_contact = peers.iter().any(|it| it.is_reachable || it.is_retiring);
+        (has_contact || peers.is_empty()) && started.elapsed() < PROXY_RETRIES.start
+    }
+
+    /// Waits until the proxy has taken a request to another gate.
     async fn leave_to_others(&self, started: Instant) -> Reply {
-        while !self.is_cut() && started.elapsed() < PROXY_GIVES_UP {
+        while !self.is_cut() && started.elapsed() < PROXY_RETRIES.end {
             sleep(LOOK_EVERY).await;
         }
         Decision::from(self.admission.unreachable()).into()
@@ -253,10 +267,4 @@ impl Region {
         let mut responses = self.call_all(front_end, message).await.into_iter();
         responses.find_map(|(gate, response)| matches!(response, Response::Yes).then_some(gate))
     }
-}
-
-/// Whether other gates are running, and none of them answers this one.
-fn reaches_no_gate(front_end: &FrontEnd) -> bool {
-    let peers = front_end.peers().list();
-    !peers.is_empty() && peers.iter().all(|it| !it.is_reachable && !it.is_retiring)
 }
