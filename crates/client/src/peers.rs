@@ -67,6 +67,18 @@ impl<'a> Peers<'a> {
         self.0.lock().gate.announce(address)
     }
 
+    /// Returns the issuer of this gate.
+    #[doc(hidden)]
+    pub fn own(self) -> u32 {
+        self.0.issuer()
+    }
+
+    /// Whether another gate is running, as far as the cluster knows.
+    #[doc(hidden)]
+    pub fn is_running(self, issuer: u32) -> bool {
+        self.0.lock().gate.peers().any(|it| it.0 == issuer)
+    }
+
     /// Whether this gate is the only one that is running.
     pub fn is_alone(self) -> bool {
         let gate = &self.0.lock().gate;

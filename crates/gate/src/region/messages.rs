@@ -32,6 +32,9 @@ pub enum Message<'a> {
         remembered: Option<String>,
         /// Whether the gate must answer by itself.
         is_final: bool,
+        /// The sender. 0.2.0 doesn't say.
+        #[serde(default)]
+        from: Option<u32>,
     },
     /// Asks whether the gate has taken over the user with this id, or has a copy of their seat.
     Knows(u64),
@@ -57,13 +60,14 @@ impl<'a> Message<'a> {
     pub(super) fn ask(
         user: Cow<'a, User>,
         question: Cow<'a, Question<'a>>,
-        (remembered, is_final): (Option<String>, bool),
+        (remembered, is_final, from): (Option<String>, bool, u32),
     ) -> Self {
         Self::Ask {
             user,
             question,
             remembered,
             is_final,
+            from: Some(from),
         }
     }
 }
@@ -116,11 +120,14 @@ impl Region {
             Message::Pull(pull) => peers
                 .answer_pull(&pull)
                 .map_or(Response::No, Response::Changes),
+            // TCP delivers old questions when a cut heals. No user would learn of their places.
+            Message::Ask { from: Some(it), .. } if !peers.is_running(it) => Response::No,
             Message::Ask {
                 user,
                 question,
                 remembered,
                 is_final,
+                ..
             } => {
                 let mut user = user.into_owned();
                 if let Some(token) = remembered.filter(|_| admission.remembered(&user).is_none()) {

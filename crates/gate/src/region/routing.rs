@@ -195,7 +195,7 @@ impl Region {
         // A gate holds a request only for a seat, or for a slot that may be moments away.
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         let has_seat = user.tokens.iter().chain(&remembered).any(is_seat);
-        let rest = (remembered, is_final);
+        let rest = (remembered, is_final, front_end.peers().own());
         match question.as_poll().filter(|_| !has_seat) {
             Some(poll) => {
                 let ask = Message::ask(Cow::Owned(user.clone()), Cow::Owned(poll), rest);
