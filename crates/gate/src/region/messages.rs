@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use client::peers::{Changes, Pull};
 use client::queue::{ForeignToken, Session};
 use client::{FrontEnd, UserKey};
-use front_end::gates::Query;
+use front_end::gates::{Obstacle, Query};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -120,8 +120,12 @@ impl Region {
             Message::Pull(pull) => peers
                 .answer_pull(&pull)
                 .map_or(Response::No, Response::Changes),
-            // TCP delivers old questions when a cut heals. No user would learn of their places.
+            // When a cut heals, TCP delivers old questions: of a gate that has stopped since, or to
+            // one that has yet to join. No user would learn of the places that they make.
             Message::Ask { from: Some(it), .. } if !peers.is_running(it) => Response::No,
+            Message::Ask { .. } if matches!(peers.obstacle(), Some(Obstacle::Unmet(_))) => {
+                Response::No
+            }
             Message::Ask {
                 user,
                 question,
