@@ -171,7 +171,7 @@ impl Region {
         }
     }
 
-    /// Whether a seat is unknown here only because this gate is cut off. That takes up to 5 s to
+    /// Whether a seat is unknown here only because this gate is cut off. A cut takes up to 5 s to
     /// show. A refusal meanwhile would fail a WebSocket, which follows no redirect.
     async fn misses_seat(&self, user: &User, reply: &Reply) -> bool {
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);

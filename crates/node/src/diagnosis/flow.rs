@@ -19,9 +19,9 @@ pub struct Sample {
     pub admitted: u64,
     /// Slots that the region holds, or could take at once.
     pub slots: u64,
-    /// Those of them that have a user.
+    /// Slots that have a user.
     pub used: u64,
-    /// Those of them whose user is silent.
+    /// Used slots whose user is silent.
     pub silent: u64,
 }
 

@@ -30,7 +30,7 @@ const MAX_REPORTS: usize = 128;
 /// Names of a pool and a region.
 type Place = (String, String);
 
-/// What this node knows of the regions in which users wait or gates report.
+/// This node's view of the regions in which users wait or gates report.
 #[derive(Debug, Default)]
 pub(crate) struct Diagnosis(Mutex<BTreeMap<Place, Region>>);
 
