@@ -174,6 +174,35 @@ async fn five_gates_get_over_two_that_die_together() {
     region.check_recovery("two of five killed", began).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each fault takes 40 s"]
+async fn users_of_all_gates_take_turns_without_the_cluster() {
+    let Some(mut region) = Region::start(3).await else {
+        return;
+    };
+    // The last gate then has no slot, and no slot is on its way between gates.
+    region.users.set_held(true);
+    region.site.stop_gate(2).await;
+    region.wait_until_all_slots_are_used(Instant::now()).await;
+    region.start_gate(2).await;
+    sleep(WINDOW / 2).await;
+    let pid = region.site.gate_pid(2);
+    region.nodes.iter().for_each(|relay| relay.cut_process(pid));
+    region.check_turns("one gate has lost the cluster").await;
+
+    region.users.set_held(true);
+    region.wait_until_all_slots_are_used(Instant::now()).await;
+    region.set_outage(true);
+    region.check_turns("all gates have lost the cluster").await;
+
+    // A user whose session ends in the outage can queue again.
+    let mut user = User::new(region.balancer.port);
+    let seated = timeout(FULL_WITHIN, queue(&mut user, u64::MAX)).await;
+    assert_eq!(seated, Ok(Ok(())));
+    user.clone().leave().await;
+    user.wait_for_state("over").await;
+}
+
 pub struct Region {
     pub users: Turnover,
     balancer: ProxyProcess,
@@ -325,6 +354,17 @@ impl Region {
         assert!(most <= SLOTS, "{fault}: over capacity");
         assert!(stall < GOES_ON_WITHIN, "{fault}");
         full
+    }
+
+    /// Lets held users go on after a fault, and checks that each of them gets further turns.
+    async fn check_turns(&mut self, fault: &str) {
+        let began = Instant::now();
+        sleep(WINDOW / 3).await;
+        self.users.set_held(false);
+        self.check_recovery(fault, began).await;
+        let served = timeout(FULL_WITHIN, self.users.until_all_have_had_a_turn()).await;
+        assert!(served.is_ok(), "{fault}: some users get no turn");
+        assert_eq!(self.users.take_harm(), (vec![], vec![]), "{fault}");
     }
 
     /// While no user leaves, shows that no slot is stuck.

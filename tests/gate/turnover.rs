@@ -37,6 +37,8 @@ struct Shared {
     portal: u16,
     api_ports: Vec<u16>,
     visits: AtomicU64,
+    /// Number of each user's current visit.
+    current: Vec<AtomicU64>,
     /// While set, no seated user leaves.
     is_held: AtomicBool,
     /// A gate at which users go on showing their cookie after their logout, or 0.
@@ -54,6 +56,7 @@ impl Turnover {
             balancer,
             portal: site.portal.port,
             api_ports: site.gates().iter().map(|gate| gate.api_port).collect(),
+            current: (0..users).map(|_| AtomicU64::new(0)).collect(),
             ..Shared::default()
         });
         let mut tasks = JoinSet::new();
@@ -63,6 +66,7 @@ impl Turnover {
                 sleep(EVERY / 8 * nth as u32).await;
                 loop {
                     let (visit, pages) = (shared.visits.fetch_add(1, Relaxed), random.u32(PAGES));
+                    shared.current[nth as usize].store(visit, Relaxed);
                     match nth % 4 {
                         0 => shared.visit_by_api(visit, pages).await,
                         _ => shared.visit_by_browser(visit, pages).await,
@@ -75,6 +79,13 @@ impl Turnover {
 
     pub fn set_held(&self, is_held: bool) {
         self.shared.is_held.store(is_held, Relaxed);
+    }
+
+    pub async fn until_all_have_had_a_turn(&self) {
+        let next = self.shared.visits.load(Relaxed);
+        while self.shared.current.iter().any(|it| it.load(Relaxed) < next) {
+            sleep(EVERY).await;
+        }
     }
 
     /// Lets users who log out go on trying the gate at this port, past the balancer.

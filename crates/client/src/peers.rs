@@ -67,16 +67,16 @@ impl<'a> Peers<'a> {
         self.0.lock().gate.announce(address)
     }
 
-    /// Returns the issuer of this gate.
+    /// Returns the time with which to stamp a question to a gate.
     #[doc(hidden)]
-    pub fn own(self) -> u32 {
-        self.0.issuer()
+    pub fn clock_ms_of(self, gate: u32) -> Option<u64> {
+        self.0.lock().gate.clock_ms_of(clock::now(), gate)
     }
 
-    /// Whether another gate is running, as far as the cluster knows.
+    /// Whether to answer a question about a user that has this stamp.
     #[doc(hidden)]
-    pub fn is_running(self, issuer: u32) -> bool {
-        self.0.lock().gate.peers().any(|it| it.0 == issuer)
+    pub fn takes_question(self, sent_ms: Option<u64>) -> bool {
+        self.0.lock().gate.takes_question(clock::now(), sent_ms)
     }
 
     /// Whether this gate is the only one that is running.

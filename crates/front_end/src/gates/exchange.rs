@@ -59,6 +59,8 @@ impl Gate {
             taken: first(&peer.taken),
             own_from: peer.own_from,
             ask,
+            is_cut_off: self.queue.slots.is_cut_off,
+            fetch: self.fetch_from(now, issuer),
         })
     }
 
@@ -89,11 +91,12 @@ impl Gate {
         let changes = changes.filter(|_| now < sent + WARNING - PAUSE.0);
         (peer.has_failed, peer.refuses) = (changes.is_none(), false);
         let Some(changes) = changes else {
-            return;
+            return self.take_offered(now, &[]);
         };
+        peer.heads.clone_from(&changes.heads);
         (peer.reached, peer.is_retiring) = (Some(now), changes.is_retiring);
         (peer.is_joining, peer.is_stopping) = (changes.is_joining, changes.is_stopping);
-        peer.pulled = Some(sent);
+        (peer.pulled, peer.clock_ms) = (Some(sent), changes.clock_ms);
         let arrivals = Duration::from_millis(changes.arrivals_ms);
         self.queue.catch_up(now, arrivals);
         for (ids, told) in [
@@ -118,6 +121,7 @@ impl Gate {
         self.forget_steps(&pull.steps);
         self.polls_taken(now, issuer, pull, changes);
         self.try_to_join(now);
+        self.take_offered(now, &changes.users);
         for &stopped in &changes.revoked {
             self.copies.revoke(stopped);
         }
@@ -157,6 +161,7 @@ impl Gate {
             is_joining: self.joining.is_some(),
             is_stopping: self.stopping.is_some(),
             arrivals_ms: self.queue.clock.arrivals(now).map_or(0, ms),
+            clock_ms: Some(ms(now)),
             own: own.unwrap_or_default(),
             promise: pull
                 .ask
@@ -195,6 +200,7 @@ impl Gate {
         self.queue.release_held(now);
         self.queue.seat_returned_now(now);
         self.queue.call_waiting(now);
+        self.offer_users(now, pull, &mut changes);
         Some(changes)
     }
 

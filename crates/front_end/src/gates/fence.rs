@@ -115,6 +115,9 @@ impl Gate {
             let listed = all.iter().find(|listed| listed.lease == peer.lease);
             peer.is_reporting = listed.is_some_and(is_reporting) && !peer.is_silent;
             peer.fence = listed.and_then(|listed| listed.fence.clone());
+            if peer.reached.is_none() {
+                peer.is_joining = peer.fence.as_ref().is_some_and(|it| it.is_joining);
+            }
         }
         let sent = self.queue.reports.sent;
         let running = Vec::from_iter(self.peers().map(|(issuer, _)| issuer));

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::queue::{Hold, Stay, Step};
+use crate::queue::{ForeignToken, Hold, Stay, Step};
 
 /// Most seats or ids in one list of a message. The queue is locked while it handles them.
 pub const MAX_ROWS: usize = 4_096;
@@ -30,13 +30,28 @@ pub struct Pull {
     pub(super) left: Vec<u64>,
     /// Users in `left` whose seat is the recipient's.
     pub(super) ended: Vec<u64>,
-    /// Users whom the sender took over while the recipient was out of reach.
+    /// Users whom the sender has fetched, or took over while the recipient was out of reach.
     pub(super) taken: Vec<u64>,
     /// After a restart: asks for the sender's own seats, from this id on.
     pub(super) own_from: Option<u64>,
     /// Set if the sender has a fence.
     pub(super) ask: Option<Ask>,
+    /// Whether no node answers the sender.
+    pub(super) is_cut_off: bool,
+    pub(super) fetch: Option<Fetch>,
 }
+
+/// Asks for the first waiting users of a class, up to an arrival second.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fetch {
+    pub class: u8,
+    pub last_s: u32,
+    pub users: u64,
+}
+
+/// A class, and the arrival second of its first waiting user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head(pub u8, pub u32);
 
 /// A step of a seated user, at a millisecond of cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,18 +121,26 @@ pub struct Changes {
     pub(super) has_new_seats: bool,
     /// The time that the gate gives to arrivals, in milliseconds.
     pub(super) arrivals_ms: u64,
+    /// The gate's own clock, by which others date their questions to it.
+    pub(super) clock_ms: Option<u64>,
     /// Whether the gate reads [`Pull::polled`].
     pub(super) takes_polls: bool,
     /// Waiting users whose polls the recipient must pass on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) void: Vec<u64>,
+    /// The answer to [`Pull::fetch`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) users: Vec<ForeignToken>,
+    /// The front of the queue behind those users, if one of the two gates lacks the cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) heads: Vec<Head>,
 }
 
 impl Changes {
     /// Whether the next pull should follow at once, because a slot or a user waits for it.
     pub fn is_urgent(&self) -> bool {
         let has_more = !self.own.is_empty() || self.seats.len() >= MAX_ROWS;
-        !self.ended.is_empty() || self.has_new_seats || has_more
+        !self.ended.is_empty() || !self.users.is_empty() || self.has_new_seats || has_more
     }
 }
 

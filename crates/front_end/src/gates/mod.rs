@@ -19,6 +19,7 @@ mod joining;
 mod keyed_users;
 mod messages;
 mod new_seats;
+mod outage;
 mod peers;
 mod polls;
 mod promises;
@@ -83,6 +84,8 @@ pub struct Gate {
     cover: (u64, Duration),
     new_seats: NewSeats,
     steps: Steps,
+    /// The gate that is taking over the front of the queue, and until when it may.
+    offered: Option<(u32, Duration)>,
     /// Whether the gate stops by itself when it is cut off from everything.
     is_fenced: bool,
     promises: Promises,
@@ -149,6 +152,7 @@ impl Gate {
             cover: (0, Duration::ZERO),
             new_seats: NewSeats::new(),
             steps: Steps::new(),
+            offered: None,
             is_fenced: false,
             promises: Promises::default(),
             joining: None,

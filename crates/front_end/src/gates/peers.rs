@@ -7,7 +7,7 @@ use quota::limits::SILENT_MS;
 use quota::{Fence, LeaseId};
 
 use super::Gate;
-use super::messages::Curve;
+use super::messages::{Curve, Head};
 
 const SILENT: Duration = Duration::from_millis(SILENT_MS);
 /// Most issuers to remember that the cluster doesn't list.
@@ -33,6 +33,8 @@ pub struct Peer {
     pub is_joining: bool,
     /// When the last pull that it answered went out.
     pub pulled: Option<Duration>,
+    /// Its own clock in that answer.
+    pub clock_ms: Option<u64>,
     /// When this gate first heard of it, and when it last answered a pull.
     pub listed: Duration,
     pub reached: Option<Duration>,
@@ -55,6 +57,8 @@ pub struct Peer {
     pub own_from: Option<u64>,
     /// Its queue, by class.
     pub waiting: Vec<Curve>,
+    /// The front of its queue, while one of the two gates lacks the cluster.
+    pub heads: Vec<Head>,
 }
 
 /// How this gate stands with the issuer of a token.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use super::Gate;
 use super::peers::Contact;
+use super::{Gate, PULL_TIMEOUT};
+use crate::queue::ms;
 use crate::tokens::Token;
 
 /// The gate that has a user.
@@ -99,6 +100,20 @@ impl Gate {
             },
             Query::Knows(_) | Query::AwaitsSeats => found(self.home(search.token.id)),
         }
+    }
+
+    /// Returns the time on another gate's clock at the latest, in milliseconds.
+    pub fn clock_ms_of(&self, now: Duration, gate: u32) -> Option<u64> {
+        let peer = self.peers.get(&gate)?;
+        peer.clock_ms?
+            .checked_add(ms(now.saturating_sub(peer.pulled?)))
+    }
+
+    /// Whether to answer another gate's question about a user. When a cut heals, TCP delivers
+    /// questions whose sender has given up. No user would learn of the places that they make.
+    pub fn takes_question(&self, now: Duration, sent_ms: Option<u64>) -> bool {
+        let is_fresh = |sent_ms| ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT);
+        self.joining.is_none() && sent_ms.is_none_or(is_fresh)
     }
 
     /// Answers the question of another gate.

@@ -185,12 +185,9 @@ impl Gate {
         if self.queue.users.find(token.id).is_some() {
             return true;
         }
-        let Some(at) = self.add_foreign(now, token) else {
+        let Some(at) = self.add_taken(now, token) else {
             return false;
         };
-        if let Some(peer) = self.peers.get_mut(&token.issuer) {
-            peer.taken.insert(token.id);
-        }
         // The last process may have inherited the seat from a gate that is no longer listed.
         let has_stopped = self
             .peers
@@ -205,6 +202,16 @@ impl Gate {
         self.queue.calls.update(self.queue.clock.time(now));
         self.queue.call_waiting(now);
         true
+    }
+
+    /// Adds a user unless they are here, and tells their last gate with the next pull.
+    pub(super) fn add_taken(&mut self, now: Duration, token: ForeignToken) -> Option<u32> {
+        let at = self.queue.users.find(token.id);
+        let at = at.or_else(|| self.add_foreign(now, token))?;
+        if let Some(peer) = self.peers.get_mut(&token.issuer) {
+            peer.taken.insert(token.id);
+        }
+        Some(at)
     }
 
     fn add_foreign(&mut self, now: Duration, token: ForeignToken) -> Option<u32> {

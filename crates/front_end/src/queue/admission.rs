@@ -7,7 +7,7 @@ use std::time::Duration;
 use quota::Admission;
 
 use super::slab::{BySecond, Entry, State};
-use super::{Event, Queue};
+use super::{Event, Queue, Turn};
 
 impl Queue {
     /// Adds a user to the queue. `seen` is the second of their last poll.
@@ -50,8 +50,23 @@ impl Queue {
     /// Whether a user of this class who arrived in this second may enter without being admitted. While no node answers, the
     /// front-end lets its own queue in.
     pub(super) fn walks_in(&self, now: Duration, class: u8, second: u32) -> bool {
+        let is_next = |other| self.turn(class, second) <= other;
         self.modes.admit(class)
-            && (self.slots.is_cut_off || second < self.calls.walk_in_before_s(self.clock.time(now)))
+            && match self.slots.is_cut_off {
+                true => self.calls.next_elsewhere.is_none_or(is_next),
+                false => second < self.calls.walk_in_before_s(self.clock.time(now)),
+            }
+    }
+
+    pub(crate) fn turn(&self, class: u8, second: u32) -> Turn {
+        let rank = self.users.rank(class, second);
+        Turn { rank, second }
+    }
+
+    /// Returns the turn of the waiting user who is next.
+    pub(crate) fn next_turn(&self) -> Option<Turn> {
+        let user = &self.users[self.next_waiting()?];
+        Some(self.turn(user.class, user.second))
     }
 
     /// Calls waiting users to free slots, if the region is open or the front-end is cut off.

@@ -5,6 +5,13 @@ use std::time::Duration;
 
 use quota::{Schedule, Step};
 
+/// Orders the waiting users of all classes and gates: the lowest enters first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Turn {
+    pub rank: (u8, u32),
+    pub second: u32,
+}
+
 /// The times at which users may enter. Methods take cluster time, which is unknown at first.
 #[derive(Debug, Default)]
 pub struct Calls {
@@ -14,6 +21,8 @@ pub struct Calls {
     pub walk_in: Schedule,
     /// Admitted users who are called later, by cluster time.
     pub admitted: BTreeMap<Duration, Vec<u64>>,
+    /// The first turn at other gates. While no node answers, no later user enters here.
+    pub next_elsewhere: Option<Turn>,
 }
 
 impl Calls {

@@ -67,6 +67,8 @@ pub struct Claims {
     pub is_among_gates: bool,
     /// Users who came from other gates. Their old tokens give no second place.
     pub taken_over: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
+    /// Users who went to other gates. Their tickets name this one for as long as they last.
+    passed_on: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
     /// Issuers of the tokens that were taken over while no node answered. They still have to be claimed.
     unclaimed: BTreeMap<u64, u32>,
     /// Refused tokens, with the second in which to forget each.
@@ -124,7 +126,7 @@ impl Claims {
     /// Whether another front-end has recently taken over this token. Its user may come back, because that front-end has
     /// died or by their own choice. The token is then claimed like any other.
     pub fn gave_up(&self, id: u64) -> bool {
-        self.given_up.contains_key(&id)
+        self.given_up.contains_key(&id) || self.passed_on.contains(id)
     }
 
     fn give_up(&mut self, id: u64, now_s: u32) {
@@ -317,6 +319,7 @@ impl Queue {
     /// seat waits too, ahead of nearly everyone, and then continues the session.
     fn adopt(&mut self, id: u64, now_s: u32) {
         self.claims.given_up.remove(&id);
+        self.claims.passed_on.remove(id);
         if !self.slots.is_cut_off {
             self.claims.unclaimed.remove(&id);
         }
@@ -361,7 +364,8 @@ impl Queue {
     /// Gives up a user, because another gate has taken them over.
     pub(crate) fn give_up(&mut self, now: Duration, id: u64) {
         self.release(id);
-        self.claims.give_up(id, self.clock.second(now).unwrap_or(0));
+        let now_s = self.clock.second(now).unwrap_or(0);
+        self.claims.passed_on.note(id, now_s);
     }
 
     /// Removes a user who is now at another front-end. Returns whether the queue had them.

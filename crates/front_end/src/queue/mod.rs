@@ -45,6 +45,7 @@ use quota::{ClassPriority, Mode};
 use slab::{BySecond, Entry, NONE, State};
 
 pub use answers::{Arrival, EndReason, Event, NoEntry, Place, Session, User, UserState};
+pub(crate) use calls::Turn;
 pub(crate) use calls::ms;
 pub use claims::ForeignToken;
 #[doc(hidden)]

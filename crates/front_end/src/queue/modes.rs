@@ -40,7 +40,7 @@ impl Modes {
     }
 
     /// Whether the users of a class may enter.
-    pub(super) fn admit(&self, class: u8) -> bool {
+    pub(crate) fn admit(&self, class: u8) -> bool {
         matches!(self.of(class).0, Mode::Open | Mode::Frozen)
     }
 

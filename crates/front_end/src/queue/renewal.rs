@@ -26,6 +26,7 @@ impl Queue {
     pub fn report(&mut self, now: Duration) -> Report {
         self.tick(now);
         self.reports.sent = now;
+        let is_unheard = std::mem::replace(&mut self.reports.is_unanswered, true);
         self.loans.reported_s = self.clock.second(now).unwrap_or(0);
         self.loans.is_urgent = false;
         let takes_users = !self.stopping && !self.is_joining;
@@ -33,8 +34,8 @@ impl Queue {
         let (seated, awaited) = (self.slots.seats.usage().in_use, self.resumed.awaited());
         let used = seated + awaited;
         let idle = match (self.calls.opens(), self.calls.is_open) {
-            // The own queue gets them until a node answers.
-            _ if self.slots.is_cut_off => self.slots.seats.usage().limit,
+            // Slots that go back now might stay idle for a whole outage.
+            _ if is_unheard || self.slots.is_cut_off => self.slots.seats.usage().limit,
             (true, _) => spare + self.eligible(),
             (false, true) => spare,
             (false, false) => 0,
@@ -87,6 +88,7 @@ impl Queue {
     /// Takes the answer to the last report. Its slots are usable before `deadline`, on the same clock as `now`.
     pub fn granted(&mut self, now: Duration, deadline: Duration, grant: &QueueGrant) {
         self.learn_time(now, grant.now_ms);
+        self.reports.is_unanswered = false;
         let Some(now_s) = self.clock.second(now) else {
             return;
         };

@@ -11,6 +11,7 @@ use quota::{ClassCount, PassCount, PortalAnswers};
 pub struct Reports {
     /// Time of the last report.
     pub sent: Duration,
+    pub(super) is_unanswered: bool,
     /// Events since the last answered report.
     pub(super) tally: Tally,
     /// The part of `tally` that the last report contains.
@@ -23,6 +24,7 @@ impl Default for Reports {
     fn default() -> Self {
         Self {
             sent: Duration::ZERO,
+            is_unanswered: false,
             tally: Tally::default(),
             sent_tally: Tally::default(),
             slow_ms: DEFAULT_SLOW_MS,

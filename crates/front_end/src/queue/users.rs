@@ -127,6 +127,12 @@ impl Users {
         }
     }
 
+    /// Returns the waiting users of a class, in order.
+    pub fn waiting_in(&self, class: u8) -> impl Iterator<Item = &Entry> {
+        let waiting = self.waiting[usize::from(class)].within(&self.slab, ..);
+        waiting.map(|at| &self[at])
+    }
+
     pub fn sessions(&self) -> u64 {
         self.sessions.len()
     }

@@ -298,7 +298,7 @@ impl Admission {
                 let since = if is_held() { Instant::now() } else { began };
                 has_left && (!is_session || is_heard_since(front_end, since).await)
             }
-            Err(TokenError::AlreadyUsed) => !self.status_cache.is_cut_off(),
+            Err(TokenError::AlreadyUsed) => !self.status_cache.is_stranded(),
             Err(_) => true,
         }
     }
@@ -466,7 +466,7 @@ impl Admission {
             }
             Err(TokenError::Expired) if is_seat => UserStatus::new(State::Over),
             // The coordinator may know better, but can't be asked.
-            Err(TokenError::AlreadyUsed) if self.status_cache.is_cut_off() => {
+            Err(TokenError::AlreadyUsed) if self.status_cache.is_stranded() => {
                 self.statuses.unreachable()
             }
             Err(TokenError::AlreadyUsed) if is_seat => UserStatus::new(State::Over),

@@ -82,6 +82,13 @@ impl StatusCache {
             .is_none_or(|status| status.is_cut_off(Instant::now()))
     }
 
+    /// Whether the gate is cut off and its lease has expired, which may have ended sessions.
+    pub fn is_stranded(&self) -> bool {
+        let now = Instant::now();
+        self.get()
+            .is_none_or(|it| it.is_cut_off(now) && !it.has_lease(now))
+    }
+
     /// Returns when the users of a class can enter again, in seconds since 1970, if the calendar says so.
     pub fn opens_unix_s(&self, class: u8) -> Option<i64> {
         let openings = self.openings.read().unwrap_or_else(PoisonError::into_inner);

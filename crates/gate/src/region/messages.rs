@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use client::peers::{Changes, Pull};
 use client::queue::{ForeignToken, Session};
 use client::{FrontEnd, UserKey};
-use front_end::gates::{Obstacle, Query};
+use front_end::gates::Query;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -32,9 +32,9 @@ pub enum Message<'a> {
         remembered: Option<String>,
         /// Whether the gate must answer by itself.
         is_final: bool,
-        /// The sender. 0.2.0 doesn't say.
+        /// Time of the sending, on the recipient's clock. 0.2.0 doesn't say.
         #[serde(default)]
-        from: Option<u32>,
+        sent_ms: Option<u64>,
     },
     /// Asks whether the gate has taken over the user with this id, or has a copy of their seat.
     Knows(u64),
@@ -60,14 +60,14 @@ impl<'a> Message<'a> {
     pub(super) fn ask(
         user: Cow<'a, User>,
         question: Cow<'a, Question<'a>>,
-        (remembered, is_final, from): (Option<String>, bool, u32),
+        (remembered, is_final, sent_ms): (Option<String>, bool, Option<u64>),
     ) -> Self {
         Self::Ask {
             user,
             question,
             remembered,
             is_final,
-            from: Some(from),
+            sent_ms,
         }
     }
 }
@@ -120,12 +120,7 @@ impl Region {
             Message::Pull(pull) => peers
                 .answer_pull(&pull)
                 .map_or(Response::No, Response::Changes),
-            // When a cut heals, TCP delivers old questions: of a gate that has stopped since, or to
-            // one that has yet to join. No user would learn of the places that they make.
-            Message::Ask { from: Some(it), .. } if !peers.is_running(it) => Response::No,
-            Message::Ask { .. } if matches!(peers.obstacle(), Some(Obstacle::Unmet(_))) => {
-                Response::No
-            }
+            Message::Ask { sent_ms, .. } if !peers.takes_question(sent_ms) => Response::No,
             Message::Ask {
                 user,
                 question,

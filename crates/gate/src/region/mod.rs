@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 use client::FrontEnd;
 use client::queue::ForeignToken;
-use client::tokens::{Kind, unverified_id};
+use client::tokens::unverified_id;
 use front_end::gates::{Obstacle, StopStep};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
@@ -174,10 +174,9 @@ impl Region {
     /// Whether a seat is unknown here only because this gate is cut off. A cut takes up to 5 s to
     /// show. A refusal meanwhile would fail a WebSocket, which follows no redirect.
     async fn misses_seat(&self, user: &User, reply: &Reply) -> bool {
-        let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         let is_checking = reply.answer.state_name() == State::Checking.name();
         match self.admission.front_end() {
-            Some(front_end) if is_checking && user.tokens.iter().any(is_seat) => {
+            Some(front_end) if is_checking && user.shows_seat() => {
                 !is_heard_since(front_end, Instant::now()).await
             }
             _ => false,

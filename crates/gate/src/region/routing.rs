@@ -36,7 +36,11 @@ impl Region {
             let target = match (owner, user.key) {
                 (Some(owner), _) => owner,
                 (None, Some(key)) => self.find_by_key(front_end, key, user, &mut intent).await,
-                (None, None) => Target::surely(self.find_home(front_end, user).await),
+                // That gate may remember a place of the user's, which has moved on since.
+                (None, None) => Target {
+                    gate: self.find_home(front_end, user).await,
+                    is_final: false,
+                },
             };
             let other = target.gate.filter(|&gate| Some(gate) != silent);
             let asked = self.ask_other(front_end, other, target.is_final, user, question);
@@ -193,9 +197,9 @@ impl Region {
     ) -> Option<Response> {
         let remembered = self.admission.remembered(user);
         // A gate holds a request only for a seat, or for a slot that may be moments away.
-        let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
-        let has_seat = user.tokens.iter().chain(&remembered).any(is_seat);
-        let rest = (remembered, is_final, front_end.peers().own());
+        let has_seat =
+            user.shows_seat() || remembered.as_deref().and_then(Kind::of) == Some(Kind::Seat);
+        let rest = (remembered, is_final, front_end.peers().clock_ms_of(gate));
         match question.as_poll().filter(|_| !has_seat) {
             Some(poll) => {
                 let ask = Message::ask(Cow::Owned(user.clone()), Cow::Owned(poll), rest);

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use client::UserKey;
+use client::tokens::Kind;
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +62,13 @@ impl User {
             credential: None,
             ..self.clone().without_tokens()
         }
+    }
+
+    /// Whether one of the tokens claims to be a seat.
+    pub fn shows_seat(&self) -> bool {
+        self.tokens
+            .iter()
+            .any(|it| Kind::of(it) == Some(Kind::Seat))
     }
 
     /// Replaces the best token.

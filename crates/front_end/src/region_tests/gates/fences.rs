@@ -16,7 +16,7 @@ impl Gates {
         self.net.hosts[at].reaches_cluster = false;
     }
 
-    fn set_outage(&mut self, is_out: bool) {
+    pub fn set_outage(&mut self, is_out: bool) {
         for host in &mut self.net.hosts {
             host.reaches_cluster = !is_out;
         }
@@ -380,5 +380,23 @@ fn gate_that_starts_after_an_outage_holds_no_one_back() {
         region.log_out(0..SLOTS);
         let newcomers = 2 * SLOTS..3 * SLOTS;
         assert_eq!(region.visit(newcomers, 10).last(), Some(&SLOTS), "{is_met}");
+    }
+}
+
+#[test]
+fn question_that_a_cut_has_held_up_gets_no_answer() {
+    let mut region = full(3);
+    region.set_outage(true);
+    // The clocks drift apart by 5 s meanwhile.
+    region.check_unchanged(600);
+    for (from, to) in [(0, 1), (1, 0)] {
+        let sent_ms = region.net.hosts[from]
+            .gate
+            .clock_ms_of(region.net.clock(from), region.net.hosts[to].issuer());
+        let takes_after = |seconds| {
+            let now = region.net.clock(to) + std::time::Duration::from_secs(seconds);
+            region.net.hosts[to].gate.takes_question(now, sent_ms)
+        };
+        assert_eq!([0, 1, 3].map(takes_after), [true, true, false]);
     }
 }

@@ -6,6 +6,7 @@
 
 mod cluster;
 mod fences;
+mod outage;
 mod polls;
 mod random;
 mod stories;
