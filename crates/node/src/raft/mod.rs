@@ -17,6 +17,7 @@ mod proposals;
 mod read_barrier;
 mod replica;
 mod rollback;
+mod routine;
 mod status;
 mod storage;
 mod stored;

@@ -1,4 +1,5 @@
 //! Proposals: commands that arrive while earlier ones are being replicated go into the log together, as one entry.
+//! Routine renewals also wait a moment for others.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::cluster_clock::ClusterClock;
 use super::error::RequestError;
 use super::latencies::Timer;
+use super::routine::{gather, is_routine};
 use super::status::StopReason;
 use super::storage::{AppliedState, Raft};
 use super::types::{EncodedBatch, LeaderId, Outcomes, TypeConfig};
@@ -78,6 +80,7 @@ impl Proposer {
             raft,
             applied,
             clock: ClusterClock::default(),
+            proposed: Instant::now(),
             group,
             max_in_flight: in_flight,
             free: Arc::new(Semaphore::new(in_flight)),
@@ -87,33 +90,34 @@ impl Proposer {
         (Self { queue, latency }, ProposerTask { stop, task })
     }
 
-    /// Proposes a call, and waits for its outcome.
+    /// Queues a call at once, so calls keep their order. The future waits for its outcome.
     ///
     /// # Errors
     /// If the call was not proposed, or its outcome is unknown.
-    pub async fn propose(&self, call: Proposal) -> Result<Outcome, RequestError> {
-        let bytes = call.encoded_len();
-        if bytes > MAX_COMMANDS_BYTES {
-            return Ok(Err(Refusal::TooMany {
+    pub fn propose(&self, call: Proposal) -> impl Future<Output = Result<Outcome, RequestError>> {
+        let (bytes, (answer, outcome)) = (call.encoded_len(), oneshot::channel());
+        let queued = match self.queue.try_reserve() {
+            _ if bytes > MAX_COMMANDS_BYTES => Err(Ok(Err(Refusal::TooMany {
                 what: "bytes of one command".into(),
                 most: MAX_COMMANDS_BYTES as u64,
-            }));
-        }
-        let (answer, outcome) = oneshot::channel();
-        let queued = Queued {
-            call,
-            bytes,
-            answer,
+            }))),
+            Ok(place) => Ok(place),
+            Err(mpsc::error::TrySendError::Full(())) => Err(Err(RequestError::busy())),
+            Err(mpsc::error::TrySendError::Closed(())) => Err(Err(RequestError::stopping())),
         };
-        match self.queue.try_send(queued) {
-            Ok(()) => {
-                let _timer = Timer::start(&self.latency);
-                outcome
-                    .await
-                    .unwrap_or_else(|_| Err(RequestError::stopping()))
-            }
-            Err(mpsc::error::TrySendError::Full(_)) => Err(RequestError::busy()),
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(RequestError::stopping()),
+        let timer = queued.is_ok().then(|| Timer::start(&self.latency));
+        match queued {
+            Ok(place) => place.send(Queued {
+                call,
+                bytes,
+                answer,
+            }),
+            Err(refused) => drop(answer.send(refused)),
+        }
+        async {
+            let outcome = outcome.await;
+            drop(timer);
+            outcome.unwrap_or_else(|_| Err(RequestError::stopping()))
         }
     }
 }
@@ -131,6 +135,8 @@ struct Grouping {
     raft: Raft,
     applied: AppliedState,
     clock: ClusterClock,
+    /// Time of the last entry with commands.
+    proposed: Instant,
     /// Most commands in one entry.
     group: usize,
     max_in_flight: usize,
@@ -155,7 +161,10 @@ impl Grouping {
                     if received == 0 {
                         break;
                     }
+                    let may_wait = |it: &Queued| self.may_wait(it);
+                    gather(&mut queue, &mut commands, self.group, self.proposed, may_wait).await;
                     self.propose(&mut commands, permit).await;
+                    self.proposed = Instant::now();
                 }
                 _ = tick.tick() => self.propose_time(permit).await,
             }
@@ -163,6 +172,17 @@ impl Grouping {
         // Wait for the entries in flight.
         let all = u32::try_from(self.max_in_flight).unwrap_or(u32::MAX);
         let _ = self.free.acquire_many(all).await;
+    }
+
+    fn may_wait(&self, queued: &Queued) -> bool {
+        let (applied, operation) = (&self.applied, &queued.call.operation);
+        is_routine(operation, |lease| {
+            applied.read(|state| {
+                applied
+                    .time_ms(state)
+                    .checked_sub(state.lease_granted_ms(lease)?)
+            })
+        })
     }
 
     /// Proposes the commands as one entry, or as several if they are too long for one.

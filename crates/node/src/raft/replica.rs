@@ -159,7 +159,7 @@ impl Replica {
         );
         let mut tasks = JoinSet::new();
         let read_barrier = ReadBarrier::start(raft.clone(), &mut tasks, &stop_reason);
-        let snapshots = take_snapshots(raft.clone(), config.raft.clone());
+        let snapshots = take_snapshots(raft.clone(), applied.clone(), config.raft.clone());
         tasks.spawn(stop_reason.vital("the task for snapshots", snapshots));
         let monitor = monitor(
             raft.clone(),
@@ -212,6 +212,29 @@ impl Replica {
     /// If the call was not proposed, or its outcome is unknown.
     pub async fn propose(&self, call: impl Into<Proposal>) -> Result<Outcome, RequestError> {
         self.inner.proposer.propose(call.into()).await
+    }
+
+    /// Proposes calls in order, and waits for their outcomes.
+    ///
+    /// # Errors
+    /// If none was proposed, or the outcome of some is unknown.
+    pub async fn propose_all(&self, calls: Vec<Proposal>) -> Result<Vec<Outcome>, RequestError> {
+        let pending = Vec::from_iter(calls.into_iter().map(|it| self.inner.proposer.propose(it)));
+        let (mut outcomes, mut errors) = (Vec::with_capacity(pending.len()), Vec::new());
+        for outcome in pending {
+            match outcome.await {
+                Ok(outcome) => outcomes.push(outcome),
+                Err(error) => errors.push(error),
+            }
+        }
+        errors.dedup();
+        match errors.pop() {
+            None => Ok(outcomes),
+            Some(error) if errors.is_empty() && outcomes.is_empty() => Err(error),
+            Some(error) => Err(RequestError::Unknown(format!(
+                "some requests failed: {error}"
+            ))),
+        }
     }
 
     /// Whether this node leads and has applied everything that earlier leaders did.

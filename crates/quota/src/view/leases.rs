@@ -89,6 +89,21 @@ impl State {
         self.lease_view(self.leases.find(lease).ok()?)
     }
 
+    /// Returns the number of a lease's last request, and its target while it is live.
+    pub fn lease_target(&self, lease: LeaseId) -> Option<(u64, Option<u64>)> {
+        let index = self.leases.find(lease).ok()?;
+        let lease = &self.leases[index];
+        let target = || self.pools[lease.pool].lease_target(index, lease).slots;
+        Some((lease.seq, (lease.phase == Phase::Live).then(target)))
+    }
+
+    /// Returns the cluster time of a lease's last grant. It reads later than it was if the pool's
+    /// time to live has been lowered.
+    pub fn lease_granted_ms(&self, lease: LeaseId) -> Option<u64> {
+        let lease = &self.leases[self.leases.find(lease).ok()?];
+        lease.until.0.checked_sub(lease.granted.ttl_ms.into())
+    }
+
     /// Returns the rules of the pool that a lease belongs to, and their revision. Takes O(log n).
     pub fn lease_rules(&self, lease: LeaseId) -> Option<(&Arc<Rules>, u64)> {
         let lease = &self.leases[self.leases.find(lease).ok()?];

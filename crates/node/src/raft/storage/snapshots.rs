@@ -2,18 +2,22 @@
 
 use openraft::async_runtime::WatchReceiver as _;
 
-use super::state_machine::Raft;
+use super::state_machine::{AppliedState, Raft};
 use crate::config::RaftConfig;
 use crate::raft::types::LogId;
+
+/// Size of the entries that the settings reckon with, in bytes. Of larger ones, it takes fewer.
+const ENTRY_BYTES: u64 = 2 << 10;
 
 /// Takes a snapshot every `snapshot_every` entries applied, and purges the log well below it.
 ///
 /// openraft's own policy is switched off, because it can panic: it forgets entries when it decides to purge them, but
 /// still looks entries up when it applies them (openraft issue 2116). This task purges only what a snapshot covers, so
 /// those entries were applied long before.
-pub(crate) async fn take_snapshots(raft: Raft, config: RaftConfig) {
+pub(crate) async fn take_snapshots(raft: Raft, state: AppliedState, config: RaftConfig) {
     let mut metrics = raft.metrics();
     let (mut asked_at, mut purged_to) = (0, 0);
+    let (mut asked_bytes, mut every, mut keep) = (0, config.snapshot_every, config.keep_entries);
     loop {
         let (applied, snapshot, purged) = {
             let metrics = metrics.borrow_and_update();
@@ -31,13 +35,16 @@ pub(crate) async fn take_snapshots(raft: Raft, config: RaftConfig) {
             true => purged,
             false => purged.max(purged_to),
         };
-        let asked = if applied >= asked_at.saturating_add(config.snapshot_every) {
-            asked_at = applied;
+        let (entries, bytes) = (applied.saturating_sub(asked_at), state.bytes());
+        let asked = if entries.max((bytes - asked_bytes) / ENTRY_BYTES) >= config.snapshot_every {
+            (asked_at, asked_bytes) = (applied, bytes);
+            every = entries.min(config.snapshot_every);
+            keep = config.keep_entries * every / config.snapshot_every;
             raft.trigger().snapshot().await
         } else {
-            let upto = snapshot.min(applied).saturating_sub(config.keep_entries);
-            // Purges `snapshot_every` entries or more at a time, so an idle cluster purges nothing.
-            if upto > purged_to && upto - purged_to >= config.snapshot_every.min(upto) {
+            let upto = snapshot.min(applied).saturating_sub(keep);
+            // Purges a snapshot's entries or more at a time, so an idle cluster purges nothing.
+            if upto > purged_to && upto - purged_to >= every.min(upto) {
                 purged_to = upto;
                 raft.trigger().purge_log(upto).await
             } else {

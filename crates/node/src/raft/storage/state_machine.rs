@@ -50,6 +50,8 @@ struct Last {
     membership: StoredMembership,
     /// When the last batch was applied. Cluster time stands still until the next one.
     batch_at: Option<Instant>,
+    /// Bytes of the batches that this process has applied.
+    bytes: u64,
 }
 
 fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
@@ -93,6 +95,11 @@ impl AppliedState {
     /// Returns the time since the last batch was applied.
     pub fn batch_age(&self) -> Option<Duration> {
         read(&self.shared.last).batch_at.map(|at| at.elapsed())
+    }
+
+    /// Returns the bytes of the batches that this process has applied.
+    pub fn bytes(&self) -> u64 {
+        read(&self.shared.last).bytes
     }
 
     /// Returns the checksums of the state after recent entries.
@@ -216,6 +223,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                     let batch = LogEntry::decode(&bytes).map_err(|error| {
                         damaged(format!("can't apply log entry {}: {error}", entry.log_id))
                     })?;
+                    write(&self.applied.shared.last).bytes += bytes.len() as u64;
                     // openraft would go on without its worker, and this node would keep leading.
                     let apply = AssertUnwindSafe(|| self.applied.apply(entry.log_id, &batch));
                     outcomes.0 = catch_unwind(apply).map_err(|_| {

@@ -80,3 +80,21 @@ async fn a_learner_that_lost_its_directory_catches_up_again() {
     );
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn few_large_entries_get_a_snapshot_and_are_purged() {
+    let cluster = Cluster::founded(1, |config| {
+        (config.raft.snapshot_every, config.raft.keep_entries) = (1_000, 500);
+    })
+    .await;
+    assert!(cluster.propose(budget()).await.is_ok());
+    let (replica, long) = (cluster.replica(1), take(&"a".repeat(128), 1));
+    while replica.status().purged_index == 0 {
+        replica
+            .propose_all(vec![long.clone().into(); 1_000])
+            .await
+            .unwrap();
+        assert!(replica.applied_index() < 1_000);
+    }
+    cluster.stop().await;
+}
