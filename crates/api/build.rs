@@ -22,6 +22,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("preau.v1.bin"), descriptors.encode_to_vec())?;
     let mut config = Config::new();
     config.bytes(["."]).service_generator(Box::new(Services));
+    // Most answers are plain grants, and a tenth of the size.
+    config.boxed(".preau.v1.HoldResponse.response.reported");
+    config.boxed(".preau.v1.HoldResponse.response.renewed");
     for name in new_types(&descriptors) {
         // The path also covers the type's oneofs and nested types.
         config.type_attribute(format!(".preau.v1.{name}"), "#[non_exhaustive]");

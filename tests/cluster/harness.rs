@@ -236,6 +236,10 @@ impl Cluster {
         process.wait().unwrap();
     }
 
+    pub fn pid(&self, id: u64) -> u32 {
+        self.nodes[&id].process.as_ref().unwrap().id()
+    }
+
     pub fn signal(&self, id: u64, signal: Signal) {
         let process = self.nodes[&id].process.as_ref().unwrap();
         kill_process(Pid::from_child(process), signal).unwrap();

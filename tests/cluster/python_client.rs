@@ -59,3 +59,45 @@ async fn python_client_takes_renews_and_returns_leases() {
     assert!(ran.status.success(), "{}", said(&ran));
     assert!(cluster.leases("ent").await.is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: installs grpcio"]
+async fn python_client_of_the_first_protocol_works_through_a_killed_leader() {
+    let Some(python) = python().await else {
+        return;
+    };
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let mut git = Command::new("git");
+    git.args(["show", "64cb931:proto/preau/v1/lease.proto"]);
+    let proto = git.current_dir(&root).output().unwrap();
+    if !proto.status.success() {
+        return needs::skip(format!("this clone has no history: {}", said(&proto)));
+    }
+    let mut cluster = Cluster::start(&[]).await;
+    let (stubs, budget) = (cluster.file("stubs"), cluster.file("budget.toml"));
+    std::fs::create_dir_all(stubs.join("preau/v1")).unwrap();
+    std::fs::write(stubs.join("preau/v1/lease.proto"), proto.stdout).unwrap();
+    let regions = ["by_call", "by_batch", "by_stream"]
+        .map(|name| format!("[[pool.region]]\nname = '{name}'\nnominal = 10\nceiling = 10\n"));
+    let pool = "[[pool]]\nname = 'ent'\ncapacity = 30\nttl_ms = 600000\nsession.idle_s = 900\n\
+                class = [{ name = 'pupils' }, { name = 'teachers', priority = 'first' }, \
+                { name = 'parents', priority = 'last' }]\n";
+    std::fs::write(&budget, pool.to_owned() + &regions.concat()).unwrap();
+    cluster.run(&["apply", "-f", budget.to_str().unwrap()]);
+
+    let leader = cluster.leader().await;
+    let mut client = Command::new(python);
+    client
+        .arg("-B")
+        .arg(root.join("tests/interop/first_protocol.py"));
+    client
+        .args([&stubs, &stubs])
+        .arg(cluster.address(leader % 3 + 1));
+    let ran = client
+        .arg(cluster.pid(leader).to_string())
+        .output()
+        .unwrap();
+    assert!(ran.status.success(), "{}", said(&ran));
+    cluster.wait_for_exit(leader).await;
+    assert!(cluster.leases("ent").await.is_empty());
+}

@@ -55,7 +55,7 @@ def reflection(channel):
     services = set(database.get_services())
     assert {"preau.v1.LeaseService", "preau.v1.BudgetService", "grpc.health.v1.Health"} <= services
     service = DescriptorPool(database).FindServiceByName("preau.v1.LeaseService")
-    calls = {"Lease", "Renew", "Return", "Inspect"}
+    calls = {"Lease", "Renew", "Return", "Inspect", "LeaseBatch", "Hold", "Report"}
     assert calls == set(service.methods_by_name)
     assert service.methods_by_name["Renew"].input_type.fields_by_name["kept"].number == 3
 

@@ -11,10 +11,13 @@ mod connection;
 mod convert;
 mod gate;
 pub mod health;
+mod hold;
 mod names;
 mod option;
 mod pass;
 mod queue;
+#[doc(hidden)]
+pub mod report;
 #[doc(hidden)]
 pub mod resolve;
 pub mod status;

@@ -40,6 +40,9 @@ const MAX_HEADER_BYTES: u32 = 16 << 10;
 /// frozen for a second closed connections on which more calls had timed out, and broke the healthy calls on them.
 const MAX_CANCELLED_CALLS: usize = 4_096;
 
+/// Unread bytes of a connection. One stream can have half of them, so it can't block the others.
+const CONNECTION_WINDOW: u32 = 2 << 20;
+
 /// Services with a health status. "" stands for the whole node.
 const SERVICES: [&str; 4] = [
     "",
@@ -97,6 +100,7 @@ async fn run(
         .max_concurrent_streams(u32::try_from(limits.streams_per_connection).unwrap_or(u32::MAX))
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
+        .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_max_header_list_size(MAX_HEADER_BYTES)
         .http2_max_pending_accept_reset_streams(Some(MAX_CANCELLED_CALLS));
     let peers = context.replica.peer_service();

@@ -23,6 +23,12 @@ pub fn requests(data: &[u8]) {
     {
         refused(quota::Operation::from(edit).check());
     }
+    if which % 5 == 4
+        && let Some(message) = decode::<v1::ReportRequest>(data)
+        && let Some(renewal) = refused(api::report::renewal(message))
+    {
+        assert!(renewal.wanted <= quota::limits::MAX_SLOTS);
+    }
     let command = match which % 5 {
         0 => decode::<v1::LeaseRequest>(data).map(|m| Command::Take(Take::from(m))),
         1 => decode::<v1::ReturnRequest>(data).map(|m| Command::Return(Return::from(m))),

@@ -5,9 +5,11 @@ mod connector;
 mod identity;
 mod log_limit;
 mod request_limiter;
+mod stream_limiter;
 
 pub(crate) use caller::{Caller, require_node};
 pub(crate) use connector::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, endpoint, root_cause};
 pub(crate) use identity::{Certificate, Identity};
 pub(crate) use log_limit::LogLimit;
 pub(crate) use request_limiter::{Call, RequestLimiter};
+pub(crate) use stream_limiter::StreamLimiter;

@@ -18,6 +18,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// How long before the caller's own deadline this node answers, so that the caller learns what happened. At most a
 /// tenth of the caller's time.
 const HEAD_START: Duration = Duration::from_millis(20);
+/// Batches and streams leave a quarter of the limit to single calls, such as those of operators.
+const SINGLE_PART: u32 = 4;
 
 /// Limits the requests in progress on this node.
 #[derive(Debug)]
@@ -51,11 +53,38 @@ impl RequestLimiter {
     /// # Errors
     /// If too many are in progress, or the node is stopping.
     pub fn start(&self, metadata: &MetadataMap) -> Result<Call, Status> {
-        if self.is_closed() {
-            let what = "this node is stopping; send the request to another one";
-            return Err(Reason::ShuttingDown.error(what).into());
+        self.start_many(metadata, 1)
+    }
+
+    /// Starts the requests of a batch or a stream.
+    ///
+    /// # Errors
+    /// As for a single one, or if they would leave too little room for single calls.
+    pub fn start_batch(&self, metadata: &MetadataMap, requests: usize) -> Result<Call, Status> {
+        let room = self.permits.available_permits();
+        match room >= requests + (self.max_requests as usize - self.largest_batch()) {
+            true => self.start_many(metadata, requests.max(1) as u32),
+            false => self.check_open().and(Err(self.too_busy())),
         }
-        let permit = Arc::clone(&self.permits).try_acquire_owned();
+    }
+
+    /// Returns how many requests of batches and streams can be in progress.
+    pub fn largest_batch(&self) -> usize {
+        (self.max_requests - self.max_requests / SINGLE_PART) as usize
+    }
+
+    /// Fails if the node is stopping.
+    pub fn check_open(&self) -> Result<(), Status> {
+        let what = "this node is stopping; send the request to another one";
+        match self.is_closed() {
+            true => Err(Reason::ShuttingDown.error(what).into()),
+            false => Ok(()),
+        }
+    }
+
+    fn start_many(&self, metadata: &MetadataMap, requests: u32) -> Result<Call, Status> {
+        self.check_open()?;
+        let permit = Arc::clone(&self.permits).try_acquire_many_owned(requests);
         let permit = permit.map_err(|_| self.too_busy())?;
         let time = grpc_timeout(metadata).unwrap_or(self.max_time);
         let time = time.min(self.max_time);
@@ -176,6 +205,15 @@ mod tests {
         limiter
             .start(&MetadataMap::new())
             .expect("the first has ended");
+    }
+
+    #[tokio::test]
+    async fn batches_leave_a_quarter_of_the_limit_to_single_calls() {
+        let (limiter, metadata) = (RequestLimiter::new(&Limits::default()), MetadataMap::new());
+        let batches = std::iter::from_fn(|| limiter.start_batch(&metadata, 1_024).ok());
+        let batches = Vec::from_iter(batches);
+        let singles = Vec::from_iter(std::iter::from_fn(|| limiter.start(&metadata).ok()));
+        assert_eq!((batches.len(), singles.len()), (6, 2_048));
     }
 
     #[tokio::test(start_paused = true)]

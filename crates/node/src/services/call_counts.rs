@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 
 use api::status::TABLE;
+use api::v1::HoldResponse;
+use api::v1::hold_response::Response;
 use futures_util::future::BoxFuture;
 use tonic::Status;
 use tonic::body::Body;
@@ -50,6 +52,23 @@ impl CallCounts {
             .map(|(name, count)| ([name.into()], count.load(Ordering::Relaxed) as f64))
     }
 
+    /// Counts each answer of a batch or a stream as a call.
+    pub fn count_each(&self, answers: &[HoldResponse]) {
+        self.0
+            .all
+            .fetch_add(answers.len() as u64, Ordering::Relaxed);
+        for answer in answers {
+            if let Some(Response::Failure(failure)) = &answer.response {
+                self.count_error(&failure.reason);
+            }
+        }
+    }
+
+    fn count_error(&self, reason: &str) {
+        let row = TABLE.iter().position(|row| row.name == reason);
+        self.0.errors[row.unwrap_or(TABLE.len())].fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Counts an answer.
     fn count(&self, headers: &http::HeaderMap) {
         self.0.all.fetch_add(1, Ordering::Relaxed);
@@ -57,9 +76,7 @@ impl CallCounts {
         let status = Status::from_header_map(headers);
         if let Some(status) = status.filter(|status| status.code() != tonic::Code::Ok) {
             let info = status.get_details_error_info();
-            let row = info.and_then(|info| TABLE.iter().position(|row| row.name == info.reason));
-            let row = row.unwrap_or(TABLE.len());
-            self.0.errors[row].fetch_add(1, Ordering::Relaxed);
+            self.count_error(info.as_ref().map_or(OTHER, |info| &info.reason));
         }
     }
 }

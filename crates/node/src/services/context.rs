@@ -7,14 +7,16 @@ use std::time::Duration;
 use api::connect::{Connection, Connector};
 use api::status::{self, Reason};
 use api::v1;
-use quota::{Change, Command, Edit, Mode, NEWEST_VERSION, Operation, Refusal, Reply, State};
+use quota::{
+    Change, Command, Edit, Mode, NEWEST_VERSION, Operation, Proposal, Refusal, Reply, State,
+};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use super::call_counts::CallCounts;
 use super::forward::{self, Forwarder};
 use super::standing::Permissions;
-use crate::access::{Caller, RequestLimiter};
+use crate::access::{Call, Caller, RequestLimiter, StreamLimiter};
 use crate::config::Config;
 use crate::diagnosis::Diagnosis;
 use crate::forecasts::Forecasts;
@@ -32,6 +34,7 @@ pub(crate) struct Shared {
     pub replica: Replica,
     pub gossip: Gossip,
     pub limiter: RequestLimiter,
+    pub streams: StreamLimiter,
     pub permissions: Permissions,
     pub calls: CallCounts,
     pub diagnosis: Arc<Diagnosis>,
@@ -63,6 +66,7 @@ impl Context {
             replica,
             gossip,
             limiter: RequestLimiter::new(&config.limits),
+            streams: StreamLimiter::default(),
             permissions: Permissions::new(config.first_admin.clone()),
             calls: CallCounts::default(),
             diagnosis: Arc::default(),
@@ -87,21 +91,33 @@ impl Context {
     {
         let call = self.limiter.start(request.metadata())?;
         let caller = self.caller(&request)?;
+        let answer = self.carry_out((call, caller), request.into_inner(), here, there);
+        answer.await.map(Response::new)
+    }
+
+    /// Like [`Context::at_leader`], for a call that has started.
+    pub async fn carry_out<M, A, H, T>(
+        &self,
+        (call, caller): (Call, Caller),
+        message: M,
+        here: impl FnOnce(Self, Caller, M) -> H,
+        there: impl FnOnce(Connection, Request<M>) -> T,
+    ) -> Result<A, Status>
+    where
+        H: Future<Output = Result<A, Status>>,
+        T: Future<Output = Result<Response<A>, Status>>,
+    {
         match self.replica.leader() {
-            Some(leader) if leader.is_me => {
-                let answer = here(self.clone(), caller, request.into_inner());
-                let answer = call.run(answer).await?;
-                Ok(Response::new(answer))
-            }
+            Some(leader) if leader.is_me => call.run(here(self.clone(), caller, message)).await,
             Some(leader) if caller.is_forwarded => Err(not_leader(&leader)),
             Some(leader) => {
                 let channel = self.forwarder.channel(&leader)?;
-                let request = forward::onward(&call, &caller, request.into_inner());
+                let request = forward::onward(&call, &caller, message);
                 // Boxed, because its large state would otherwise be part of every call, forwarded or not.
                 let answer = Box::pin(there(channel, request));
                 let answer = async { answer.await.map_err(|s| forward::failed(&leader, s)) };
                 // The metadata of the leader's answer is not for the caller.
-                Ok(Response::new(call.run(answer).await?.into_inner()))
+                Ok(call.run(answer).await?.into_inner())
             }
             None => Err(self.no_leader()),
         }
@@ -139,7 +155,15 @@ impl Context {
         caller: &Caller,
         operation: impl Into<Operation>,
     ) -> Result<Reply, Status> {
-        let operation = operation.into();
+        let call = self.prepare(caller, operation.into()).await?;
+        match self.replica.propose(call).await {
+            Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
+            Err(error) => Err(self.request_failed(error)),
+        }
+    }
+
+    /// Checks a command's fields, its caller's role and the cluster version.
+    pub async fn prepare(&self, caller: &Caller, operation: Operation) -> Result<Proposal, Status> {
         operation
             .check()
             .map_err(|refusal| status::refused(&refusal))?;
@@ -150,10 +174,7 @@ impl Context {
         ) {
             Box::pin(self.check_version(&call.operation)).await?;
         }
-        match self.replica.propose(call).await {
-            Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
-            Err(error) => Err(self.request_failed(error)),
-        }
+        Ok(call)
     }
 
     /// Refuses a command that some member could not read. A new cluster may be about to raise its
@@ -189,6 +210,14 @@ impl Context {
         }
         let passed = self.replica.read_barrier().await;
         passed.map_err(|error| self.request_failed(error))
+    }
+
+    /// Lets a new leader apply the entries of earlier ones.
+    pub async fn catch_up(&self) -> Result<(), Status> {
+        match self.replica.is_up_to_date() {
+            true => Ok(()),
+            false => Box::pin(self.barrier()).await,
+        }
     }
 
     pub fn request_failed(&self, error: RequestError) -> Status {

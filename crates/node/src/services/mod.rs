@@ -3,6 +3,7 @@
 // The generated traits have default stubs, so a forgotten call would compile.
 #![warn(clippy::missing_trait_methods)]
 
+mod batch;
 mod budget;
 mod call_counts;
 mod cluster;
@@ -10,11 +11,14 @@ mod context;
 mod forward;
 mod gate;
 mod history;
+mod hold;
 mod lease;
 mod lists;
 mod maintenance;
+mod notices;
 mod paging;
 mod permissions;
+mod renewal;
 mod restart;
 mod standing;
 

@@ -147,6 +147,22 @@ impl Context {
         }
     }
 
+    /// Lets only front-ends through, as of this node's state.
+    pub(super) fn require_front_end(&self, caller: &Caller) -> Result<(), Refusal> {
+        let Some(name) = &caller.name else {
+            return Ok(());
+        };
+        self.replica
+            .with_state(|state| match self.permissions.standing(state, caller)? {
+                Standing::Listed(_, entry) if entry.role == Role::FrontEnd => Ok(()),
+                _ => Err(Refusal::NotAllowed {
+                    caller: name.to_string(),
+                    action: "hold leases".into(),
+                    who: "a front-end".into(),
+                }),
+            })
+    }
+
     /// Returns the call that a caller makes with a command.
     ///
     /// # Errors
@@ -160,13 +176,13 @@ impl Context {
             return Ok(self.call(caller, CallerId::CLUSTER, operation));
         }
         let mut allowed = self.allows(caller, &operation);
-        if !matches!(allowed, Ok(Some(_))) && !self.replica.is_up_to_date() {
+        if !matches!(allowed, Ok(Some(_))) {
             // A new leader may not have applied the caller's role yet.
-            self.barrier().await?;
+            self.catch_up().await?;
             allowed = self.allows(caller, &operation);
         }
         if let Ok(None) = allowed {
-            self.add_first_admin(caller).await?;
+            Box::pin(self.add_first_admin(caller)).await?;
             allowed = self.allows(caller, &operation);
         }
         match allowed.and_then(|by| by.ok_or(Refusal::NoAccess)) {

@@ -13,6 +13,7 @@ use api::v1::change::Change;
 use api::v1::cluster_service_client::ClusterServiceClient as Cluster;
 use api::v1::gate_service_client::GateServiceClient as Gates;
 use api::v1::gossip_service_client::GossipServiceClient as Gossip;
+use api::v1::hold_request::Request as Held;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
 use api::v1::peer_service_client::PeerServiceClient as Peers;
@@ -24,6 +25,7 @@ use tonic::{Request, Status};
 
 use crate::common::{PATIENCE, reason, take};
 use crate::pki::SecureCluster;
+use crate::streams::{Hold, failure, granted};
 
 /// The callers of the table, one column each: a name without a role, a viewer, the front-end and the operator of
 /// Normandie, an operator of all regions, an admin, and a node.
@@ -106,6 +108,9 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
     let remove = v1::RemoveHolderRequest { holder: "gone".into(), request_id: "r".into(), ..Default::default() };
     let edit = |id, change| v1::EditBudgetRequest::from(configure(id, change));
+    let mut report = v1::ReportRequest::default();
+    (report.lease_id, report.seq) = (lease_id, 2);
+    let (batch, held) = (v1::LeaseBatchRequest::default(), Vec::<v1::HoldRequest>::new());
     let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
@@ -114,6 +119,9 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Restarts.take_over(restart("normandie")), "RestartService/TakeOver", "--x----"),
         row!(Restarts.take_over(restart("bretagne")), "RestartService/TakeOver", "-------"),
         row!(Leases.renew(renew), "LeaseService/Renew", "--x----"),
+        row!(Leases.report(report), "LeaseService/Report", "--x----"),
+        row!(Leases.lease_batch(batch), "LeaseService/LeaseBatch", "--x----"),
+        row!(Leases.hold(stream::iter(held.clone())), "LeaseService/Hold", "--x----"),
         row!(Gates.renew_gate(gate), "GateService/RenewGate", "--x----"),
         row!(Gates.renew_fenced(fenced), "GateService/RenewFenced", "--x----"),
         row!(Gates.report_health(health("normandie")), "GateService/ReportHealth", "--x----"),
@@ -360,6 +368,47 @@ async fn a_call_for_another_cluster_is_refused() {
     assert_eq!(
         status.message(),
         "this node belongs to cluster \"production\", and the caller means \"staging\""
+    );
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stream_has_its_callers_role_and_ends_with_it() {
+    let cluster = start().await;
+    let mut own = Hold::open(cluster.connect(0, "gate.normandie")).await;
+    let lease_id = granted(own.ask(Held::Lease(take("portal", 1, 5))).await).lease_id;
+    for (loss, why) in [
+        (grant("rival", v1::Role::Viewer, &[]), "NOT_ALLOWED"),
+        (
+            Change::RemoveAccess(v1::RemoveAccess {
+                name: "rival".into(),
+            }),
+            "NO_ACCESS",
+        ),
+    ] {
+        let rival = grant("rival", v1::Role::FrontEnd, &["bretagne"]);
+        cluster
+            .configure(&format!("before {why}"), vec![rival])
+            .await;
+        let mut streams = Vec::new();
+        for at in 0..3 {
+            let mut rival = Hold::open(cluster.connect(at, "rival")).await;
+            let elsewhere = rival.ask(Held::Lease(take("portal", 1, 5))).await;
+            assert_eq!(failure(elsewhere).reason, "NOT_ALLOWED");
+            let stolen = rival
+                .ask(Held::Return(v1::ReturnRequest { lease_id, seq: 2 }))
+                .await;
+            assert_eq!(failure(stolen).reason, "NOT_OWNER");
+            streams.push(rival);
+        }
+        cluster.configure(why, vec![loss]).await;
+        for mut idle in streams {
+            assert_eq!(reason(&idle.next().await.expect_err("the end")), why);
+        }
+    }
+    assert_eq!(
+        granted(own.ask(Held::Lease(take("portal", 1, 5))).await).lease_id,
+        lease_id
     );
     cluster.shutdown().await;
 }

@@ -14,4 +14,5 @@ mod pki;
 mod refusals;
 mod report;
 mod stopping;
+mod streams;
 mod tls;
