@@ -1,6 +1,7 @@
 //! Clients that make single calls and record each call with its answer for the checkers.
 
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::connect::{Connection, Connector};
@@ -8,6 +9,7 @@ use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
 use check::history::{Answer, Call, Change, Granted, Listed, Operation, Record, Refused, Use};
+use streams::{Leases, Request, Response, Way};
 use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
@@ -31,6 +33,8 @@ pub struct SingleCallClient {
     /// Whether the client reads all the time, to catch nodes that answer from an old state.
     pub reads: bool,
     channels: Vec<Connection>,
+    /// The same connections, each with a stream.
+    leases: Vec<Arc<Leases<Connection>>>,
     drift_ppm: i64,
     trace: Trace,
     epoch: u64,
@@ -68,11 +72,13 @@ impl SingleCallClient {
                 .keep_alive_while_idle(true);
             Some(connector.connect(&endpoint))
         });
+        let channels = Vec::from_iter(channels);
         Self {
             client,
             random: fastrand::Rng::with_seed(seed),
             reads: false,
-            channels: channels.collect(),
+            leases: channels.iter().cloned().map(Leases::new).collect(),
+            channels,
             drift_ppm,
             trace,
             epoch: incarnation * 1_000,
@@ -144,14 +150,7 @@ impl SingleCallClient {
             wanted: message.wanted,
         };
         let sent = machine::clock();
-        let answer = self.call_with_retries(&call, || {
-            let message = message.clone();
-            |channel| async move {
-                let answer = LeaseServiceClient::new(channel).lease(message).await?;
-                Ok(granted(answer.into_inner().grant))
-            }
-        });
-        let answer = answer.await;
+        let answer = self.send(&call, Request::Lease(message)).await;
         self.granted(sent, &answer);
         if matches!(&answer, Answer::Refused(refused) if refused.reason == "STALE_EPOCH") {
             self.epoch += 1;
@@ -186,14 +185,7 @@ impl SingleCallClient {
             ..lease
         }));
         let sent = machine::clock();
-        let answer = self.call_with_retries(&call, || {
-            let message = message.clone();
-            |channel| async move {
-                let answer = LeaseServiceClient::new(channel).renew(message).await?;
-                Ok(granted(answer.into_inner().grant))
-            }
-        });
-        let answer = answer.await;
+        let answer = self.send(&call, Request::Renew(message)).await;
         self.granted(sent, &answer);
     }
 
@@ -209,15 +201,7 @@ impl SingleCallClient {
             seq: self.seq,
         };
         self.uses(Some(Lease { slots: 0, ..lease }));
-        let answer = self.call_with_retries(&call, || {
-            |channel| async move {
-                let answer = LeaseServiceClient::new(channel).r#return(message).await?;
-                Ok(Answer::Returned {
-                    slots: answer.into_inner().returned,
-                })
-            }
-        });
-        let answer = answer.await;
+        let answer = self.send(&call, Request::Return(message)).await;
         if matches!(answer, Answer::Returned { .. } | Answer::Refused(_)) {
             self.lease = None;
         }
@@ -354,7 +338,7 @@ impl SingleCallClient {
             expected_revision: None,
             changes: named,
         };
-        let answer = self.call_up_to(attempts, &call, || {
+        let answer = self.call_up_to(attempts, &call, |_| {
             let message = message.clone();
             |channel| async move {
                 let answer = BudgetServiceClient::new(channel).configure(message).await?;
@@ -400,12 +384,30 @@ impl SingleCallClient {
         self.random.usize(0..self.channels.len())
     }
 
+    /// Sends a request about a lease. Each attempt goes another way.
+    async fn send(&mut self, call: &Call, request: Request) -> Answer {
+        let (leases, trace) = (self.leases.clone(), self.trace.clone());
+        let mut random = self.random.fork();
+        let attempt = |at: usize| {
+            let (leases, request, trace) = (&leases[at], request.clone(), &trace);
+            let way = Way::ALL[random.usize(..Way::ALL.len())];
+            move |_| async move {
+                let response = leases.send(way, request).await?;
+                if way == Way::Stream {
+                    trace.count("request answered on a stream");
+                }
+                Ok(answer_of(response))
+            }
+        };
+        self.call_up_to(ATTEMPTS, call, attempt).await
+    }
+
     async fn call_with_retries<F, Fut>(&mut self, call: &Call, request: impl Fn() -> F) -> Answer
     where
         F: FnOnce(Connection) -> Fut,
         Fut: Future<Output = Result<Answer, Status>>,
     {
-        self.call_up_to(ATTEMPTS, call, request).await
+        self.call_up_to(ATTEMPTS, call, |_| request()).await
     }
 
     /// Sends a request, and retries while the outcome is unknown. Sometimes repeats an answered request for no
@@ -414,7 +416,7 @@ impl SingleCallClient {
         &mut self,
         attempts: u32,
         call: &Call,
-        request: impl Fn() -> F,
+        mut request: impl FnMut(usize) -> F,
     ) -> Answer
     where
         F: FnOnce(Connection) -> Fut,
@@ -423,7 +425,7 @@ impl SingleCallClient {
         let mut best = None;
         for _ in 0..attempts {
             let at = self.random_node();
-            let answer = self.call_node(at, call.clone(), request()).await;
+            let answer = self.call_node(at, call.clone(), request(at)).await;
             match answer {
                 Answer::Unknown(_) | Answer::Failed(_) => {
                     best.get_or_insert(answer);
@@ -513,9 +515,9 @@ pub fn true_ns(local: Duration, drift_ppm: i64) -> u64 {
     u64::try_from(local * 1_000_000 / i128::from(1_000_000 + drift_ppm)).unwrap_or(u64::MAX)
 }
 
-fn granted(grant: Option<v1::Grant>) -> Answer {
-    match grant {
-        Some(grant) => Answer::Granted(Granted {
+fn answer_of(response: Response) -> Answer {
+    match response {
+        Response::Grant(grant) => Answer::Granted(Granted {
             lease: grant.lease_id,
             slots: grant.slots,
             target: grant.target,
@@ -523,7 +525,8 @@ fn granted(grant: Option<v1::Grant>) -> Answer {
             drift_ppm: grant.drift_ppm,
             reserve: 0,
         }),
-        None => Answer::Unknown("an answer without a grant".into()),
+        Response::Returned(it) => Answer::Returned { slots: it.returned },
+        _ => Answer::Unknown("an answer without a grant".into()),
     }
 }
 

@@ -24,6 +24,7 @@ fn the_same_seed_gives_the_same_run() {
         text(&ran)
     });
     assert!(runs[0].contains("trace "), "{}", runs[0]);
+    assert!(runs[0].contains("answered on a stream"), "{}", runs[0]);
     // The trace's hash covers every byte on the network and every line of the history.
     assert_eq!(runs[0], runs[1]);
 }

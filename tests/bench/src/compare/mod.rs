@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use preau::test_support::Failure;
+use streams::Way;
 
 use crate::environment::{self, Environment, progress};
 use crate::figures::{Figures, Rows, ratio};
@@ -27,6 +28,7 @@ const MOST_LEASES: u64 = 800_000;
 
 const ETCD: &str = "etcd";
 const PREAU: &str = "Préau";
+const STREAMS: &str = "Préau, streams";
 /// Number of clients at which the goals compare Préau with etcd.
 const COMPARED: usize = 256;
 
@@ -66,8 +68,8 @@ async fn measure_all(
     report: &mut Report,
     others: &[Other],
 ) -> Result<(), Failure> {
-    // Plus Préau itself.
-    let targets = others.len() + 1;
+    // Plus Préau itself, by calls and over streams.
+    let targets = others.len() + 2;
     let steps = targets * args.clients.len() * Phase::ALL.len() * args.common.runs as usize;
     let bar = progress(steps);
     for _ in 0..args.common.runs {
@@ -84,7 +86,8 @@ async fn measure_all(
                 Other::Redis(sync) => run.on_redis(sync).await?,
             }
         }
-        run.on_nodes().await?;
+        run.on_nodes(PREAU, Way::Call).await?;
+        run.on_nodes(STREAMS, Way::Stream).await?;
     }
     bar.finish_and_clear();
     report.notes = args.notes();
@@ -158,6 +161,10 @@ impl Args {
             "One process generates the load for all targets, with one thread per core. All \
              targets get the same number of connections: one for every 64 clients, up to 16."
                 .into(),
+            "The clients of a connection share one Hold stream, one stream of etcd's keepalives, \
+             or one pipeline to Redis. Requests that are ready together go out in one write. etcd \
+             has no stream for grants and revokes."
+                .into(),
             "Préau's nodes run with defaults, apart from a higher limit of concurrent requests. \
              Clients call the leader. No connection is encrypted."
                 .into(),
@@ -201,14 +208,14 @@ impl Run<'_> {
         }
     }
 
-    async fn on_nodes(&mut self) -> Result<(), Failure> {
+    async fn on_nodes(&mut self, name: &str, way: Way) -> Result<(), Failure> {
         let dir = self.environment.dir()?;
         let nodes = Nodes::start(&self.environment.preau, dir.path(), &FLAGS);
         let Nodes {
             mut cluster,
             connector,
         } = nodes.await?;
-        let load = self.load(PREAU, async |n| connector.callers(n).await);
+        let load = self.load(name, async |n| connector.callers_by(way, n).await);
         tokio::select! {
             loaded = load => loaded,
             failure = cluster.children.ended() => Err(failure),
@@ -249,27 +256,25 @@ impl Run<'_> {
 
 /// Goals against etcd while three nodes, the load and all syncs share two cores.
 fn etcd_goals(rows: &Rows) -> Vec<Goal> {
-    let grants = Phase::Grant.name();
-    let find = |target| rows.find(target, grants, COMPARED);
-    let Some(etcd) = find(ETCD) else {
-        return Vec::new();
+    let of = |target, what: Phase, figure: fn(&Figures) -> f64| {
+        let find = |target| rows.find(target, what.name(), COMPARED);
+        ratio(find(target)?, find(ETCD)?, figure)
     };
-    let per_second = |run: &Figures| run.per_second;
-    let p99 = |run: &Figures| run.p99_us as f64;
-    let ours = find(PREAU);
-    let goals = [
-        Goal::at_least(
-            5.0,
-            format!("grants per second with {COMPARED} clients, Préau to etcd"),
-            ours.and_then(|ours| ratio(ours, etcd, per_second)),
-        ),
-        Goal::at_most(
-            1.0,
-            "p99 of those grants, Préau to etcd".into(),
-            ours.and_then(|ours| ratio(ours, etcd, p99)),
-        ),
+    let rates = [
+        (PREAU, Phase::Grant, 6.0),
+        (STREAMS, Phase::Grant, 10.0),
+        (STREAMS, Phase::Keep, 2.0),
     ];
-    goals.into_iter().flatten().collect()
+    let rates = rates.map(|(target, what, least)| {
+        let said = format!(
+            "{} per second with {COMPARED} clients, {target} to etcd",
+            what.name()
+        );
+        Goal::at_least(least, said, of(target, what, |run| run.per_second))
+    });
+    let p99 = of(PREAU, Phase::Grant, |run| run.p99_us as f64);
+    let p99 = Goal::at_most(1.0, "p99 of grants, Préau to etcd".into(), p99);
+    rates.into_iter().chain([p99]).flatten().collect()
 }
 
 /// Goals against Redis with `appendfsync always`: at least as many calls per second.
@@ -278,11 +283,11 @@ fn redis_goals(rows: &Rows, args: &Args) -> Vec<Goal> {
     for clients in args.clients.iter().map(|n| *n as usize) {
         for what in Phase::ALL {
             let find = |target| rows.find(target, what.name(), clients);
-            let compared = find(PREAU)
+            let compared = find(STREAMS)
                 .zip(find(Fsync::Always.target()))
                 .and_then(|(ours, theirs)| ratio(ours, theirs, |run| run.per_second));
             let what = what.name();
-            let said = format!("{what} per second with {clients} clients, Préau to Redis");
+            let said = format!("{what} per second with {clients} clients, streams to Redis");
             goals.extend(Goal::at_least(1.0, said, compared));
         }
     }
@@ -316,8 +321,8 @@ mod tests {
         for (target, clients, calls) in [
             (Fsync::Always.target(), 16, 100),
             (Fsync::Always.target(), 256, 200),
-            (PREAU, 16, 400),
-            (PREAU, 256, 100),
+            (STREAMS, 16, 400),
+            (STREAMS, 256, 100),
         ] {
             rows.add(target, "grants", clients, figures(calls, 1.0));
         }

@@ -6,6 +6,7 @@ mod report;
 mod reports;
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use preau::test_support::Failure;
@@ -41,7 +42,7 @@ const REST: &str = "rest";
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Numbers of holders in one pool with 18 regions, comma separated.
-    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "10,100,1000,10000", value_parser = count(10_000))]
+    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "10,100,1000,10000", value_parser = count(100_000))]
     holders: Vec<u64>,
     /// Numbers of regions per pool, comma separated. Each is combined with each number of --pools.
     #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "1,10,100,1000", value_parser = count(1_000))]
@@ -50,8 +51,15 @@ pub struct Args {
     #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "1,10,100", value_parser = count(100))]
     pools: Vec<u64>,
     /// Number of holders while --regions and --pools vary.
-    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = count(10_000))]
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = count(100_000))]
     spread_holders: u64,
+    /// Holders that share one call of `LeaseBatch`. With 1, each calls `Renew`.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = count(1_024))]
+    batch: u64,
+    /// Another `preau` binary, such as the last release. Each run measures it too, and the findings
+    /// have the ratios.
+    #[arg(long, value_name = "FILE")]
+    baseline: Option<PathBuf>,
     /// Number of runs. More than two show how much the figures vary.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     runs: u32,
@@ -95,6 +103,8 @@ struct Row {
     rebalance_us: f64,
     /// One entry per run, in order.
     runs: Vec<Point>,
+    /// The same for `--baseline`.
+    baseline: Vec<Point>,
 }
 
 /// Results of one measurement.
@@ -117,8 +127,8 @@ struct Point {
     follower_resident: u64,
     /// Memory and disk use of the leader after each minute.
     minutes: Vec<Minute>,
-    /// Growth of the leader's data directory, in bytes.
-    disk_growth: i64,
+    /// Bytes that the leader has sent to its disk.
+    written: u64,
     /// Number of log entries applied.
     entries: u64,
     /// Number of leader changes. After a change, the leader's figures are still those of the first
@@ -153,6 +163,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             shape,
             rebalance_us: 1e6 * rebalance::cost(shape.regions)?.as_secs_f64(),
             runs: Vec::new(),
+            baseline: Vec::new(),
         });
     }
     let bar = progress(rows.len() * args.runs as usize);
@@ -165,8 +176,11 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
                 holders,
             } = row.shape;
             bar.set_message(format!("{holders} holders, {pools} x {regions} regions"));
-            let point = measure(&environment, row.shape, args.seconds.into()).await?;
-            row.runs.push(point);
+            let of = |preau| measure(&environment, preau, row.shape, args);
+            if let Some(baseline) = &args.baseline {
+                row.baseline.push(of(baseline).await?);
+            }
+            row.runs.push(of(&environment.preau).await?);
             bar.inc(1);
         }
     }
@@ -203,17 +217,24 @@ impl Args {
 }
 
 /// Measures one shape on a new cluster.
-async fn measure(environment: &Environment, shape: Shape, seconds: u64) -> Result<Point, Failure> {
+async fn measure(
+    environment: &Environment,
+    preau: &Path,
+    shape: Shape,
+    args: &Args,
+) -> Result<Point, Failure> {
+    let (seconds, batch) = (u64::from(args.seconds), args.batch as usize);
     let dir = environment.dir()?;
-    let mut cluster = Cluster::start(&environment.preau, dir.path(), &FLAGS).await?;
+    let mut cluster = Cluster::start(preau, dir.path(), &FLAGS).await?;
     cluster.configure(changes(shape)).await?;
     let leader = cluster.leader().await?;
     let connections = connect(&leader.address, shape.holders, None).await?;
 
     let mut starting = JoinSet::new();
-    for number in 0..shape.holders {
-        let connection = connections[number % connections.len()].clone();
-        starting.spawn(Reporter::start(connection, shape, number));
+    for first in (0..shape.holders).step_by(batch) {
+        let connection = connections[first / batch % connections.len()].clone();
+        let numbers = first..shape.holders.min(first + batch);
+        starting.spawn(Reporter::start(connection, shape, numbers));
     }
     let mut holders = Vec::with_capacity(shape.holders);
     while let Some(holder) = starting.join_next().await {
@@ -267,7 +288,7 @@ async fn measure(environment: &Environment, shape: Shape, seconds: u64) -> Resul
         leader_resident: leads.resident,
         follower_resident: mean(|used| used.resident as f64) as u64,
         minutes,
-        disk_growth: leads.disk_growth,
+        written: leads.written,
         entries: after.applied.saturating_sub(before.applied),
         leader_changes: cluster.leader_changes(),
     })
@@ -321,7 +342,7 @@ async fn snapshot(cluster: &mut Cluster) -> Result<Snapshot, Failure> {
 struct Used {
     cores: f64,
     resident: u64,
-    disk_growth: i64,
+    written: u64,
 }
 
 fn compare(
@@ -330,16 +351,11 @@ fn compare(
     id: u64,
     seconds: f64,
 ) -> Used {
-    let nothing = Usage {
-        cpu_s: 0.0,
-        resident: 0,
-    };
-    let of = |nodes: &BTreeMap<u64, (Usage, u64)>| nodes.get(&id).copied().unwrap_or((nothing, 0));
-    let ((before, disk_before), (after, disk_after)) = (of(before), of(after));
+    let [before, after] = [before, after].map(|it| it.get(&id).copied().unwrap_or_default().0);
     Used {
         cores: (after.cpu_s - before.cpu_s) / seconds.max(1e-6),
         resident: after.resident,
-        disk_growth: disk_after.cast_signed() - disk_before.cast_signed(),
+        written: after.written.saturating_sub(before.written),
     }
 }
 

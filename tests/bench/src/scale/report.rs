@@ -3,7 +3,7 @@
 use preau::test_support::thousands;
 
 use super::{Args, FRANCE, Minute, Point, Row, WARM_UP};
-use crate::figures::power;
+use crate::figures::{Spread, power};
 use crate::plots::{Picture, Series};
 use crate::report::{Report, Table};
 
@@ -24,6 +24,7 @@ pub fn fill(report: &mut Report, rows: &[Row], args: &Args) {
     ];
     report.findings = findings(&by_holders);
     report.findings.extend(rows.iter().filter_map(growth));
+    report.findings.extend(rows.iter().filter_map(to_baseline));
     report.pictures = vec![
         cores(&by_holders),
         latencies(&by_holders),
@@ -48,6 +49,7 @@ fn table(title: &str, rows: &[&Row]) -> Table {
         ">failed",
         ">p50 µs",
         ">p99 µs",
+        ">max µs",
         ">leader cores",
         ">range of all runs",
         ">follower cores",
@@ -67,11 +69,7 @@ fn table(title: &str, rows: &[&Row]) -> Table {
 }
 
 fn cells(row: &Row) -> Vec<String> {
-    let whole = |figure: fn(&Point) -> f64| {
-        let median = row.spread(figure).median.round();
-        let sign = if median < 0.0 { "-" } else { "" };
-        format!("{sign}{}", thousands(median.abs() as u64))
-    };
+    let whole = |figure: fn(&Point) -> f64| thousands(row.spread(figure).median.round() as u64);
     let sum = |figure: fn(&Point) -> u64| thousands(row.runs.iter().map(figure).sum());
     let cores = row.spread(|run| run.leader_cores);
     vec![
@@ -84,6 +82,7 @@ fn cells(row: &Row) -> Vec<String> {
         sum(|run| run.reports.errors.values().sum()),
         whole(|run| run.reports.p50_us as f64),
         whole(|run| run.reports.p99_us as f64),
+        whole(|run| run.reports.max_us as f64),
         format!("{:.3}", cores.median),
         format!("{:.3} to {:.3}", cores.lowest, cores.highest),
         format!("{:.3}", row.spread(|run| run.follower_cores).median),
@@ -91,7 +90,7 @@ fn cells(row: &Row) -> Vec<String> {
         format!("{:.1}", row.rebalance_us),
         whole(|run| run.leader_resident as f64 / MIB),
         whole(|run| run.follower_resident as f64 / MIB),
-        whole(|run| run.disk_growth as f64 / 1_024.0 / run.reports.seconds),
+        whole(|run| run.written as f64 / 1_024.0 / run.reports.seconds),
         whole(|run| run.entries as f64 / run.reports.seconds),
         sum(|run| run.leader_changes),
     ]
@@ -136,6 +135,26 @@ fn findings(rows: &[&Row]) -> Vec<String> {
         }
     }
     findings
+}
+
+fn to_baseline(row: &Row) -> Option<String> {
+    let of = |figure: fn(&Point) -> f64| {
+        let runs = row.runs.iter().zip(&row.baseline);
+        let ratio = Spread::of(runs.map(|(new, old)| figure(new) / figure(old)))?;
+        Some(format!(
+            "{:.2} ({:.2} to {:.2})",
+            ratio.median, ratio.lowest, ratio.highest
+        ))
+    };
+    Some(format!(
+        "With {} holders, as a part of the baseline's: processor time of the leader {}, and of a \
+         follower {}; bytes written {}; log entries {}",
+        thousands(row.shape.holders as u64),
+        of(|run| run.leader_cores)?,
+        of(|run| run.follower_cores)?,
+        of(|run| run.written as f64)?,
+        of(|run| run.entries as f64)?,
+    ))
 }
 
 /// Returns the minutes of a row's last run, or `None` if there are fewer than two.
@@ -287,13 +306,13 @@ fn per_report(rows: &[&Row]) -> Picture {
 fn notes(args: &Args) -> Vec<String> {
     vec![
         format!(
-            "Each holder reports once a second, with its own call to the leader, and the reports \
+            "Each holder reports once a second, {} in each call to the leader, and the calls \
              are spread evenly over the second. Holders keep their slots and have no waiting \
              users. With each report a session begins or ends, so that demand changes. One more \
              holder in each pool wants all slots. The pool is therefore rebalanced up to ten \
              times a second. A measurement takes {} s, after {WARM_UP} s of warm-up. There are {} \
              runs, each with new processes and empty disks.",
-            args.seconds, args.runs,
+            args.batch, args.seconds, args.runs,
         ),
         "The tables count the reports that were due, answered, late and failed. A holder makes one \
          call at a time. If the answer is still missing when the next report is due, the holder \
@@ -332,7 +351,7 @@ mod tests {
             leader_resident: 64 << 20,
             follower_resident: 32 << 20,
             minutes: Vec::new(),
-            disk_growth: -4_096,
+            written: 4_096,
             entries: 200,
             leader_changes: 0,
         };
@@ -343,6 +362,7 @@ mod tests {
                 holders,
             },
             rebalance_us: 3.25,
+            baseline: Vec::new(),
             runs: vec![point.clone(), point],
         }
     }
@@ -361,7 +381,7 @@ mod tests {
         assert_eq!(cell(">late"), "2");
         assert_eq!(cell(">leader cores"), "0.250");
         assert_eq!(cell(">leader MiB"), "64");
-        assert_eq!(cell(">disk KiB/s"), "-2");
+        assert_eq!(cell(">disk KiB/s"), "2");
         assert_eq!(cell(">entries/s"), "100");
     }
 

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use preau::test_support::{Failure, Holder, Request, call};
+use preau::test_support::{Answer, Failure, Holder, Request, call};
+use streams::{Leases, Response};
 use tokio::time::{Instant, sleep_until, timeout};
+use tonic::Status;
 
 use super::Shape;
 use crate::connection::Connection;
@@ -54,11 +56,11 @@ impl Tally {
     }
 }
 
-/// Sends a holder's reports, one call at a time.
+/// Sends the reports of some holders, one call at a time.
 pub struct Reporter {
-    holder: Holder,
+    holders: Vec<Holder>,
     connection: Connection,
-    /// When in each second the holder reports.
+    /// When in each second the holders report.
     offset: Duration,
 }
 
@@ -89,32 +91,31 @@ pub async fn take(
 }
 
 impl Reporter {
-    /// Takes the lease of holder `number`.
+    /// Takes the leases of the holders with these numbers.
     pub async fn start(
         connection: Connection,
         shape: Shape,
-        number: usize,
+        numbers: Range<usize>,
     ) -> Result<Self, Failure> {
-        let (pool, region) = shape.location(number);
+        let offset = EVERY.mul_f64(numbers.start as f64 / shape.holders as f64);
+        let mut holders = Vec::new();
+        for number in numbers {
+            let ((pool, region), name) = (shape.location(number), format!("h{number}"));
+            holders.push(take(&connection, pool, region_name(region), name, 0).await?);
+        }
         Ok(Self {
-            holder: take(
-                &connection,
-                pool,
-                region_name(region),
-                format!("h{number}"),
-                0,
-            )
-            .await?,
+            holders,
             connection,
-            offset: EVERY.mul_f64(number as f64 / shape.holders as f64),
+            offset,
         })
     }
 
     /// Reports once a second from `start` on. Returns the results of the `measured` seconds, which
     /// are the last ones.
     pub async fn work(mut self, start: Instant, measured: Range<u64>) -> Tally {
+        let count = self.holders.len() as u64;
         let mut tally = Tally {
-            due: measured.end - measured.start,
+            due: count * (measured.end - measured.start),
             ..Tally::default()
         };
         let (mut second, first_due) = (0, start + self.offset);
@@ -123,23 +124,46 @@ impl Reporter {
             sleep_until(due).await;
             let outcome = self.report().await;
             if measured.contains(&second) {
+                let took_us = micros(due.elapsed());
                 match outcome {
-                    Ok(()) => tally.latencies.add(micros(due.elapsed())),
-                    Err(error) => *tally.errors.entry(error).or_default() += 1,
+                    Ok(()) => (0..count).for_each(|_| tally.latencies.add(took_us)),
+                    Err(error) => *tally.errors.entry(error).or_default() += count,
                 }
             }
             let next = next(first_due.elapsed());
-            tally.late += skipped(second, next, &measured);
+            tally.late += count * skipped(second, next, &measured);
             second = next;
         }
         tally
     }
 
     async fn report(&mut self) -> Result<(), String> {
-        let answer = call(self.connection.clone(), renewal(&mut self.holder));
-        let answer = timeout(ANSWER_WITHIN, answer).await;
+        let answer = timeout(ANSWER_WITHIN, self.renew_all()).await;
         let answer = answer.map_err(|_| format!("no answer within {ANSWER_WITHIN:?}"))?;
-        self.holder.apply(answer.map_err(|e| error_text(&e))?);
+        answer.map_err(|e| error_text(&e))
+    }
+
+    async fn renew_all(&mut self) -> Result<(), Status> {
+        let connection = self.connection.clone();
+        if let [holder] = &mut self.holders[..] {
+            let answer = call(connection, renewal(holder)).await?;
+            holder.apply(answer);
+            return Ok(());
+        }
+        let requests = self.holders.iter_mut().map(|it| match renewal(it) {
+            Request::Take(it) => streams::Request::Lease(it),
+            Request::Renew(it) => streams::Request::Renew(it),
+            Request::Return(it) => streams::Request::Return(it),
+        });
+        let requests = Vec::from_iter(requests);
+        let answers = Leases::new(connection).batch(requests).await?;
+        for (holder, answer) in self.holders.iter_mut().zip(answers) {
+            let Response::Renewed(answer) = answer? else {
+                return Err(Status::data_loss("the answer has no queue"));
+            };
+            let revision = answer.queue.map_or(0, |it| it.rules_revision);
+            holder.apply(Answer::Granted(answer.grant.unwrap_or_default(), revision));
+        }
         Ok(())
     }
 }
@@ -158,7 +182,6 @@ fn skipped(second: u64, next: u64, measured: &Range<u64>) -> u64 {
 #[cfg(test)]
 mod tests {
     use api::v1;
-    use preau::test_support::Answer;
 
     use super::*;
 

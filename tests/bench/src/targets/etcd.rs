@@ -3,12 +3,11 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use preau::test_support::{Failure, Processes, free};
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
+use streams::Shared;
 
 use self::pb::lease_client::LeaseClient;
 use self::pb::maintenance_client::MaintenanceClient;
@@ -125,9 +124,14 @@ impl Connector {
     /// Creates clients without leases.
     pub async fn clients(&self, count: usize) -> Result<Vec<Holder>, Failure> {
         let connections = connect(&self.leader, count, None).await?;
+        let streams = Vec::from_iter(connections.iter().map(|connection| {
+            let mut client = LeaseClient::new(connection.clone());
+            let start = |requests| async move { client.lease_keep_alive(requests).await };
+            Arc::new(Alive::open(start, |answer| answer.id.cast_unsigned()))
+        }));
         let holder = |number: usize| Holder {
             client: LeaseClient::new(connections[number % connections.len()].clone()),
-            alive: None,
+            alive: Arc::clone(&streams[number % streams.len()]),
             leases: Vec::new(),
             last_renewed: 0,
         };
@@ -138,16 +142,13 @@ impl Connector {
 /// Client with the IDs of its leases.
 pub struct Holder {
     client: LeaseClient<Connection>,
-    alive: Option<Alive>,
+    alive: Arc<Alive>,
     leases: Vec<i64>,
     last_renewed: usize,
 }
 
-/// Stream on which a client renews its leases.
-struct Alive {
-    up: mpsc::Sender<pb::LeaseKeepAliveRequest>,
-    down: Streaming<pb::LeaseKeepAliveResponse>,
-}
+/// Stream on which the clients of a connection renew their leases, as in etcd's own library.
+type Alive = Shared<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>;
 
 impl Holder {
     async fn grant(&mut self) -> Result<bool, String> {
@@ -167,36 +168,12 @@ impl Holder {
         }
         self.last_renewed = (self.last_renewed + 1) % self.leases.len();
         let id = self.leases[self.last_renewed];
-        let kept = self.keep_alive(id).await;
-        if kept.is_err() {
-            self.alive = None;
-        }
-        kept.map(|()| true)
-    }
-
-    async fn keep_alive(&mut self, id: i64) -> Result<(), String> {
-        let gone = || "the stream has ended".to_owned();
-        let request = pb::LeaseKeepAliveRequest { id };
-        let alive = match &mut self.alive {
-            Some(alive) => {
-                alive.up.send(request).await.map_err(|_| gone())?;
-                alive
-            }
-            none => {
-                let (up, requests) = mpsc::channel(1);
-                // etcd confirms the stream only with its first answer, so the first request goes
-                // out before.
-                up.send(request).await.map_err(|_| gone())?;
-                let requests = ReceiverStream::new(requests);
-                let down = self.client.lease_keep_alive(requests).await;
-                let down = down.map_err(|e| error_text(&e))?.into_inner();
-                none.insert(Alive { up, down })
-            }
-        };
-        let answer = alive.down.message().await.map_err(|e| error_text(&e))?;
-        match answer.ok_or_else(gone)?.ttl {
+        let answer = self
+            .alive
+            .call(id.cast_unsigned(), pb::LeaseKeepAliveRequest { id });
+        match answer.await.map_err(|e| error_text(&e))?.ttl {
             ..=0 => Err("the lease has ended".into()),
-            _ => Ok(()),
+            _ => Ok(true),
         }
     }
 

@@ -1,11 +1,12 @@
 //! Three Préau nodes with a pool for the load.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use api::v1;
-use api::v1::lease_service_client::LeaseServiceClient;
 use preau::test_support::Failure;
+use streams::{Leases, Request, Response, Way};
 
 use super::certificates::FRONT_END;
 use super::cluster::{Cluster, pool};
@@ -84,10 +85,17 @@ pub fn inspect() -> v1::InspectRequest {
 impl Connector {
     /// Creates clients without leases.
     pub async fn callers(&self, count: usize) -> Result<Vec<Caller>, Failure> {
+        self.callers_by(Way::Call, count).await
+    }
+
+    /// The same for clients whose requests go this way.
+    pub async fn callers_by(&self, way: Way, count: usize) -> Result<Vec<Caller>, Failure> {
         let generation = self.generation.fetch_add(1, Ordering::Relaxed);
         let connections = connect(&self.leader, count, self.tls.as_ref()).await?;
+        let shared = Vec::from_iter(connections.into_iter().map(Leases::new));
         let caller = |number: usize| Caller {
-            client: LeaseServiceClient::new(connections[number % connections.len()].clone()),
+            leases: Arc::clone(&shared[number % shared.len()]),
+            way,
             held: Held::new(format!("{generation}-{number}"), region(number % REGIONS)),
         };
         Ok((0..count).map(caller).collect())
@@ -162,31 +170,24 @@ impl Held {
 
 /// Client that makes one call at a time.
 pub struct Caller {
-    client: LeaseServiceClient<Connection>,
+    leases: Arc<Leases<Connection>>,
+    way: Way,
     held: Held,
 }
 
 impl Caller {
     async fn ask(&mut self, phase: Phase) -> Result<bool, tonic::Status> {
-        match phase {
-            Phase::Grant => {
-                let answer = self.client.lease(self.held.take()).await?.into_inner();
-                let grant = answer.grant.unwrap_or_default();
-                let granted = self.held.granted(grant);
-                granted.map_err(tonic::Status::internal)?;
-            }
-            Phase::Keep => {
-                let Some(request) = self.held.renew() else {
-                    return Ok(false);
-                };
-                self.client.renew(request).await?;
-            }
-            Phase::Revoke => {
-                let Some(request) = self.held.give_back() else {
-                    return Ok(false);
-                };
-                self.client.r#return(request).await?;
-            }
+        let request = match phase {
+            Phase::Grant => Some(Request::Lease(self.held.take())),
+            Phase::Keep => self.held.renew().map(Request::Renew),
+            Phase::Revoke => self.held.give_back().map(Request::Return),
+        };
+        let Some(request) = request else {
+            return Ok(false);
+        };
+        let answer = self.leases.send(self.way, request).await?;
+        if let (Phase::Grant, Response::Grant(grant)) = (phase, answer) {
+            self.held.granted(grant).map_err(tonic::Status::internal)?;
         }
         Ok(true)
     }
@@ -198,7 +199,7 @@ impl Caller {
             lease_id: u64::MAX,
             seq: 1,
         };
-        match self.client.r#return(request).await {
+        match self.leases.send(self.way, Request::Return(request)).await {
             Err(status) if status.code() == tonic::Code::NotFound => Ok(()),
             Err(status) => Err(error_text(&status)),
             Ok(_) => Err("the node accepted the return of a lease that never existed".into()),

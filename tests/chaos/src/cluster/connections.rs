@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::connect::{Connection, Connector};
 use api::v1;
 use api::v1::cluster_service_client::ClusterServiceClient;
+use streams::Leases;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status};
 
@@ -26,6 +27,8 @@ pub struct Connections {
 struct Node {
     address: String,
     by_caller: BTreeMap<String, Connection>,
+    /// The holders of a caller share one stream.
+    leases: BTreeMap<String, Arc<Leases<Connection>>>,
 }
 
 impl Connections {
@@ -51,6 +54,7 @@ impl Connections {
         let callers = self.callers.iter();
         let connections = Node {
             address: address.to_owned(),
+            leases: BTreeMap::new(),
             by_caller: callers
                 .map(|(name, connector)| (name.clone(), connector.connect(&endpoint)))
                 .collect(),
@@ -88,6 +92,21 @@ impl Connections {
     pub fn to_any(&self, rng: &mut fastrand::Rng, caller: &str) -> Option<Connection> {
         rng.choice(self.nodes())
             .and_then(|node| self.to(node, caller))
+    }
+
+    /// The same, with the caller's stream to that node.
+    pub fn leases_at_any(
+        &self,
+        rng: &mut fastrand::Rng,
+        caller: &str,
+    ) -> Option<Arc<Leases<Connection>>> {
+        let mut nodes = self.lock();
+        let node = rng.choice(nodes.values_mut())?;
+        let connection = node.by_caller.get(caller)?;
+        let leases = node.leases.entry(caller.to_owned());
+        Some(Arc::clone(
+            leases.or_insert_with(|| Leases::new(connection.clone())),
+        ))
     }
 
     /// Asks one node for its status.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use api::connect::Connection;
 use api::v1;
-use api::v1::lease_service_client::LeaseServiceClient;
 use check::history::{Answer, Call, Granted, Queue, Record, Use};
+use streams::{Leases, Request, Response, Way};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::Status;
@@ -16,7 +16,7 @@ use super::outcome;
 use super::phase::Phase;
 use super::pools::{POOLS, SMALL_POOL_HOLDERS, front_end};
 use crate::cluster::Connections;
-use crate::cluster::connections::{request, within_timeout};
+use crate::cluster::connections::within_timeout;
 use crate::recorder::Recorder;
 
 /// Pause between two requests, in milliseconds.
@@ -179,11 +179,12 @@ impl Holder {
     async fn send_until_answered(&mut self, call: Call) {
         let first_sent = self.recorder.now();
         for _ in 0..MAX_ATTEMPTS {
-            let Some(connection) = self.connections.to_any(&mut self.rng, &self.caller) else {
+            let Some(leases) = self.connections.leases_at_any(&mut self.rng, &self.caller) else {
                 return;
             };
             let sent = self.recorder.now();
-            let answered = send(connection, &call, self.epoch).await;
+            let way = Way::ALL[self.rng.usize(..Way::ALL.len())];
+            let answered = send(&leases, way, &call, self.epoch).await;
             let answer = answered.unwrap_or_else(|status| outcome::of_error(&status));
             self.recorder
                 .operation(self.number, sent, call.clone(), answer.clone());
@@ -254,9 +255,13 @@ impl Holder {
 }
 
 /// Sends a request once.
-async fn send(connection: Connection, call: &Call, epoch: u64) -> Result<Answer, Status> {
-    let mut leases = LeaseServiceClient::new(connection);
-    let (grant, reserve) = match call.clone() {
+async fn send(
+    leases: &Leases<Connection>,
+    way: Way,
+    call: &Call,
+    epoch: u64,
+) -> Result<Answer, Status> {
+    let request = match call.clone() {
         Call::Take {
             pool,
             region,
@@ -274,10 +279,7 @@ async fn send(connection: Connection, call: &Call, epoch: u64) -> Result<Answer,
                 wanted,
                 kept: 0,
             };
-            (
-                within_timeout(leases.lease(request(message))).await?.grant,
-                0,
-            )
+            Request::Lease(message)
         }
         Call::Renew {
             lease,
@@ -301,21 +303,23 @@ async fn send(connection: Connection, call: &Call, epoch: u64) -> Result<Answer,
                 wanted,
                 queue,
             };
-            let renewed = within_timeout(leases.renew(request(message))).await?;
-            let reserve = renewed.queue.map_or(0, |queue| queue.reserve);
-            (renewed.grant, reserve)
+            Request::Renew(message)
         }
         Call::Return { lease, seq, .. } => {
             let message = v1::ReturnRequest {
                 lease_id: lease,
                 seq,
             };
-            let returned = within_timeout(leases.r#return(request(message))).await?;
-            return Ok(Answer::Returned {
-                slots: returned.returned,
-            });
+            Request::Return(message)
         }
         other => return Err(Status::unimplemented(format!("{other:?}"))),
+    };
+    let answer = async { leases.send(way, request).await.map(tonic::Response::new) };
+    let (grant, reserve) = match within_timeout(answer).await? {
+        Response::Returned(it) => return Ok(Answer::Returned { slots: it.returned }),
+        Response::Renewed(it) => (it.grant, it.queue.map_or(0, |queue| queue.reserve)),
+        Response::Grant(grant) => (Some(grant), 0),
+        _ => (None, 0),
     };
     let grant = grant.ok_or_else(|| Status::data_loss("the answer has no grant"))?;
     Ok(Answer::Granted(Granted {
