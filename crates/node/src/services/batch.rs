@@ -50,13 +50,26 @@ impl Context {
         };
         let there = |channel, request| async {
             let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
-            client.lease_batch(request).await
+            // A frozen leader would hold up a whole stream until the deadline.
+            tokio::select! {
+                biased;
+                answer = client.lease_batch(request) => answer,
+                status = self.until_next_leader() => Err(status),
+            }
         };
         let answer = self.carry_out((call, caller), requests.into(), here, there);
         let responses = answer.await?.responses;
         (responses.len() == count)
             .then_some(responses)
             .ok_or_else(miscounted)
+    }
+
+    async fn until_next_leader(&self) -> Status {
+        let (mut leaders, first) = (self.replica.watch_leader(), self.replica.leader());
+        let is_same = || self.replica.leader().is_none_or(|it| Some(it) == first);
+        while leaders.changed().await.is_ok() && is_same() {}
+        let what = "the leader changed before it answered; send the request again";
+        Reason::OutcomeUnknown.error(what).into()
     }
 
     async fn batch_here(

@@ -34,12 +34,18 @@ impl Notices {
     /// Notes the answers to requests with these sequence numbers.
     pub fn note(&mut self, seqs: Vec<u64>, answers: &[HoldResponse]) {
         for (seq, answer) in seqs.into_iter().zip(answers) {
-            if let Some(Response::Grant(grant)) = &answer.response
-                && (self.leases.len() < MAX_LEASES || self.leases.contains_key(&grant.lease_id))
-            {
-                let (target, misses) = (grant.target, 0);
+            let (grant, has_queue) = match &answer.response {
+                Some(Response::Grant(grant)) => (*grant, false),
+                Some(Response::Renewed(it)) => (it.grant.unwrap_or_default(), true),
+                Some(Response::Reported(it)) => (it.grant.unwrap_or_default(), true),
+                _ => continue,
+            };
+            let (lease, target, misses) = (grant.lease_id, grant.target, 0);
+            if has_queue {
+                self.leases.remove(&lease);
+            } else if self.leases.len() < MAX_LEASES || self.leases.contains_key(&lease) {
                 self.leases.insert(
-                    grant.lease_id,
+                    lease,
                     Known {
                         seq,
                         target,
@@ -111,6 +117,13 @@ mod tests {
         let lowered = |_| Some((2, Some(3)));
         assert_eq!(notices.due(9, lowered), [HoldResponse::notice(0, 3)]);
         assert_eq!(notices.due(9, lowered), []);
+    }
+
+    #[test]
+    fn lease_gets_no_notice_once_it_has_a_queue() {
+        let (mut notices, renewed) = (granted(1), Response::Renewed(Box::default()));
+        notices.note(vec![3], &[HoldResponse::new(1, renewed)]);
+        assert_eq!(notices.due(9, |_| Some((3, Some(9)))), []);
     }
 
     #[test]
