@@ -125,7 +125,6 @@ async fn run(
     let cluster = ClusterServiceServer::new(Cluster(context));
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
-        .add_service(gates)
         .add_service(restarts)
         .add_service(budget.max_decoding_message_size(message_bytes))
         .add_service(cluster.max_decoding_message_size(message_bytes))
@@ -143,6 +142,7 @@ async fn run(
         .add_service(InterceptedService::new(peers, require_node));
     let services = Services {
         leases,
+        gates,
         others: others.prepare(),
         calls,
     };
@@ -166,6 +166,7 @@ async fn run(
 #[derive(Clone)]
 struct Services {
     leases: LeaseServiceServer<Leases>,
+    gates: GateServiceServer<Gates>,
     others: Routes,
     calls: CallCounts,
 }
@@ -184,6 +185,7 @@ impl Service<http::Request<Body>> for Services {
         let service = path.and_then(|path| path.split_once('/'));
         let call = match service {
             Some((v1::lease_service_server::SERVICE_NAME, _)) => self.leases.call(request),
+            Some((v1::gate_service_server::SERVICE_NAME, _)) => self.gates.call(request),
             _ => Box::pin(self.others.call(request)),
         };
         let counts = self.calls.clone();

@@ -9,14 +9,12 @@ use preau::test_support::Failure;
 use crate::machine::size;
 
 /// Processor time and memory of a process.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Usage {
     /// Time in user mode and in the kernel, in seconds.
     pub cpu_s: f64,
     /// Current resident memory, in bytes.
     pub resident: u64,
-    /// Bytes that it has sent to disks.
-    pub written: u64,
 }
 
 /// Reads the usage of a process from /proc.
@@ -30,15 +28,11 @@ pub fn usage(pid: u32) -> Result<Usage, Failure> {
     };
     let ticks = ticks(&read("stat")?);
     let resident = size(&read("status")?, "VmRSS:");
-    // Not every kernel counts these.
-    let io = read("io").unwrap_or_default();
-    let written = io.lines().find_map(|it| it.strip_prefix("write_bytes:"));
     let per_second = rustix::param::clock_ticks_per_second() as f64;
     match (ticks, resident) {
         (Some(ticks), Some(resident)) => Ok(Usage {
             cpu_s: ticks as f64 / per_second,
             resident,
-            written: written.and_then(|it| it.trim().parse().ok()).unwrap_or(0),
         }),
         _ => Err(Failure::operation(format!(
             "/proc/{pid} lacks the processor time or the memory of the process"

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::status::Reason;
+use futures_util::TryFutureExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tonic::Status;
@@ -126,12 +127,15 @@ impl Call {
     ///
     /// # Errors
     /// Those of `work`, and `DEADLINE_EXCEEDED`.
-    pub async fn run<T>(&self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-        let in_time = tokio::time::timeout_at(self.deadline, work).await;
-        in_time.unwrap_or_else(|_| {
-            let what = "the deadline has passed, and the request may have been carried out; send the same request again";
-            Err(Reason::DeadlineExceeded.error(what).into())
-        })
+    pub fn run<T, W>(&self, work: W) -> impl Future<Output = Result<T, Status>> + use<T, W>
+    where
+        W: Future<Output = Result<T, Status>>,
+    {
+        let what = "the deadline has passed, and the request may have been carried out; send the \
+                    same request again";
+        let late = move |_| Err(Reason::DeadlineExceeded.error(what).into());
+        // An async block would hold `work` twice, and each call's state is copied several times.
+        tokio::time::timeout_at(self.deadline, work).unwrap_or_else(late)
     }
 }
 

@@ -206,12 +206,15 @@ impl Replica {
         self.inner.peer_calls.clone().into_service()
     }
 
-    /// Proposes a call, and waits for its outcome.
+    /// Proposes a call at once. The future waits for its outcome.
     ///
     /// # Errors
     /// If the call was not proposed, or its outcome is unknown.
-    pub async fn propose(&self, call: impl Into<Proposal>) -> Result<Outcome, RequestError> {
-        self.inner.proposer.propose(call.into()).await
+    pub fn propose(
+        &self,
+        call: impl Into<Proposal>,
+    ) -> impl Future<Output = Result<Outcome, RequestError>> {
+        self.inner.proposer.propose(call.into())
     }
 
     /// Proposes calls in order, and waits for their outcomes.
@@ -219,7 +222,7 @@ impl Replica {
     /// # Errors
     /// If none was proposed, or the outcome of some is unknown.
     pub async fn propose_all(&self, calls: Vec<Proposal>) -> Result<Vec<Outcome>, RequestError> {
-        let pending = Vec::from_iter(calls.into_iter().map(|it| self.inner.proposer.propose(it)));
+        let pending = Vec::from_iter(calls.into_iter().map(|it| self.propose(it)));
         let (mut outcomes, mut errors) = (Vec::with_capacity(pending.len()), Vec::new());
         for outcome in pending {
             match outcome.await {

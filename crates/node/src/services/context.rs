@@ -7,6 +7,8 @@ use std::time::Duration;
 use api::connect::{Connection, Connector};
 use api::status::{self, Reason};
 use api::v1;
+use futures_util::TryFutureExt as _;
+use futures_util::future::Either::{Left, Right};
 use quota::{
     Change, Command, Edit, Mode, NEWEST_VERSION, Operation, Proposal, Refusal, Reply, State,
 };
@@ -79,20 +81,25 @@ impl Context {
 
     /// Carries out a call on the leader: by `here` if this node leads, otherwise by `there`, over a connection to the
     /// leader.
-    pub async fn at_leader<M, A, H, T>(
+    pub fn at_leader<M, A, H, T>(
         &self,
         request: Request<M>,
         here: impl FnOnce(Self, Caller, M) -> H,
         there: impl FnOnce(Connection, Request<M>) -> T,
-    ) -> Result<Response<A>, Status>
+    ) -> impl Future<Output = Result<Response<A>, Status>>
     where
         H: Future<Output = Result<A, Status>>,
         T: Future<Output = Result<Response<A>, Status>>,
     {
-        let call = self.limiter.start(request.metadata())?;
-        let caller = self.caller(&request)?;
-        let answer = self.carry_out((call, caller), request.into_inner(), here, there);
-        answer.await.map(Response::new)
+        let call = self.limiter.start(request.metadata());
+        // The metadata is freed here, and not after the commit.
+        match call.and_then(|call| Ok((call, self.caller(&request)?))) {
+            Ok(call) => Left(
+                self.carry_out(call, request.into_inner(), here, there)
+                    .map_ok(Response::new),
+            ),
+            Err(status) => Right(std::future::ready(Err(status))),
+        }
     }
 
     /// Like [`Context::at_leader`], for a call that has started.
@@ -155,8 +162,10 @@ impl Context {
         caller: &Caller,
         operation: impl Into<Operation>,
     ) -> Result<Reply, Status> {
-        let call = self.prepare(caller, operation.into()).await?;
-        match self.replica.propose(call).await {
+        let outcome = self
+            .replica
+            .propose(self.prepare(caller, operation.into()).await?);
+        match outcome.await {
             Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
             Err(error) => Err(self.request_failed(error)),
         }
