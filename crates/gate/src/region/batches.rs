@@ -5,57 +5,52 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client::FrontEnd;
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join_all};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::Region;
 use super::messages::{Message, Response};
-use super::{Region, call_each};
 
 /// Longest time for which polls gather while earlier batches are on their way.
 const GATHER: Duration = Duration::from_millis(1);
 /// Most polls in a message. Each has at most 10 KiB.
 const MAX_POLLS: usize = 256;
 
-/// A message to a gate, and the way back to its request.
-type Poll = (u32, Message<'static>, oneshot::Sender<Response>);
+/// The responses to a message, each with its gate.
+type Responses = Vec<(u32, Response)>;
+/// A message to one gate or to all, and the way back to its request.
+type Poll = (Option<u32>, Message<'static>, oneshot::Sender<Responses>);
 
 /// The way to the task that sends batches; empty until it runs.
 #[derive(Debug, Default)]
 pub struct Batches(OnceLock<mpsc::UnboundedSender<Poll>>);
 
 impl Region {
-    /// Sends a message with the next batch. The recipient must not hold it, or it holds them all.
-    pub(super) async fn call_in_batch(
-        &self,
-        front_end: &FrontEnd,
-        to: u32,
+    /// Sends a message to one gate or to all, with the next batch. The recipient must not hold it,
+    /// or it holds them all.
+    pub(super) fn call_in_batch<'a>(
+        &'a self,
+        front_end: &'a FrontEnd,
+        to: Option<u32>,
         message: Message<'static>,
-    ) -> Option<Response> {
-        let (sender, response) = oneshot::channel();
+    ) -> impl Future<Output = Responses> {
+        let (sender, responses) = oneshot::channel();
         let poll = (to, message, sender);
         let refused = match self.batches.0.get() {
+            _ if to.is_none() && front_end.peers().is_alone() => None,
             Some(polls) => polls.send(poll).err().map(|error| error.0),
             None => Some(poll),
         };
-        match refused {
-            // The gate is about to stop.
-            Some((_, message, _)) => self.call(front_end, to, &message).await,
-            None => response.await.ok(),
+        // The gate is about to stop.
+        let alone = refused.map(|it| Box::pin(self.send_batch(to, vec![it.1], vec![it.2])));
+        async {
+            OptionFuture::from(alone).await;
+            responses.await.unwrap_or_default()
         }
     }
 
-    /// Like [`Region::call_all`], with the next batches.
-    pub(super) async fn call_all_in_batch(
-        &self,
-        front_end: &FrontEnd,
-        message: impl Fn() -> Message<'static>,
-    ) -> Vec<(u32, Response)> {
-        let call = |to| self.call_in_batch(front_end, to, message());
-        call_each(front_end, call).await
-    }
-
-    /// Sends the batches, without end. Each request in progress has at most one message per gate.
+    /// Sends the batches, without end. Each request in progress has at most one message.
     pub async fn pass_on_polls(self: Arc<Self>) {
         let (sender, mut polls) = mpsc::unbounded_channel();
         self.batches.0.get_or_init(|| sender);
@@ -66,7 +61,8 @@ impl Region {
                 by_gate.entry(to).or_default().extend([(message, sender)]);
             }
             let send = |(to, (messages, senders))| {
-                tokio::spawn(Arc::clone(&self).send_batch(to, messages, senders))
+                let this = Arc::clone(&self);
+                tokio::spawn(async move { this.send_batch(to, messages, senders).await })
             };
             let sent = join_all(Vec::from_iter(by_gate.into_iter().map(send)));
             if polls.len() < MAX_POLLS {
@@ -76,20 +72,29 @@ impl Region {
     }
 
     async fn send_batch(
-        self: Arc<Self>,
-        to: u32,
+        &self,
+        to: Option<u32>,
         messages: Vec<Message<'static>>,
-        senders: Vec<oneshot::Sender<Response>>,
+        senders: Vec<oneshot::Sender<Responses>>,
     ) {
-        let Some(front_end) = self.admission.front_end() else {
+        let (Some(front_end), batch) = (self.admission.front_end(), Message::Batch(messages))
+        else {
             return;
         };
-        let response = self.call(front_end, to, &Message::Batch(messages)).await;
-        if let Some(Response::Batch(responses)) = response {
-            for (sender, response) in senders.into_iter().zip(responses) {
-                // The user may have closed the connection.
-                let _ = sender.send(response);
-            }
+        let batches = match to {
+            Some(to) => Vec::from_iter(Some(to).zip(self.call(front_end, to, &batch).await)),
+            None => self.call_all(front_end, &batch).await,
+        };
+        let mut batches = Vec::from_iter(batches.into_iter().filter_map(|it| match it {
+            (gate, Response::Batch(responses)) => Some((gate, responses.into_iter())),
+            _ => None,
+        }));
+        for sender in senders {
+            let responses = batches
+                .iter_mut()
+                .filter_map(|(gate, it)| Some((*gate, it.next()?)));
+            // The user may have closed the connection.
+            let _ = sender.send(responses.collect());
         }
     }
 }

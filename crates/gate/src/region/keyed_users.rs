@@ -95,7 +95,7 @@ impl Region {
             return sessions;
         }
         let ask = Message::Touch(Cow::from_iter(missing.iter().map(|&at| keys[at])));
-        for (_, response) in self.call_all(front_end, &ask).await {
+        for (_, response) in Box::pin(self.call_all(front_end, &ask)).await {
             if let Response::Sessions(found) = response {
                 for (&at, session) in missing.iter().zip(found) {
                     sessions[at] = sessions[at].or(session);
@@ -110,7 +110,7 @@ impl Region {
     pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
         front_end.leave_by_key(key);
         let began = Instant::now();
-        let told = self.call_all_in_batch(front_end, || Message::Release(key));
+        let told = self.call_in_batch(front_end, None, Message::Release(key));
         !told.await.is_empty() || is_heard_since(front_end, began).await
     }
 }

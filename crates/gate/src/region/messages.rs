@@ -54,6 +54,12 @@ pub enum Message<'a> {
     Release(UserKey),
     /// Several messages of the other kinds.
     Batch(Vec<Message<'a>>),
+    /// A short way to write [`Message::Standing`] for a user who has only a key.
+    #[serde(rename = "Standing", skip_deserializing)]
+    StandingOf {
+        /// The user's key.
+        key: UserKey,
+    },
 }
 
 impl<'a> Message<'a> {
@@ -173,7 +179,7 @@ impl Region {
                 front_end.leave_by_key(key);
                 Response::Yes
             }
-            Message::Batch(_) => Response::No,
+            Message::Batch(_) | Message::StandingOf { .. } => Response::No,
         }
     }
 }

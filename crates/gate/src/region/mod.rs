@@ -263,7 +263,9 @@ impl Region {
 
     /// Calls all gates that are within reach, and returns their responses.
     async fn call_all(&self, front_end: &FrontEnd, message: &Message<'_>) -> Vec<(u32, Response)> {
-        call_each(front_end, |to| self.call(front_end, to, message)).await
+        let call = |to| async move { Some((to, self.call(front_end, to, message).await?)) };
+        let calls = Vec::from_iter(front_end.peers().list().iter().map(|it| call(it.issuer)));
+        join_all(calls).await.into_iter().flatten().collect()
     }
 }
 
@@ -283,16 +285,4 @@ fn explain(obstacle: &Obstacle) -> String {
         ),
         Obstacle::Unmet(None) | Obstacle::Unconfirmed => "the gate is joining its region".into(),
     }
-}
-
-/// Makes a call for each of the other gates, all at once, and returns the responses.
-async fn call_each<F: Future<Output = Option<Response>>>(
-    front_end: &FrontEnd,
-    call: impl Fn(u32) -> F,
-) -> Vec<(u32, Response)> {
-    let issuers = Vec::from_iter(front_end.peers().list().iter().map(|it| it.issuer));
-    let responses = join_all(Vec::from_iter(issuers.iter().map(|&to| call(to)))).await;
-    let both = issuers.into_iter().zip(responses);
-    both.filter_map(|(to, response)| Some((to, response?)))
-        .collect()
 }

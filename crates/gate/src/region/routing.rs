@@ -49,7 +49,7 @@ impl Region {
                 // The remaining gates must agree on one, or each would give the user a place.
                 None if other.is_some() && silent.is_none() => {
                     silent = other;
-                    if owner.is_none() && !self.may_place_anew(front_end, started).await {
+                    if owner.is_none() && !Box::pin(self.may_place_anew(front_end, started)).await {
                         return self.leave_to_others(started).await;
                     }
                     // No time is left to hold the request.
@@ -203,7 +203,12 @@ impl Region {
         match question.as_poll().filter(|_| !has_seat) {
             Some(poll) => {
                 let ask = Message::ask(Cow::Owned(user.clone()), Cow::Owned(poll), rest);
-                self.call_in_batch(front_end, gate, ask).await
+                Some(
+                    self.call_in_batch(front_end, Some(gate), ask)
+                        .await
+                        .pop()?
+                        .1,
+                )
             }
             None => {
                 let ask = Message::ask(Cow::Borrowed(user), Cow::Borrowed(question), rest);
@@ -218,8 +223,14 @@ impl Region {
         front_end: &FrontEnd,
         user: &User,
     ) -> Vec<(Standing, Option<u32>)> {
-        let ask = || Message::Standing(Cow::Owned(user.clone().without_tokens()));
-        let responses = self.call_all_in_batch(front_end, ask).await.into_iter();
+        let ask = || match user
+            .key
+            .filter(|_| user.person.is_none() && user.credential.is_none())
+        {
+            Some(key) => Message::StandingOf { key },
+            None => Message::Standing(Cow::Owned(user.clone().without_tokens())),
+        };
+        let responses = self.call_in_batch(front_end, None, ask()).await.into_iter();
         let others = responses.filter_map(|(gate, response)| match response {
             Response::Standing(standing) => Some((standing, Some(gate))),
             _ => None,
@@ -268,7 +279,9 @@ impl Region {
     }
 
     async fn first_to_agree(&self, front_end: &FrontEnd, message: &Message<'_>) -> Option<u32> {
-        let mut responses = self.call_all(front_end, message).await.into_iter();
+        let mut responses = Box::pin(self.call_all(front_end, message))
+            .await
+            .into_iter();
         responses.find_map(|(gate, response)| matches!(response, Response::Yes).then_some(gate))
     }
 }
