@@ -9,7 +9,7 @@ use preau::test_support::Failure;
 use crate::machine::size;
 
 /// Processor time and memory of a process.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Usage {
     /// Time in user mode and in the kernel, in seconds.
     pub cpu_s: f64,
@@ -48,6 +48,16 @@ fn ticks(stat: &str) -> Option<u64> {
     let mut fields = after.split_whitespace().skip(11);
     let mut next = || fields.next()?.parse::<u64>().ok();
     next()?.checked_add(next()?)
+}
+
+/// Bytes that this machine has sent to its disks. The count of a process would have each cached
+/// page that it has changed, and those can be megabytes long.
+pub fn written() -> u64 {
+    let counts = read_to_string("/proc/vmstat").unwrap_or_default();
+    let kib = counts
+        .lines()
+        .find_map(|it| it.strip_prefix("pgpgout ")?.parse().ok());
+    kib.unwrap_or(0) << 10
 }
 
 /// Disk space of a directory and everything below it, in bytes. Files that disappear meanwhile

@@ -21,7 +21,7 @@ use crate::environment::{Environment, Paths, progress};
 use crate::figures::{Figures, Spread};
 use crate::load::connect;
 use crate::machine::busy_percent;
-use crate::process::{Usage, disk, usage};
+use crate::process::{Usage, disk, usage, written};
 use crate::report::Report;
 use crate::targets::TTL_S;
 use crate::targets::cluster::{Cluster, pool};
@@ -115,6 +115,8 @@ struct Point {
     late: u64,
     /// Answered reports. Latencies count from when a report was due.
     reports: Figures,
+    /// Their p99 without the second after each checksum of the state. Only batches tell the time.
+    calm_p99_us: u64,
     /// Number of processors that the leader kept busy.
     leader_cores: f64,
     /// Number of processors that each follower kept busy, on average.
@@ -127,7 +129,7 @@ struct Point {
     follower_resident: u64,
     /// Memory and disk use of the leader after each minute.
     minutes: Vec<Minute>,
-    /// Bytes that the leader has sent to its disk.
+    /// Bytes that all nodes have sent to the disk.
     written: u64,
     /// Number of log entries applied.
     entries: u64,
@@ -281,6 +283,7 @@ async fn measure(
     Ok(Point {
         due: tally.due,
         late: tally.late,
+        calm_p99_us: tally.calm.figures(seconds as f64, BTreeMap::new())?.p99_us,
         leader_cores: leads.cores,
         follower_cores: mean(|used| used.cores),
         leader_us_per_report: 1e6 * leads.cores * took / reports.calls.max(1) as f64,
@@ -288,7 +291,7 @@ async fn measure(
         leader_resident: leads.resident,
         follower_resident: mean(|used| used.resident as f64) as u64,
         minutes,
-        written: leads.written,
+        written: after.written.saturating_sub(before.written),
         entries: after.applied.saturating_sub(before.applied),
         leader_changes: cluster.leader_changes(),
     })
@@ -324,6 +327,7 @@ struct Snapshot {
     /// Usage of each node, and the size of its data directory in bytes.
     nodes: BTreeMap<u64, (Usage, u64)>,
     applied: u64,
+    written: u64,
 }
 
 async fn snapshot(cluster: &mut Cluster) -> Result<Snapshot, Failure> {
@@ -335,14 +339,18 @@ async fn snapshot(cluster: &mut Cluster) -> Result<Snapshot, Failure> {
         let pid = pid.ok_or_else(|| Failure::operation(format!("node {id} is not running")))?;
         nodes.insert(id, (usage(pid)?, disk(&cluster.children.data(id))));
     }
-    Ok(Snapshot { at, nodes, applied })
+    Ok(Snapshot {
+        at,
+        nodes,
+        applied,
+        written: written(),
+    })
 }
 
 /// Resources that a node used during the measurement.
 struct Used {
     cores: f64,
     resident: u64,
-    written: u64,
 }
 
 fn compare(
@@ -355,7 +363,6 @@ fn compare(
     Used {
         cores: (after.cpu_s - before.cpu_s) / seconds.max(1e-6),
         resident: after.resident,
-        written: after.written.saturating_sub(before.written),
     }
 }
 

@@ -125,6 +125,13 @@ fn findings(rows: &[&Row]) -> Vec<String> {
         }
     }
     for row in rows {
+        let calm_us = row.spread(|run| run.calm_p99_us as f64).median;
+        findings.extend((calm_us > 0.0).then(|| {
+            format!(
+                "Without the second after each checksum, the p99 of {} holders is {calm_us:.0} µs",
+                thousands(row.shape.holders as u64)
+            )
+        }));
         let answered = row.spread(|run| run.reports.calls as f64 / run.due.max(1) as f64);
         if answered.median < 0.99 {
             findings.push(format!(
@@ -344,6 +351,7 @@ mod tests {
         let point = Point {
             due: 2 * holders as u64,
             late: 1,
+            calm_p99_us: 0,
             reports: figures(holders as u32, 2.0),
             leader_cores: cores,
             follower_cores: cores / 2.0,

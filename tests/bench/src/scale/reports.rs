@@ -17,6 +17,8 @@ use crate::targets::error_text;
 
 /// Time between two reports of a holder.
 const EVERY: Duration = Duration::from_secs(1);
+/// Period of cluster time at whose start the nodes take a checksum of their state, in seconds.
+const CHECKSUM_S: u64 = 30;
 /// Slots in use. Every other second it's one more.
 const IN_USE: u64 = 8;
 /// Slots that a holder wants beyond those in use.
@@ -37,6 +39,8 @@ pub fn region_name(number: usize) -> String {
 pub struct Tally {
     /// Time from when a report was due to its answer.
     pub latencies: Latencies,
+    /// The same for each batch, unless a checksum was just taken.
+    pub calm: Latencies,
     pub due: u64,
     /// Reports skipped because the previous one had no answer yet.
     pub late: u64,
@@ -48,6 +52,7 @@ impl Tally {
     /// Adds the results of another holder.
     pub fn append(&mut self, other: Self) {
         self.latencies.append(other.latencies);
+        self.calm.append(other.calm);
         self.due += other.due;
         self.late += other.late;
         for (error, times) in other.errors {
@@ -62,6 +67,8 @@ pub struct Reporter {
     connection: Connection,
     /// When in each second the holders report.
     offset: Duration,
+    /// Second of cluster time in the last answer to a batch, or 0.
+    second: u64,
 }
 
 /// Builds the next report.
@@ -107,6 +114,7 @@ impl Reporter {
             holders,
             connection,
             offset,
+            second: 0,
         })
     }
 
@@ -125,6 +133,9 @@ impl Reporter {
             let outcome = self.report().await;
             if measured.contains(&second) {
                 let took_us = micros(due.elapsed());
+                if !self.second.is_multiple_of(CHECKSUM_S) {
+                    tally.calm.add(took_us);
+                }
                 match outcome {
                     Ok(()) => (0..count).for_each(|_| tally.latencies.add(took_us)),
                     Err(error) => *tally.errors.entry(error).or_default() += count,
@@ -161,8 +172,12 @@ impl Reporter {
             let Response::Renewed(answer) = answer? else {
                 return Err(Status::data_loss("the answer has no queue"));
             };
-            let revision = answer.queue.map_or(0, |it| it.rules_revision);
-            holder.apply(Answer::Granted(answer.grant.unwrap_or_default(), revision));
+            let queue = answer.queue.unwrap_or_default();
+            self.second = queue.cluster_time_ms / 1_000;
+            holder.apply(Answer::Granted(
+                answer.grant.unwrap_or_default(),
+                queue.rules_revision,
+            ));
         }
         Ok(())
     }
