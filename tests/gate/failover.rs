@@ -358,12 +358,13 @@ impl Region {
 
     /// Lets held users go on after a fault, and checks that each of them gets further turns.
     async fn check_turns(&mut self, fault: &str) {
-        let began = Instant::now();
+        let (began, failed) = (Instant::now(), self.users.failed_calls());
         sleep(WINDOW / 3).await;
         self.users.set_held(false);
         self.check_recovery(fault, began).await;
         let served = timeout(FULL_WITHIN, self.users.until_all_have_had_a_turn()).await;
         assert!(served.is_ok(), "{fault}: some users get no turn");
+        assert_eq!(self.users.failed_calls(), failed, "{fault}");
         assert_eq!(self.users.take_harm(), (vec![], vec![]), "{fault}");
     }
 

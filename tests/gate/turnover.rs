@@ -37,6 +37,8 @@ struct Shared {
     portal: u16,
     api_ports: Vec<u16>,
     visits: AtomicU64,
+    /// Calls of the session API that a gate has answered with an error.
+    failed_calls: AtomicU64,
     /// Number of each user's current visit.
     current: Vec<AtomicU64>,
     /// While set, no seated user leaves.
@@ -79,6 +81,10 @@ impl Turnover {
 
     pub fn set_held(&self, is_held: bool) {
         self.shared.is_held.store(is_held, Relaxed);
+    }
+
+    pub fn failed_calls(&self) -> u64 {
+        self.shared.failed_calls.load(Relaxed)
     }
 
     pub async fn until_all_have_had_a_turn(&self) {
@@ -219,7 +225,11 @@ impl Shared {
             let answer = client.send(Method::POST, &path, &headers, request.to_string().into());
             match timeout(API_TIMEOUT, answer).await {
                 Ok(Ok(it)) if it.status == 200 => return serde_json::from_slice(&it.body).ok(),
-                _ => *gate += 1,
+                failed => {
+                    self.failed_calls
+                        .fetch_add(matches!(failed, Ok(Ok(_))).into(), Relaxed);
+                    *gate += 1;
+                }
             }
         }
         None

@@ -76,12 +76,6 @@ impl StatusCache {
         *self.latest.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(status));
     }
 
-    /// Whether the gate has no lease, or is cut off from the coordinator.
-    pub fn is_cut_off(&self) -> bool {
-        self.get()
-            .is_none_or(|status| status.is_cut_off(Instant::now()))
-    }
-
     /// Whether the gate is cut off and its lease has expired, which may have ended sessions.
     pub fn is_stranded(&self) -> bool {
         let now = Instant::now();

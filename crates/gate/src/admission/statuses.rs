@@ -156,9 +156,9 @@ impl Statuses {
         }
     }
 
-    /// Status of a user while the gate asks the coordinator about their token.
+    /// Status of a user while the gate asks the coordinator or other gates about their token.
     pub fn checking(&self) -> UserStatus {
-        match self.cache.is_cut_off() {
+        match self.cache.is_stranded() {
             true => self.unreachable(),
             false => self.polls_again(State::Checking, CHECKING_PAUSE_S),
         }
