@@ -4,7 +4,7 @@ use admin::days::day_text;
 use admin::toml_file::TomlTable;
 use input::date;
 use jiff::tz::TimeZone;
-use node::calendar::day_of;
+use node::calendar::{date_of, day_of};
 use quota::limits::MAX_EXCEPTIONS;
 use quota::{Dates, Day};
 
@@ -27,18 +27,23 @@ impl Limits {
     /// Takes the fields from an entry's table. `None` if it has none.
     pub fn take(table: &mut TomlTable<'_>) -> Result<Option<Self>, String> {
         let school_days = table.flag("school_days")?;
-        let from = table.parsed("from", DATE_EXPECTED, parse_day)?;
-        let until = table.parsed("until", DATE_EXPECTED, parse_day)?;
+        let from = take_day(table, "from")?;
+        let until = take_day(table, "until")?;
         if let Some((from, until)) = from.zip(until).filter(|(from, until)| until < from) {
             let expected = format!("{} or later", day_text(from));
             return Err(table.invalid("until", &day_text(until), &expected));
         }
-        let except = periods::merged(table.parsed_each("except", EXCEPT_EXPECTED, parse_period)?);
+        let read = |text: &str| Some((parse_period(text)?, text.to_owned()));
+        let except = table.parsed_each("except", EXCEPT_EXPECTED, read)?;
+        let except = periods::merged(except.into_iter().map(|(period, text)| {
+            note_reading(table, "except", &text, period);
+            period
+        }));
         let own = Dates {
             from,
             until,
             except,
-            known_until: None,
+            known_until: take_day(table, "known_until")?,
         };
         Ok((school_days || own != Dates::default()).then_some(Self { school_days, own }))
     }
@@ -89,6 +94,29 @@ fn days_off(schools: &Schools, regions: &[&str], any: bool) -> Result<DaysOff, S
         all.known_until = all.known_until.min(off.known_until);
     }
     Ok(all)
+}
+
+fn take_day(table: &mut TomlTable<'_>, field: &'static str) -> Result<Option<Day>, String> {
+    let read = |text: &str| Some((parse_day(text)?, text.to_owned()));
+    Ok(table
+        .parsed(field, DATE_EXPECTED, read)?
+        .map(|(day, text)| {
+            note_reading(table, field, &text, (day, day));
+            day
+        }))
+}
+
+/// Notes dates such as `3/2/2027` in words, because some people write the month first.
+fn note_reading(table: &TomlTable<'_>, field: &str, text: &str, (first, last): Period) {
+    if [first, last]
+        .iter()
+        .any(|&day| !text.contains(&day_text(day)))
+    {
+        let dates = [first, last].into_iter().filter_map(date_of);
+        let mut words = Vec::from_iter(dates.map(|it| it.strftime("%A %-d %B %Y").to_string()));
+        words.dedup();
+        table.note(field, &format!("{text:?} is {}", words.join(" to ")));
+    }
 }
 
 /// Parses a date without a time.

@@ -13,6 +13,8 @@ use crate::holidays::{DaysOff, Holidays, MAX_FILE_BYTES, periods};
 const FIELD: &str = "school_calendar";
 /// Most different files that one pool and its regions name.
 const MAX_FILES: usize = 64;
+/// Most notes that are printed for one file.
+const MAX_NOTES: usize = 20;
 /// Most days between two holidays.
 const LONGEST_TERM: Day = 90;
 
@@ -76,11 +78,16 @@ impl Schools {
             all.insert(name.to_owned(), days_off(&mut files, pool, name, region));
         }
         for (name, file) in &mut files {
-            if file.by_place.values().all(Option::is_none) {
+            let checked = file.holidays.check(file.by_place.keys());
+            checked
+                .map_err(|why| format!("{}: {}: {why}", table.path(FIELD), echo::value(name)))?;
+            if !file.by_place.values().any(|&is_found| is_found) {
                 let note = "no region has its zone: set school_zone, or name it in the region";
                 file.holidays.notes.insert(note.into());
             }
-            for note in &file.holidays.notes {
+            let more = file.holidays.notes.len().saturating_sub(MAX_NOTES);
+            let more = (more > 0).then(|| format!("and further notes ({more})"));
+            for note in file.holidays.notes.iter().take(MAX_NOTES).chain(&more) {
                 table.note(FIELD, &format!("{}: {note}", echo::value(name)));
             }
         }
@@ -99,21 +106,20 @@ impl Schools {
     }
 }
 
-/// A file, with a cache of the days off by place.
+/// A file, and whether it had days off for each place and region that has read it.
 struct File {
     holidays: Holidays,
-    by_place: BTreeMap<String, Option<DaysOff>>,
+    by_place: BTreeMap<(String, String), bool>,
 }
 
 impl File {
-    fn days_off(&mut self, place: &str) -> Option<DaysOff> {
-        if !self.by_place.contains_key(place) {
-            let mut notes = BTreeSet::new();
-            self.by_place
-                .insert(place.to_owned(), self.holidays.days_off(place, &mut notes));
-            self.holidays.notes.extend(notes);
-        }
-        self.by_place.get(place)?.clone()
+    fn days_off(&mut self, place: &str, region: &str) -> Option<DaysOff> {
+        let mut notes = BTreeSet::new();
+        let found = self.holidays.days_off_in((place, region), &mut notes);
+        self.holidays.notes.extend(notes);
+        self.by_place
+            .insert((place.into(), region.into()), found.is_some());
+        found
     }
 }
 
@@ -123,9 +129,9 @@ fn read(folder: Option<&Path>, name: &str) -> Result<Holidays, String> {
     if path.metadata().is_ok_and(|it| !it.is_file()) {
         return Err("it is no file".into());
     }
-    let text = text_file::read(&path, MAX_FILE_BYTES);
-    let text = text.map_err(|error| format!("can't read {}: {error}", path.display()))?;
-    Holidays::parse(&text)
+    let bytes = std::fs::File::open(&path).and_then(|it| text_file::bytes(it, MAX_FILE_BYTES));
+    let bytes = bytes.map_err(|error| format!("can't read {}: {error}", path.display()))?;
+    Holidays::read(name, bytes)
 }
 
 /// Joins what the files of the pool and of the region have for the region.
@@ -149,7 +155,7 @@ fn days_off(
             ([only], zone) if is_own && (zone.is_none() || has_single_days) => only,
             (_, zone) => zone.as_deref().unwrap_or(name),
         };
-        if let Some(found) = file.days_off(place) {
+        if let Some(found) = file.days_off(place, name) {
             let known = &mut known_until[usize::from(has_single_days)];
             *known = Some(found.known_until).max(*known);
             all.extend(found.periods);

@@ -1,21 +1,32 @@
 //! Files of days without school: the ministry's school calendar, the public holidays, iCalendar.
 
 mod ical;
+mod mentions;
 pub mod periods;
+mod places;
+mod recurrence;
+mod selection;
 mod table;
 
+#[cfg(test)]
+mod published_tests;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use admin::days::day_text;
+use admin::days::{day_text, today};
 use input::{echo, name};
 use jiff::civil::Date;
 use node::calendar::{date_of, day_of};
 use quota::Day;
 
+use mentions::Mentions;
 use periods::Period;
+use places::Place;
+
+pub use places::place_key;
 
 /// The ministry's file has about 20 kB for each year.
 pub const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -33,8 +44,16 @@ struct Row {
     /// Whom it is for; empty for all.
     population: String,
     /// Zones and académies; none for everywhere.
-    places: Vec<String>,
+    places: Arc<[Place]>,
+    /// Whether those come from free text, and not from a column.
+    is_inferred: bool,
+    /// A text that may limit it to some places.
+    doubt: Option<String>,
     days: Period,
+    /// Whether a rule has made it. It then doesn't show how far the file reaches.
+    repeats: bool,
+    /// Why its dates are unusable. `days` is then the latest one that could be read.
+    fault: Option<String>,
 }
 
 /// The days without school in one file.
@@ -43,6 +62,8 @@ pub struct Holidays {
     rows: Vec<Row>,
     /// The first days of school years, which end summers.
     returns: Vec<Row>,
+    /// Rows with a fault that may concern the pupils of today or later.
+    faulty: Vec<Row>,
     /// Notes on omitted rows and assumed dates.
     pub notes: BTreeSet<String>,
 }
@@ -55,22 +76,34 @@ pub struct DaysOff {
     pub known_until: Day,
 }
 
-/// Returns what all spellings of a place share: `Zone A` and `a`, `La Réunion` and `reunion`.
-pub fn place_key(place: &str) -> String {
-    let key = name::key(place);
-    let prefixes = ["zone-", "academie-de-", "academie-d-", "la-"];
-    let short = prefixes
-        .iter()
-        .fold(&*key, |key, it| key.strip_prefix(it).unwrap_or(key));
-    short.to_owned()
-}
-
 impl Holidays {
     /// Parses a file of any of the three kinds.
     ///
     /// # Errors
     /// The first line that is wrong.
     pub fn parse(text: &str) -> Result<Self, String> {
+        Self::parse_since(text, Day::MIN).and_then(|file| {
+            match file.faulty.iter().find_map(|row| row.fault.clone()) {
+                Some(fault) => Err(fault),
+                None => Ok(file),
+            }
+        })
+    }
+
+    /// Reads the bytes of a file. A wrong row counts only for [the regions](Self::check) of it.
+    pub(crate) fn read(name: &str, bytes: Vec<u8>) -> Result<Self, String> {
+        let text = text_file::decode(&ical::mend_folds(bytes)).map_err(|why| why.to_string())?;
+        let mut file = Self::parse_since(&text, today())?;
+        let named = Mentions::of(name.rsplit('/').next());
+        if file.zones().is_empty() && (named.doubt.is_some() || !named.places.is_empty()) {
+            let note =
+                "only the file's name has a place, so it holds for each region that reads it";
+            file.notes.insert(note.into());
+        }
+        Ok(file)
+    }
+
+    fn parse_since(text: &str, today: Day) -> Result<Self, String> {
         let mut file = Self::default();
         let start = text.trim_start().get(..6).unwrap_or_default();
         let rows = match start.eq_ignore_ascii_case("BEGIN:") {
@@ -78,22 +111,28 @@ impl Holidays {
             false => table::rows(text)?,
         };
         let mut for_teachers = 0;
-        for row in rows {
+        for mut row in rows {
             let (first, last) = row.days;
             if !(0..MAX_HOLIDAY_DAYS).contains(&(last - first)) {
-                return Err(format!(
+                let why = format!(
                     "line {}: {} to {} given, expected an end within {MAX_HOLIDAY_DAYS} days after \
                      the beginning",
                     row.line,
                     day_text(first),
                     day_text(last)
-                ));
+                );
+                row = row.with_fault(why, [Some(first), Some(last)]);
             }
             let words = name::key(&format!("{} {}", row.title, row.population));
             if (words.contains("enseignant") && !words.contains("eleve"))
                 || words.starts_with("prerentree")
             {
                 for_teachers += 1;
+            } else if row.fault.is_some() {
+                match row.days.0.saturating_add(MAX_HOLIDAY_DAYS) < today {
+                    true => file.notes.extend(row.left_out("it is past")),
+                    false => file.faulty.push(row),
+                }
             } else if words.starts_with("rentree") {
                 file.returns.push(row);
             } else {
@@ -104,7 +143,7 @@ impl Holidays {
             let note = format!("rows for teachers only are left out ({for_teachers})");
             file.notes.insert(note + ": the pupils' holidays count");
         }
-        match (file.rows.is_empty(), for_teachers) {
+        match (file.rows.is_empty() && file.faulty.is_empty(), for_teachers) {
             (false, _) => Ok(file),
             (true, 0) => Err("no day without school found, expected at least one".into()),
             (true, _) => Err("only rows for teachers found, expected those for pupils".into()),
@@ -121,21 +160,23 @@ impl Holidays {
     /// Returns the zones that have rows, or the académies if it has no zones.
     pub fn zones(&self) -> BTreeSet<&str> {
         let zones = self.rows.iter().filter_map(|row| row.places.first());
-        zones.map(String::as_str).collect()
+        zones.map(|it| it.name.as_str()).collect()
     }
 
     /// Returns the days off in a zone or académie, or `None` if no row is for it.
     pub fn days_off(&self, place: &str, notes: &mut BTreeSet<String>) -> Option<DaysOff> {
-        let key = place_key(place);
-        let is_there =
-            |row: &&Row| row.places.is_empty() || row.places.iter().any(|it| place_key(it) == key);
-        let rows: Vec<&Row> = self.rows.iter().filter(is_there).collect();
-        // Holidays for everywhere are not the whole year of a place that the file doesn't know.
-        let is_known = self.zones().is_empty() || rows.iter().any(|it| !it.places.is_empty());
-        (is_known || self.has_single_days()).then_some(())?;
+        self.days_off_in((place, ""), notes)
+    }
+
+    /// The same for a place, and the name of the budget's region that lies there.
+    pub(crate) fn days_off_in(
+        &self,
+        at: (&str, &str),
+        notes: &mut BTreeSet<String>,
+    ) -> Option<DaysOff> {
+        let (rows, returns) = self.select(at, notes)?;
         let mut periods = periods::merged(rows.iter().map(|row| row.days));
-        let returns = self.returns.iter().filter(is_there);
-        let returns: BTreeSet<Day> = returns.map(|row| row.days.0).collect();
+        let returns: BTreeSet<Day> = returns.iter().map(|row| row.days.0).collect();
         let summers = rows.iter().filter(|row| row.is_start_of_summer());
         let summers: BTreeSet<Day> = summers.map(|row| row.days.0).collect();
         let summers = summers
@@ -156,7 +197,15 @@ impl Holidays {
                 "the holidays of \"{population}\" count for all pupils"
             ));
         }
-        let (_, last) = *periods.last()?;
+        let (_, end) = *periods.last()?;
+        let dated = rows
+            .iter()
+            .filter(|row| !row.repeats)
+            .map(|row| row.days.1)
+            .max();
+        let last = dated
+            .and_then(|day| periods.iter().find(|it| it.1 >= day))
+            .map_or(end, |it| it.1);
         let known_until = match self.has_single_days() {
             true => day_of(date_of(last)?.last_of_year()),
             false => last,
@@ -169,6 +218,23 @@ impl Holidays {
 }
 
 impl Row {
+    fn with_fault(self, why: String, readable: [Option<Day>; 2]) -> Self {
+        let latest = readable.into_iter().flatten().max().unwrap_or(Day::MAX);
+        Self {
+            fault: Some(why),
+            days: (latest, latest),
+            ..self
+        }
+    }
+
+    /// Returns the note on a wrong row that can't matter.
+    fn left_out(&self, because: &str) -> Option<String> {
+        Some(format!(
+            "{}; the row is left out, because {because}",
+            self.fault.as_ref()?
+        ))
+    }
+
     /// The ministry publishes a summer's first day long before its last one.
     fn is_start_of_summer(&self) -> bool {
         let title = name::key(&self.title);

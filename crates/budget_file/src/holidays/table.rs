@@ -8,6 +8,8 @@ use jiff::tz::TimeZone;
 use node::calendar::date_of;
 use quota::Day;
 
+use super::mentions::Mentions;
+use super::places::Place;
 use super::{Row, plausible};
 
 /// A spreadsheet may put a title or `sep=;` above the headings.
@@ -46,7 +48,7 @@ pub fn rows(text: &str) -> Result<Vec<Row>, String> {
             // Files of two years that were joined have the headings twice.
             let is_heading = record.get(columns.first) == headings.get(columns.first);
             if !is_heading && record.iter().any(|cell| !cell.is_empty()) {
-                rows.push(columns.row(&record, &headings)?);
+                rows.push(columns.row(&record, &headings));
             }
         }
         return Ok(rows);
@@ -71,20 +73,24 @@ impl Columns {
         };
         // Another table with a date, such as one with a row for each day, lists no holidays.
         let title = find(&["description", "nom-jour-ferie"]);
-        back.or(title)?;
+        let zones = find(&["zones", "zone"]);
+        let is_plain = keys
+            .iter()
+            .all(|it| ["", "date", "annee", "zone", "zones"].contains(&it.as_str()));
+        back.or(title).or(zones.filter(|_| is_plain))?;
         Some(Self {
             first,
             back,
             title,
             population: find(&["population"]),
             places: [
-                find(&["zones", "zone"]),
-                find(&["academies", "academie", "location"]),
+                zones,
+                find(&["academies", "academie", "location", "regions", "region"]),
             ],
         })
     }
 
-    fn row(&self, record: &StringRecord, headings: &StringRecord) -> Result<Row, String> {
+    fn row(&self, record: &StringRecord, headings: &StringRecord) -> Row {
         let line = record.position().map_or(0, |at| at.line() as usize);
         let cell = |at: Option<usize>| at.and_then(|at| record.get(at)).unwrap_or_default();
         let read = |at: usize| {
@@ -95,12 +101,25 @@ impl Columns {
                 format!("line {line}: {heading}: \"{given}\" given, expected {expected}{cure}")
             })
         };
-        let first = read(self.first)?;
-        let back = self
-            .back
-            .filter(|&at| !cell(Some(at)).is_empty())
-            .map(read)
-            .transpose()?;
+        let (title, cells) = (cell(self.title), self.places.map(cell));
+        let mut row = Row {
+            line,
+            title: title.to_owned(),
+            population: cell(self.population).to_owned(),
+            places: cells.into_iter().flat_map(places).collect(),
+            ..Row::default()
+        };
+        if cells == ["", ""] {
+            let named = Mentions::of([title]);
+            row.doubt = named.doubt.map(|it| echo::value(&it));
+            (row.places, row.is_inferred) = (named.places.into(), true);
+        }
+        let back = self.back.filter(|&at| !cell(Some(at)).is_empty());
+        let (first, back) = match (read(self.first), back.map(read).transpose()) {
+            (Ok(first), Ok(back)) => (first, back),
+            (Err(why), back) => return row.with_fault(why, [None, back.ok().flatten()]),
+            (Ok(first), Err(why)) => return row.with_fault(why, [Some(first), None]),
+        };
         // The second date is the morning on which school resumes. A Saturday is off: the
         // bridge of Ascension ends with one.
         let is_saturday = |day| date_of(day).is_some_and(|it| it.weekday() == Weekday::Saturday);
@@ -108,17 +127,29 @@ impl Columns {
             Some(back) if back > first && !is_saturday(back) => back - 1,
             back => back.unwrap_or(first),
         };
-        let places = self.places.iter().map(|&at| cell(at));
-        // The public holidays of mainland France hold overseas too.
-        let places = places.filter(|it| !["", "metropole"].contains(&name::key(it).as_str()));
-        Ok(Row {
-            line,
-            title: cell(self.title).to_owned(),
-            population: cell(self.population).to_owned(),
-            places: places.map(str::to_owned).collect(),
+        Row {
             days: (first, last),
-        })
+            ..row
+        }
     }
+}
+
+/// Reads a cell such as `Zones A et B` or `Guyane|Mayotte`. Any name can be a region's.
+fn places(cell: &str) -> Vec<Place> {
+    let names = cell
+        .split(['|', ',', ';', '/'])
+        .map(str::trim)
+        .filter(|it| !it.is_empty());
+    // The public holidays of mainland France hold overseas too.
+    if names.clone().any(|it| name::key(it) == "metropole") {
+        return Vec::new();
+    }
+    let mut places = Vec::from_iter(names.take(64).map(Place::new));
+    if places.iter().any(|it| !it.is_known()) {
+        places.push(Place::new(cell));
+        places.extend(Mentions::of([cell]).places);
+    }
+    places
 }
 
 /// Reads a date. With a time, it is a midnight in France, which exports write in any time zone and

@@ -96,7 +96,7 @@ fn a_wrong_file_is_refused_with_its_line_and_cause() {
         ),
         (String::new(), "expected the headings"),
         (
-            EVENTS.replace("STATUS:CANCELLED", "RRULE:FREQ=YEARLY"),
+            EVENTS.replace("STATUS:CANCELLED", "RRULE:FREQ=HOURLY"),
             "line 32: RRULE",
         ),
         (

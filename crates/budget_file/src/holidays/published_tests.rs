@@ -1,0 +1,210 @@
+//! Calendars in the forms in which they are published. Their dates are in March of next year.
+
+use super::*;
+
+const NORMANDIE: (&str, &str) = ("B", "normandie");
+
+fn year() -> i16 {
+    date_of(today()).unwrap().year() + 1
+}
+
+/// Returns a calendar whose events are on 1 March, 2 March and so on.
+fn calendar(head: &str, events: &[&str]) -> String {
+    let event = |(day, it)| format!("BEGIN:VEVENT\nDTSTART:YYYY03{day:02}\n{it}\nEND:VEVENT\n");
+    let events = String::from_iter((1..).zip(events).map(event));
+    format!("BEGIN:VCALENDAR\n{head}\n{events}END:VCALENDAR\n")
+}
+
+/// Returns the days off in March, and the notes.
+fn read(text: &str, at: (&str, &str)) -> Result<(Vec<i8>, String), String> {
+    let mut file = Holidays::read("file", text.replace("YYYY", &year().to_string()).into())?;
+    file.check([(at.0.into(), at.1.into())].iter())?;
+    let mut notes = file.notes.clone();
+    let off = file
+        .days_off_in(at, &mut notes)
+        .map_or(Vec::new(), |it| it.periods);
+    let is_off = |&day: &i8| periods::contains(&off, day_of(Date::new(year(), 3, day).unwrap()));
+    Ok((
+        (1..=31).filter(is_off).collect(),
+        Vec::from_iter(notes).join("\n"),
+    ))
+}
+
+#[test]
+fn places_count_wherever_an_event_names_them() {
+    for (own, other) in [
+        (
+            "SUMMARY:Vacances d'hiver (Zone B)",
+            "SUMMARY:Vacances d'hiver (Zone A)",
+        ),
+        ("SUMMARY:[ZONES A, B] Hiver", "SUMMARY:Zone C : hiver"),
+        (
+            "SUMMARY:Congés zones A et B",
+            "SUMMARY:Congés zone A ou presque",
+        ),
+        (
+            "LOCATION:Amiens\\, Normandie",
+            "LOCATION:Besançon\\, Bordeaux\\, Lyon",
+        ),
+        (
+            "CATEGORIES:Zone B\nCATEGORIES:Congés",
+            "DESCRIPTION:Congés\\nZone C",
+        ),
+        (
+            "SUMMARY:Pont des académies de Caen et Rouen",
+            "SUMMARY:Vacances Corse",
+        ),
+        (
+            "SUMMARY:Réunion",
+            "SUMMARY:Abolition de l'esclavage (La Réunion)",
+        ),
+    ] {
+        for at in [NORMANDIE, ("normandie", "normandie"), ("Caen", "ecole")] {
+            let read = read(&calendar("", &[own, other]), at);
+            assert_eq!(read, Ok((vec![1], String::new())), "{own} in {at:?}");
+        }
+    }
+    let later = calendar("", &["SUMMARY:Zone B à partir de midi"]);
+    assert!(read(&later, ("A", "ecole")).unwrap().0.is_empty());
+    let island = calendar(
+        "X-WR-CALNAME:Jours fériés La Réunion",
+        &["SUMMARY:Jour local"],
+    );
+    assert!(read(&island, NORMANDIE).unwrap().0.is_empty());
+    assert_eq!(read(&island, ("la-reunion", "la-reunion")).unwrap().0, [1]);
+}
+
+#[test]
+fn each_guess_about_a_place_has_a_note() {
+    for (event, at, is_off, words) in [
+        (
+            "SUMMARY:Fête des Lumières à Lyon",
+            NORMANDIE,
+            true,
+            "some regions only",
+        ),
+        (
+            "SUMMARY:Pont (sauf zone A)",
+            NORMANDIE,
+            true,
+            "some regions only",
+        ),
+        (
+            "SUMMARY:Jour férié régional",
+            NORMANDIE,
+            true,
+            "some regions only",
+        ),
+        ("LOCATION:Savoie", NORMANDIE, true, "Savoie"),
+        ("LOCATION:Rennes", NORMANDIE, false, "Rennes"),
+        ("LOCATION:Rennes", ("B", "ecole"), true, "school_zone"),
+        (
+            "LOCATION:Alsace-Moselle",
+            ("B", "grand-est"),
+            false,
+            "Alsace-Moselle",
+        ),
+        (
+            "SUMMARY:Hiver (Zone B)",
+            ("ecole", "ecole"),
+            true,
+            "school_zone",
+        ),
+    ] {
+        let (off, notes) = read(&calendar("", &[event]), at).unwrap();
+        assert!(
+            off.is_empty() != is_off && notes.contains(words),
+            "{event}: {off:?}, {notes}"
+        );
+    }
+}
+
+#[test]
+fn tables_may_list_several_places_and_lack_titles() {
+    for table in [
+        "date,zone\nYYYY-03-02,Métropole\nYYYY-03-04,Mayotte",
+        "date,nom_jour_ferie,zones\nYYYY-03-02,a,Métropole|Guyane\nYYYY-03-04,b,Guyane|Mayotte",
+        "date;zones\nYYYY-03-02;Zones A et B\nYYYY-03-04;A/C",
+        "date;description\nYYYY-03-02;Pont (zone B)\nYYYY-03-04;Pont (zone C)",
+    ] {
+        assert_eq!(
+            read(table, NORMANDIE),
+            Ok((vec![2], String::new())),
+            "{table}"
+        );
+    }
+}
+
+#[test]
+fn only_a_wrong_row_that_can_matter_refuses_a_file() {
+    let with = |row| {
+        read(
+            &format!("start_date;end_date;zones\nYYYY-03-02;;Zone B\n{row}"),
+            NORMANDIE,
+        )
+    };
+    for (row, because) in [
+        ("2018-11-12;2020-05-01;Zone B", "it is past"),
+        ("YYYY-11-12;2020-05-01;Réunion", "another region"),
+        ("bientôt;;Zone A", "another region"),
+    ] {
+        let (off, notes) = with(row).unwrap();
+        assert!(
+            off == [2] && notes.starts_with("line 3") && notes.ends_with(because),
+            "{notes}"
+        );
+    }
+    for row in ["YYYY-11-12;2020-05-01;Zone B", "bientôt;;"] {
+        assert!(with(row).unwrap_err().starts_with("line 3"));
+    }
+}
+
+#[test]
+fn events_repeat_by_their_rule_and_its_exceptions() {
+    let weekly = "UID:a\nRRULE:FREQ=WEEKLY;UNTIL=YYYY0322\nEXDATE:YYYY0308\nRDATE:YYYY0330";
+    for (events, expected) in [
+        (
+            &["DTSTART:20200305\nDTEND:20200307\nRRULE:FREQ=YEARLY"][..],
+            &[5, 6][..],
+        ),
+        (&["RRULE:FREQ=DAILY;INTERVAL=2;COUNT=3"], &[1, 3, 5]),
+        (&["RRULE:FREQ=MONTHLY;BYMONTHDAY=-1"], &[1, 31]),
+        (&[weekly, "UID:a\nRECURRENCE-ID:YYYY0315"], &[1, 2, 22, 30]),
+        (
+            &[
+                "",
+                "DTSTART:YYYY0104T170000\nDURATION:PT1H\nRRULE:FREQ=WEEKLY",
+            ],
+            &[1],
+        ),
+    ] {
+        assert_eq!(
+            read(&calendar("", events), NORMANDIE).unwrap().0,
+            expected,
+            "{events:?}"
+        );
+    }
+}
+
+#[test]
+fn a_yearly_holiday_says_nothing_about_next_years_vacations() {
+    let text = calendar("", &["DTEND:YYYY0315", "RRULE:FREQ=YEARLY"]);
+    let file = Holidays::parse(&text.replace("YYYY", &year().to_string())).unwrap();
+    let known = file
+        .days_off("B", &mut BTreeSet::new())
+        .unwrap()
+        .known_until;
+    assert_eq!(day_text(known), format!("{}-03-14", year()));
+}
+
+#[test]
+fn a_line_may_be_folded_within_a_character() {
+    let text = calendar("", &["SUMMARY:Congés d’hiver"]).replace("YYYY", "2027");
+    for at in text.find("Cong").unwrap()..text.find("hiver").unwrap() {
+        for fold in [&b"\r\n "[..], b"\n\t"] {
+            let (before, after) = text.as_bytes().split_at(at);
+            let file = Holidays::read("file", [before, fold, after].concat()).unwrap();
+            assert_eq!(file.rows[0].title, "Congés d’hiver");
+        }
+    }
+}
