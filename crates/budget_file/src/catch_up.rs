@@ -81,7 +81,10 @@ impl CatchUp {
             let pauses = old.any(|it| matches!(it.action, Some(Action::Pause(_))));
             found.add_mode(now, &planned, at, pauses);
         }
-        found.add_capacity(now, file, planned.pool(&file.name)?.capacity);
+        let live = Pool::from(now);
+        if (live.capacity, &live.calendar) != (file.capacity, &file.calendar) {
+            found.add_capacity(now, file, planned.pool(&file.name)?.capacity);
+        }
         if !found.changes.is_empty() {
             let term = v1::SetTerm::new(file.name.clone(), Term::Usual);
             found.changes.insert(0, Change::SetTerm(term));

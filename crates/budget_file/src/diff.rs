@@ -144,7 +144,7 @@ impl Diff {
             self.add_unnamed(item, region.held, prune)?;
         }
         let nominals = unnamed_nominals + to.regions.iter().map(|r| r.terms.nominal).sum::<u64>();
-        if !prune && nominals > to.capacity {
+        if !prune && unnamed_nominals > 0 && nominals > to.capacity {
             return Err(Failure::operation(format!(
                 "pool {:?}: capacity: {} given, expected at least {nominals}, the sum of its regions' nominals; \
                  {unnamed_nominals} of them are in regions that the file does not name",

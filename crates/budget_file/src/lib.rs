@@ -12,6 +12,7 @@ pub mod calendar;
 mod catch_up;
 mod dates;
 pub mod diff;
+pub mod export;
 pub mod holidays;
 mod planned;
 mod pool;

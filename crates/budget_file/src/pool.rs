@@ -67,7 +67,9 @@ impl Pool {
         let schools = Schools::read(table, folder, &school, &by_name)?;
         pool.regions = regions.into_iter().map(|(region, _)| region).collect();
         pool.calendar = calendar::take(table, &pool.regions, &pool.rules, &schools)?;
-        pool.check_capacity(table)?;
+        if !table.flag("lowered")? {
+            pool.check_capacity(table)?;
+        }
         Ok(pool)
     }
 

@@ -7,8 +7,8 @@ use admin::output::Output;
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    access, apply, audit, backup, cert, console, doctor, holder, init, key, leader, lease, member,
-    pass, pool, region, report, restore, status, ticket, watch,
+    access, apply, audit, backup, cert, console, doctor, export, holder, init, key, leader, lease,
+    member, pass, pool, region, report, restore, status, ticket, watch,
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
@@ -66,6 +66,7 @@ enum Command {
     Watch(watch::Args),
     Console(console::Args),
     Apply(apply::Args),
+    Export(export::Args),
     Backup(backup::Args),
     Restore(restore::Args),
     Recover(recover::Args),
@@ -105,6 +106,7 @@ impl Cli {
             Command::Watch(args) => block_on(watch::run(args, output)),
             Command::Console(args) => block_on(console::run(args, output)),
             Command::Apply(args) => block_on(apply::run(args, output)),
+            Command::Export(args) => block_on(export::run(args, output)),
             Command::Backup(args) => block_on(backup::run(args, output)),
             Command::Restore(args) => block_on(restore::run(args, output)),
             Command::Recover(args) => block_on(recover::run(args, output)),

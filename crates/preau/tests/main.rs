@@ -15,6 +15,7 @@ mod common;
 mod config;
 mod console;
 mod doctor;
+mod export;
 mod migrate;
 mod nodes;
 mod plan;

@@ -6,7 +6,7 @@ use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
 use admin::output::{Output, note, print_line, thousands};
 use budget_file::diff::Diff;
-use budget_file::{Budget, CatchUp};
+use budget_file::{Budget, CatchUp, Pool};
 use serde::Serialize;
 
 /// Change pools, regions and roles to match a file.
@@ -149,6 +149,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     for late in CatchUp::all(&names.0, &budget) {
         diff.catch_up(late);
     }
+    for pool in &budget.pools {
+        let before = names
+            .0
+            .iter()
+            .map(Pool::from)
+            .find(|it| it.name == pool.name);
+        if before.is_some_and(|it| sessions_end(&it)) && !sessions_end(pool) {
+            eprintln!(
+                "warning: the sessions of pool {:?} no longer end with this file, so silent users \
+                 can hold all slots. Set idle_s under [pool.session]; `preau export` writes a file \
+                 that keeps all settings.",
+                pool.name
+            );
+        }
+    }
     let text = diff.text();
     if output == Output::Table && !text.is_empty() {
         print_line(&text)?;
@@ -179,6 +194,15 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         format!("{result}; the budget is at revision {revision}{over_capacity}{recovers}")
     })
+}
+
+fn sessions_end(pool: &Pool) -> bool {
+    let session = pool.rules.session.unwrap_or_default();
+    session
+        .idle_s
+        .or(session.max_s)
+        .or(session.when_waiting_s)
+        .is_some()
 }
 
 /// Makes the changes. During an upgrade, the cluster can't yet catch up with a calendar.

@@ -7,6 +7,7 @@ pub mod backup;
 pub mod cert;
 pub mod console;
 pub mod doctor;
+pub mod export;
 pub mod holder;
 pub mod init;
 pub mod key;

@@ -1,0 +1,185 @@
+//! Writes a cluster's budget as a file in which `preau apply` finds nothing to change.
+
+use admin::class_options::OPTIONS;
+use admin::days::day_text;
+use admin::output::calendar::days_text;
+use admin::output::pools::reclaim_name;
+use api::v1;
+use api::v1::calendar_entry::{Action, When};
+use jiff::Timestamp;
+use toml::Value;
+
+use super::access::role_name;
+use super::pool::Pool;
+use super::region::Region;
+
+/// Returns the text of the file. It leaves out what has its default.
+pub fn text(pools: &[v1::Pool], access: &[v1::AccessEntry]) -> String {
+    let mut file = File::default();
+    for pool in pools {
+        let regions = pool.regions.iter().map(Region::from).collect();
+        file.pool(&Pool {
+            regions,
+            ..pool.into()
+        });
+    }
+    for entry in access {
+        file.table("access", &entry.name);
+        file.set("role", role_name(entry.role()));
+        file.unless("pools", entry.pools.clone(), Vec::new());
+        file.unless("regions", entry.regions.clone(), Vec::new());
+    }
+    file.0.trim_start().to_owned()
+}
+
+#[derive(Default)]
+struct File(String);
+
+impl File {
+    fn table(&mut self, kind: &str, name: &str) {
+        self.0 += &format!("\n[[{kind}]]\n");
+        self.set("name", name);
+    }
+
+    fn set(&mut self, key: &str, value: impl Into<Value>) {
+        self.0 += &format!("{key} = {}\n", value.into());
+    }
+
+    fn unless<T: Into<Value> + PartialEq>(&mut self, key: &str, value: T, default: T) {
+        if value != default {
+            self.set(key, value);
+        }
+    }
+
+    fn number(&mut self, key: &str, value: Option<impl Into<u64>>) {
+        if let Some(value) = value {
+            self.set(key, value.into().cast_signed());
+        }
+    }
+
+    fn pool(&mut self, pool: &Pool) {
+        let (rules, usual) = (&pool.rules, Pool::new("", 0));
+        let promised = pool
+            .regions
+            .iter()
+            .map(|it| it.terms.nominal + it.reserves());
+        self.table("pool", &pool.name);
+        self.number("capacity", Some(pool.capacity));
+        self.unless("lowered", promised.sum::<u64>() > pool.capacity, false);
+        self.number("ttl_ms", Some(pool.ttl_ms).filter(|&it| it != usual.ttl_ms));
+        self.unless("drift_ppm", pool.drift_ppm, usual.drift_ppm);
+        let is_own = |it: &u32| Some(*it) != usual.rules.priority_after_s;
+        self.number("priority_after_s", rules.priority_after_s.filter(is_own));
+        self.unless(
+            "reclaim",
+            reclaim_name(rules.reclaim()),
+            reclaim_name(usual.rules.reclaim()),
+        );
+        self.number("reclaim_after_s", rules.reclaim_after_s);
+        self.unless("proof_of_work", rules.proof_of_work, false);
+        if let Some(session) = rules
+            .session
+            .filter(|it| *it != v1::SessionRules::default())
+        {
+            self.0 += "\n[pool.session]\n";
+            self.number("max_s", session.max_s);
+            self.number("idle_s", session.idle_s);
+            self.number("when_waiting_s", session.when_waiting_s);
+            self.unless("warning_s", session.warning_s, 0);
+            self.unless("min_s", session.min_s, 0);
+        }
+        for class in &rules.classes {
+            self.table("pool.class", &class.name);
+            for option in OPTIONS
+                .iter()
+                .filter(|it| it.json(class) != it.json(&v1::Class::default()))
+            {
+                self.0 += &format!("{} = {}\n", option.key, option.json(class));
+            }
+        }
+        pool.regions.iter().for_each(|region| self.region(region));
+        pool.calendar.iter().for_each(|entry| self.entry(entry));
+    }
+
+    fn region(&mut self, region: &Region) {
+        let usual = Region::new("");
+        self.table("pool.region", &region.name);
+        self.number("nominal", Some(region.terms.nominal));
+        self.number("ceiling", region.terms.ceiling);
+        self.unless("weight", region.terms.weight, usual.terms.weight);
+        self.unless("zone", region.zone.as_str(), "");
+        self.number("reserve", Some(region.reserve).filter(|&slots| slots > 0));
+        self.unless("min_gates", region.min_gates, usual.min_gates);
+        self.unless(
+            "portal_slow_ms",
+            region.portal.slow_ms,
+            usual.portal.slow_ms,
+        );
+        self.number("portal_slots", region.portal.slots);
+        for (holder, &reserve) in &region.holders {
+            self.table("pool.region.holder", holder);
+            self.number("reserve", Some(reserve));
+        }
+    }
+
+    fn entry(&mut self, entry: &v1::CalendarEntry) {
+        self.table("pool.calendar", &entry.name);
+        self.unless("region", entry.region.as_str(), "");
+        self.unless("class", entry.class.as_str(), "");
+        match &entry.when {
+            Some(When::AtUnixS(at_s)) => {
+                let at = Timestamp::from_second(*at_s).unwrap_or(Timestamp::MAX);
+                self.set("at", at.to_string());
+            }
+            Some(When::Weekly(weekly)) => self.weekly(weekly),
+            Some(When::Dated(dated)) => self.dated(dated),
+            None => {}
+        }
+        let (action, reason, capacity) = match &entry.action {
+            Some(Action::Close(it)) => ("close", &*it.reason, None),
+            Some(Action::Pause(it)) => ("pause", &*it.reason, None),
+            Some(Action::SetCapacity(slots)) => ("capacity", "", Some(*slots)),
+            Some(Action::Resume(_)) => ("resume", "", None),
+            Some(Action::Open(_)) | None => ("open", "", None),
+        };
+        self.set("action", action);
+        self.unless("reason", reason, "");
+        self.number("capacity", capacity);
+    }
+
+    fn weekly(&mut self, weekly: &v1::Weekly) {
+        self.set("days", days_text(weekly.days));
+        self.set(
+            "time",
+            format!("{:02}:{:02}", weekly.minute / 60, weekly.minute % 60),
+        );
+        self.unless("zone", weekly.zone.as_str(), "");
+    }
+
+    /// The cluster has the days off, and not the files that they came from.
+    fn dated(&mut self, dated: &v1::Dated) {
+        dated.weekly.iter().for_each(|weekly| self.weekly(weekly));
+        let days = [
+            ("from", dated.from_day),
+            ("until", dated.until_day),
+            ("known_until", dated.known_until_day),
+        ];
+        for (key, day) in days {
+            self.unless(key, day.map(day_text).unwrap_or_default(), String::new());
+        }
+        let periods = dated
+            .except
+            .iter()
+            .map(|it| match it.first_day == it.last_day {
+                true => format!("  \"{}\",\n", day_text(it.first_day)),
+                false => format!(
+                    "  \"{}..{}\",\n",
+                    day_text(it.first_day),
+                    day_text(it.last_day)
+                ),
+            });
+        if !dated.except.is_empty() {
+            self.0 += &format!("except = [\n{}]\n", String::from_iter(periods));
+        }
+    }
+}

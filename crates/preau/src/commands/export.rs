@@ -1,0 +1,54 @@
+//! `preau export`: the live budget as a file.
+
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::{Output, note};
+use budget_file::diff::Diff;
+use budget_file::{Budget, export};
+use serde::Serialize;
+
+/// Print the pools, regions and roles as a budget file.
+///
+/// `preau apply` finds nothing to change in it, so it is the place to add opening hours. School
+/// days appear as lists of dates. Modes and passes are no part of a budget file: `preau backup` has
+/// them.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  preau export > budget.toml
+  preau export --output json")]
+pub struct Args {
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+#[derive(Debug, Serialize)]
+struct Exported {
+    revision: u64,
+    /// The text of the file.
+    budget: String,
+}
+
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    let cluster = args.cluster.cluster()?;
+    let (now, access) = (cluster.pools("", false).await?, cluster.access().await?);
+    let budget = export::text(&now.pools, &access);
+    let overridden = now.pools.iter().filter(|pool| !pool.overrides.is_empty());
+    for name in overridden.filter_map(|pool| Some(&pool.status.as_ref()?.name)) {
+        note(&format!(
+            "pool {name:?} has overrides, and the file has their limits instead of the usual ones; \
+             see them with: preau pool show {name}"
+        ));
+    }
+    // A program can store what no file can say, such as two names that differ only by case.
+    let read = Budget::parse(&budget).map_err(Failure::operation);
+    match read.and_then(|file| Diff::between(&now.pools, &access, &file, false)) {
+        Ok(diff) if diff.is_empty() => {}
+        Ok(diff) => note(&format!("`preau apply` would change this: {}", diff.text())),
+        Err(why) => note(&format!("mend this before you apply the file: {why}")),
+    }
+    let revision = now.revision;
+    output.show(&Exported { revision, budget }, |it| {
+        it.budget.trim_end().to_owned()
+    })
+}

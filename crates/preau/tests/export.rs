@@ -1,0 +1,99 @@
+//! `preau export`, and `preau apply` of what it writes.
+
+use crate::common::cluster::Cluster;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const EVERY_KEY: &str = r#"
+[[pool]]
+name = "l'école \"1\""
+capacity = 100
+ttl_ms = 60000
+drift_ppm = 0
+priority_after_s = 5
+reclaim = "shorten"
+reclaim_after_s = 50
+proof_of_work = true
+school_calendar = ["FILES/school.csv", "FILES/public.csv"]
+session = { max_s = 90, idle_s = 30, when_waiting_s = 60, warning_s = 5, min_s = 10 }
+class = [{ name = "élèves", weight = 3 }, { name = "parents", priority = "last" }]
+calendar = [
+  { name = "once", at = "2099-04-06 08:45:30", action = "pause", reason = "a \\ b" },
+  { name = "daily", days = "mon-sun", time = "0:00", action = "capacity", capacity = 200 },
+  { name = "school", for_each_region = true, school_days = true, time = "7:30", action = "open" },
+]
+[[pool.region]]
+name = "corse"
+nominal = 50
+ceiling = 70
+weight = 2
+zone = "Europe/Paris"
+reserve = 3
+min_gates = 2
+portal_slow_ms = 500
+portal_slots = "all"
+holder = [{ name = "gate-1", reserve = 2 }]
+[[access]]
+name = "admin"
+role = "admin"
+[[access]]
+name = "gate.corse"
+role = "front-end"
+regions = ["corse"]
+"#;
+
+fn check_round_trip(cluster: &Cluster) -> String {
+    let file = cluster.run(&["export"]).ok();
+    let said = cluster
+        .run_with(&["apply", "-f", "-", "--prune"], &file)
+        .ok();
+    assert!(said.starts_with("nothing to change"), "{said}\n{file}");
+    file
+}
+
+#[test]
+fn every_budget_of_the_repository_comes_back_unchanged() {
+    let (cluster, mut folders, mut count) =
+        (Cluster::of(1), vec![format!("{ROOT}/deploy").into()], 0);
+    while let Some(folder) = folders.pop() {
+        for path in std::fs::read_dir::<std::path::PathBuf>(folder).unwrap() {
+            let path = path.unwrap().path();
+            let text = std::fs::read_to_string(&path).unwrap_or_default();
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|it| it == "toml")
+                && text.lines().any(|it| it == "[[pool]]")
+            {
+                cluster
+                    .run(&["apply", "-f", path.to_str().unwrap(), "--prune"])
+                    .ok();
+                check_round_trip(&cluster);
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 0);
+}
+
+#[test]
+fn every_key_comes_back_also_in_an_emergency() {
+    let (cluster, pool) = (Cluster::of(1), "l'école \"1\"");
+    let budget = EVERY_KEY.replace("FILES", &format!("{ROOT}/fuzz/corpus/holidays"));
+    cluster.run_with(&["apply", "-f", "-"], &budget).ok();
+    assert!(check_round_trip(&cluster).contains("\"2025-12-20..2026-01-04\","));
+    for flags in [&["--slots", "7"][..], &["--slots", "90"], &["--everyone"]] {
+        cluster.run(&[&["pool", "open", pool], flags].concat()).ok();
+        check_round_trip(&cluster);
+        assert!(cluster.run(&["export"]).err.contains("has overrides"));
+    }
+}
+
+#[test]
+fn apply_warns_when_sessions_would_no_longer_end() {
+    let (cluster, pool) = (Cluster::of(1), "[[pool]]\nname = 'ent'\ncapacity = 5\n");
+    let warns = |session: &str| {
+        let ran = cluster.run_with(&["apply", "-f", "-"], &format!("{pool}{session}"));
+        ran.err.contains("no longer end")
+    };
+    let files = ["", "session.idle_s = 9", "session.max_s = 9", ""];
+    assert_eq!(files.map(warns), [false, false, false, true]);
+}
