@@ -181,7 +181,7 @@ async fn a_national_operator_lets_everyone_in_and_puts_everything_back() {
     let [mut first, ..] = step_by_step(&site, "national", [pause, open, reset]).await;
     let mut fourth = kept_out(&site).await;
     site.cluster
-        .run(&["pool", "pause", POOL, "--region", REGION, "--reason", "x"]);
+        .run(&["pool", "close", POOL, "--region", REGION, "--reason", "x"]);
     run(&site, "national", everyone);
     fourth.get_in().await;
     for _ in 0..USUAL {

@@ -10,6 +10,7 @@ pub mod class_options;
 pub mod cluster;
 pub mod days;
 pub mod diagnosis;
+pub mod emergency;
 pub mod failure;
 pub mod flag_values;
 pub mod output;

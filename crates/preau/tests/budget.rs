@@ -552,7 +552,11 @@ fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
         ("cours".into(), 1_000.into())
     );
     run("pool pause ent --region a --reason repairs");
-    run("pool reset ent");
+    for national in ["pool open ent --everyone", "pool reset ent"] {
+        assert!(run(national).contains("region \"a\" of pool \"ent\" is still paused"));
+        assert_eq!(shown("regions")[0]["mode"], "paused");
+    }
+    run("pool reset ent --all");
     assert_eq!(
         (shown("mode"), &shown("regions")[0]["mode"]),
         ("closed".into(), &"open".into())

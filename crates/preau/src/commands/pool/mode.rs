@@ -1,17 +1,17 @@
 //! `preau pool open`, `pause`, `drain`, `freeze` and `close`: whether a pool, region or class admits users.
 
 use admin::cluster::{self, Names};
+use admin::emergency;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
 use admin::output::Output;
 use admin::output::modes::{mode_name, mode_of, modes, place_text};
 use admin::output::time::zoned_text;
 use api::v1;
-use api::v1::change::Change;
-use quota::Term;
 use quota::limits::MAX_REASON_BYTES;
 
 use super::limits::Limits;
+use super::reset::remaining_text;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
@@ -56,31 +56,25 @@ pub async fn run(
     let decide = |pool: Option<&v1::Pool>| {
         still_limited = pool.map_or(String::new(), |pool| args.still_limited(pool));
         let is_set = pool.is_some_and(|pool| args.is_set(pool, mode));
-        let set = Change::SetMode(v1::SetMode {
+        let set = v1::SetMode {
             pool: args.name.clone(),
             region: region.into(),
             class: class.into(),
             mode: mode.into(),
             reason: args.reason.clone(),
-        });
-        // Users come back step by step only as far as the hours let them.
-        let usual = pool.filter(|_| limits.is_any() && !limits.everyone);
-        let usual = usual.and_then(|pool| behind_stop(pool, region, class));
-        reached = usual.map_or(mode, v1::SetMode::mode);
-        let set = usual.cloned().map_or(set, Change::SetMode);
+        };
         limit = pool.map_or(String::new(), |pool| limits.text(pool, region));
-        let term = Change::SetTerm(v1::SetTerm::new(
-            args.name.clone(),
-            Term::Override { until_s },
-        ));
-        let overrides = pool.map_or(Vec::new(), |pool| limits.changes(pool, region));
-        Ok(match (limits.is_any(), until_s) {
-            (false, None) if is_set => Vec::new(),
-            (false, None) => vec![set],
-            (false, Some(_)) => vec![term, set],
-            (true, _) if limits.everyone => [vec![term, set], overrides].concat(),
-            // When the limit ends, the pause before it must not come back.
-            (true, _) => [vec![set, term], overrides].concat(),
+        Ok(match (pool, limits.slots) {
+            (Some(pool), Some(slots)) => {
+                reached = emergency::after_step(pool, region).mode();
+                emergency::step(pool, region, slots, until_s)
+            }
+            (Some(pool), _) if limits.everyone => {
+                still_limited = remaining_text(pool, &args.name);
+                emergency::everyone(pool, until_s)
+            }
+            _ if is_set && until_s.is_none() => Vec::new(),
+            _ => emergency::set_mode(set, until_s),
         })
     };
     let changed = cluster.change_pool(&args.name, decide).await?;
@@ -97,7 +91,7 @@ pub async fn run(
                 mode_name(reached)
             ),
         });
-        if mode == v1::Mode::Open && !limits.everyone {
+        if mode == v1::Mode::Open {
             text += &still_limited;
         }
         if limits.is_any() {
@@ -190,13 +184,6 @@ impl Args {
 
 fn is_pause(entry: &v1::CalendarEntry) -> bool {
     matches!(entry.action, Some(v1::calendar_entry::Action::Pause(_)))
-}
-
-/// Returns the usual mode of a place that an operator has paused, drained or frozen.
-fn behind_stop<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<&'a v1::SetMode> {
-    let (now, _) = mode_of(pool, region, class)?;
-    let usual = pool.usual_mode(region, class)?.0;
-    (![v1::Mode::Open, v1::Mode::Closed].contains(&now)).then_some(usual)
 }
 
 /// Refuses `11h`: a pause until eleven must not last eleven hours.

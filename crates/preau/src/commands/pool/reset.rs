@@ -1,15 +1,16 @@
 //! `preau pool reset`: back to the usual values after an emergency.
 
-use admin::cluster;
 use admin::failure::Failure;
 use admin::output::Output;
-use admin::output::modes::{mode_of, place_text};
+use admin::output::modes::{mode_name, mode_of, place_text};
 use admin::output::overrides::Override;
+use admin::{cluster, emergency};
 use api::v1;
 
 /// Put back what pause, drain, freeze, --until, --slots and --everyone have changed.
 ///
-/// Modes and the capacity become what the calendar has made of them in the meantime.
+/// Modes and the capacity become what the calendar has made of them in the meantime. What was set
+/// with --region stays, until you name that region or pass --all.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -21,6 +22,9 @@ pub struct Args {
     /// Change this region only.
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
+    /// Also end the pauses and limits that were set for single regions.
+    #[arg(long, conflicts_with = "region")]
+    all: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -30,7 +34,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let names = cluster.names(false).await?;
     let name = names.pool(&args.name);
     let region = args.region.as_ref().map(|it| names.region(&name, it));
-    let mut of_pool = false;
+    let mut remaining = String::new();
     let decide = |pool: Option<&v1::Pool>| {
         let place = region.as_deref().unwrap_or_default();
         let Some(pool) = pool.filter(|pool| mode_of(pool, place, "").is_some()) else {
@@ -39,23 +43,36 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                 place_text(&name, place, "")
             )));
         };
-        let all = pool
-            .overrides
-            .iter()
-            .filter_map(|it| Some((Override::of(it)?, it.change()?)));
-        of_pool = region.is_some() && all.clone().any(|(it, _)| it.region.is_none());
-        // Only --everyone lifts a ceiling, and the region's operator may not set one.
-        let is_own = |it: &Override| it.region == region && it.setting != "ceiling";
-        let own = all.filter(|(it, _)| region.is_none() || is_own(it));
-        Ok(own.map(|(_, change)| change.clone()).collect())
+        let mut all = pool.overrides.iter();
+        if args.all {
+            return Ok(all.filter_map(|it| it.change().cloned()).collect());
+        }
+        remaining = match &region {
+            None => remaining_text(pool, &name),
+            Some(_) if all.any(|it| Override::of(it).is_some_and(|it| it.region.is_none())) => {
+                format!("\nthe whole pool still has overrides: preau pool show {name}")
+            }
+            Some(_) => String::new(),
+        };
+        Ok(emergency::reset(pool, region.as_deref()))
     };
     let changed = cluster.change_pool(&name, decide).await?;
     let item = place_text(&name, region.as_deref().unwrap_or_default(), "");
     output.show(&changed, |changed| {
-        let mut text = changed.text(&format!("{item} is as usual"));
-        if of_pool {
-            text += &format!("\nthe whole pool still has overrides: preau pool show {name}");
-        }
-        text
+        changed.text(&format!("{item} is as usual")) + &remaining
     })
+}
+
+/// Returns a line for each override that outlasts a command on the whole pool.
+pub fn remaining_text(pool: &v1::Pool, name: &str) -> String {
+    let line = |it: Override| {
+        let (region, class) = (it.region.unwrap_or_default(), it.class.unwrap_or_default());
+        let state = match mode_of(pool, &region, &class).filter(|_| it.setting == "mode") {
+            Some((mode, _)) => format!("is still {}", mode_name(mode)),
+            None => "still has its own --slots".into(),
+        };
+        let place = place_text(name, &region, &class);
+        format!("\n{place} {state}; to end that: preau pool reset {name} --region {region}")
+    };
+    emergency::of_regions(pool).into_iter().map(line).collect()
 }
