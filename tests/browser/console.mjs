@@ -156,6 +156,23 @@ async function operate(browser) {
   await says(page, '#marks li span', /Normandie, plafond\s: 60\splaces \(avant\s: 50\splaces\)$/);
   step('the operator gives it ten more slots, and ten users enter');
 
+  const act = async (kind, effect, ...values) => {
+    await page.click(`#actions [data-kind="${kind}"]`);
+    for (const [at, value] of values.entries()) {
+      await page.fill(`#change label:nth-of-type(${at + 1}) input`, value);
+    }
+    await says(page, '.effects', effect);
+    await check(page, `card-${kind}`);
+    await page.click('#change [type="submit"]');
+  };
+  await act('pause', /Plus personne/, 'Réparation', '20');
+  await says(page, NORMANDIE, /En pause/);
+  await act('step', /Les entrées reprennent/, '60', 'Par paliers');
+  await says(page, '#headline', /limites d’urgence/);
+  await act('reset', /horaires habituels/, 'Réparé');
+  await page.waitForSelector('[data-kind="reset"]', { state: 'detached' });
+  step('the operator pauses for 20 minutes, reopens step by step, and goes back to normal');
+
   await kill();
   await says(page, '#headline', /Le nœud \d ne répond pas/);
   await check(page, 'node-down');

@@ -67,10 +67,14 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
     users.abort();
     assert!(status.success(), "the steps are above");
     let records = audit["records"].as_array().unwrap();
-    let comments: Vec<_> = records.iter().map(|record| &record["comment"]).collect();
+    let mut comments: Vec<_> = records.iter().map(|record| &record["comment"]).collect();
+    comments.dedup();
     assert_eq!(
         comments,
         [
+            "Réparé",
+            "Par paliers",
+            "Réparation",
             "Un serveur de plus",
             "Réparé",
             "Le portail est en réparation"

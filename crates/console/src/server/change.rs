@@ -1,17 +1,25 @@
 //! Changes that operators make on the page, and the preview of their effects.
 
+use std::collections::BTreeSet;
+
 use admin::cluster::{Changed, Cluster};
+use admin::emergency;
 use admin::failure::Failure;
+use admin::output::modes::mode_name;
 use admin::output::pools::{Pool, Pools, Region};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::Terms;
 use input::number;
+use jiff::Timestamp;
 use quota::limits::{MAX_REASON_BYTES, MAX_SLOTS};
 use quota::{RegionRequest, share};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
+
+/// Longest pause with an end: a week.
+const MAX_MINUTES: u64 = 7 * 24 * 60;
 
 /// A change of a pool or region.
 #[derive(Debug, Deserialize)]
@@ -24,6 +32,9 @@ pub struct Order {
     /// Why, for the audit trail. Users read it during a pause.
     #[serde(default)]
     reason: String,
+    /// Time after which a pause ends by itself.
+    #[serde(default, deserialize_with = "typed_slots")]
+    minutes: Option<u64>,
     /// The budget's revision that the operator has seen. 0 for any.
     #[serde(default)]
     revision: u64,
@@ -37,6 +48,10 @@ enum Action {
     /// Sets how many slots the pool or region may hold. `None`: no limit.
     #[serde(deserialize_with = "typed_slots")]
     Capacity(Option<u64>),
+    /// Opens up to this many slots, until a reset.
+    #[serde(deserialize_with = "typed_slots")]
+    Step(Option<u64>),
+    Reset,
 }
 
 /// Reads a number, or the text that the operator has typed.
@@ -63,6 +78,8 @@ pub struct Forecast {
     over_by: u64,
     /// The regions that the change concerns.
     regions: Vec<Effect>,
+    /// The regions that keep an override of their own.
+    kept: BTreeSet<String>,
 }
 
 /// Effect of a change on a region.
@@ -82,9 +99,12 @@ impl Order {
     /// Computes what the change will mean, without making it.
     pub async fn forecast(&self, cluster: &Cluster) -> Result<Forecast, Failure> {
         self.check()?;
-        let (revision, before) = self.read(cluster).await?;
+        let (revision, before, message) = self.read(cluster).await?;
         let mut after = before.clone();
-        self.apply(&mut after);
+        for change in self.changes(&before, &message) {
+            apply(&mut after, change);
+        }
+        let kept = emergency::of_regions(&message).into_iter();
         let shares = shares(&before).into_iter().zip(shares(&after));
         let regions = after.regions.iter().zip(shares);
         let effects = regions.map(|(region, (before, after))| Effect {
@@ -104,6 +124,9 @@ impl Order {
             mode: after.mode,
             over_by: after.held.saturating_sub(after.capacity),
             regions: effects.filter(is_meant).collect(),
+            kept: kept
+                .filter_map(|it| it.region.filter(|_| self.region.is_none()))
+                .collect(),
         })
     }
 
@@ -113,21 +136,42 @@ impl Order {
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("reason: nothing given, expected a text"));
         }
-        let (_, pool) = self.read(cluster).await?;
+        let (revision, pool, message) = self.read(cluster).await?;
+        let changes = self.changes(&pool, &message);
+        if changes.is_empty() {
+            return Ok(Changed {
+                changed: false,
+                revision,
+                over_capacity: Vec::new(),
+            });
+        }
+        let cluster = cluster.with_comment(&self.reason)?;
+        cluster.configure(changes, self.revision).await
+    }
+
+    fn changes(&self, pool: &Pool, message: &v1::Pool) -> Vec<Change> {
+        let until_s = self
+            .minutes
+            .map(|it| Timestamp::now().as_second() + it.cast_signed() * 60);
         let region = self.region.clone().unwrap_or_default();
         let mode = |mode: v1::Mode, reason: &str| {
-            Change::SetMode(v1::SetMode {
+            let mode = v1::SetMode {
                 pool: self.pool.clone(),
                 region: region.clone(),
                 class: String::new(),
                 mode: mode.into(),
                 reason: reason.to_owned(),
-            })
+            };
+            emergency::set_mode(mode, until_s)
         };
-        let change = match self.action {
+        match self.action {
             Action::Pause => mode(v1::Mode::Paused, &self.reason),
             Action::Open => mode(v1::Mode::Open, ""),
-            Action::Capacity(slots) => match self.region(&pool) {
+            Action::Step(slots) => {
+                emergency::step(message, &region, slots.unwrap_or(MAX_SLOTS), until_s)
+            }
+            Action::Reset => emergency::reset(message, self.region.as_deref()),
+            Action::Capacity(slots) => vec![match self.region(pool) {
                 None => Change::SetCapacity(v1::SetCapacity {
                     pool: self.pool.clone(),
                     capacity: slots.unwrap_or(MAX_SLOTS),
@@ -142,10 +186,8 @@ impl Order {
                         weight: Some(terms.weight),
                     })
                 }
-            },
-        };
-        let cluster = cluster.with_comment(&self.reason)?;
-        cluster.configure(vec![change], self.revision).await
+            }],
+        }
     }
 
     fn check(&self) -> Result<(), Failure> {
@@ -155,7 +197,11 @@ impl Order {
                 "reason: {given} bytes given, expected at most {MAX_REASON_BYTES}"
             )));
         }
-        if let Action::Capacity(Some(slots)) = self.action
+        if let Some(minutes) = self.minutes.filter(|it| !(1..=MAX_MINUTES).contains(it)) {
+            let why = format!("minutes: {minutes} given, expected 1 to {MAX_MINUTES}");
+            return Err(Failure::usage(why));
+        }
+        if let Action::Capacity(Some(slots)) | Action::Step(Some(slots)) = self.action
             && slots > MAX_SLOTS
         {
             return Err(Failure::usage(format!(
@@ -165,8 +211,10 @@ impl Order {
         Ok(())
     }
 
-    async fn read(&self, cluster: &Cluster) -> Result<(u64, Pool), Failure> {
-        let mut read = Pools::from(cluster.pools(&self.pool, false).await?);
+    async fn read(&self, cluster: &Cluster) -> Result<(u64, Pool, v1::Pool), Failure> {
+        let read = cluster.pools(&self.pool, false).await?;
+        let message = read.pools.last().cloned().unwrap_or_default();
+        let mut read = Pools::from(read);
         let missing = |what: &str, name: &str| {
             Failure::usage(format!("{what}: {name:?} given, which does not exist"))
         };
@@ -177,33 +225,32 @@ impl Order {
         {
             return Err(missing("region", name));
         }
-        Ok((read.revision, pool))
+        Ok((read.revision, pool, message))
     }
 
     fn region<'a>(&self, pool: &'a Pool) -> Option<&'a Region> {
         let name = self.region.as_deref()?;
         pool.regions.iter().find(|region| region.name == name)
     }
+}
 
-    /// Does to `pool` what the change does to the budget.
-    fn apply(&self, pool: &mut Pool) {
-        let region = self.region.as_deref();
-        let region = pool
-            .regions
-            .iter_mut()
-            .find(|found| Some(found.name.as_str()) == region);
-        match (self.action, region) {
-            (Action::Pause, Some(region)) => region.mode = "paused",
-            (Action::Pause, None) => pool.mode = "paused",
-            (Action::Open, Some(region)) => region.mode = "open",
-            (Action::Open, None) => pool.mode = "open",
-            (Action::Capacity(slots), None) => pool.capacity = slots.unwrap_or(MAX_SLOTS),
-            (Action::Capacity(slots), Some(region)) => {
-                let terms = limited(region, slots);
-                (region.nominal, region.ceiling) = (terms.nominal, terms.ceiling);
-            }
+/// Does to `pool` what a change does to the budget, as far as the shares depend on it.
+fn apply(pool: &mut Pool, change: Change) -> Option<()> {
+    let mut regions = pool.regions.iter_mut();
+    let mut region = |name: &str| regions.find(|it| it.name == name);
+    match change {
+        Change::SetMode(it) if !it.class.is_empty() => {}
+        Change::SetMode(it) if it.region.is_empty() => pool.mode = mode_name(it.mode()),
+        Change::SetMode(it) => region(&it.region)?.mode = mode_name(it.mode()),
+        Change::SetCapacity(it) => pool.capacity = it.capacity,
+        Change::SetPortal(it) => region(&it.region)?.portal.slots = it.portal?.slots,
+        Change::SetRegion(it) => {
+            let region = region(&it.name)?;
+            (region.nominal, region.ceiling) = (it.nominal, it.ceiling);
         }
+        _ => {}
     }
+    Some(())
 }
 
 /// Returns a region's terms under a new limit.
@@ -237,5 +284,6 @@ fn demand(pool: &Pool, region: &Region) -> u64 {
     if pool.mode != "open" || region.mode != "open" {
         return region.in_use;
     }
-    region.wanted.max(region.in_use + region.queued())
+    let wanted = region.wanted.max(region.in_use + region.queued());
+    wanted.min(region.portal.slots.unwrap_or(MAX_SLOTS))
 }

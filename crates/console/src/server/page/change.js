@@ -7,19 +7,26 @@ import { t } from './texts/index.js';
 // The cluster keeps this many bytes of a reason.
 const MAX_REASON = 256;
 const TYPING_MS = 300;
+// A step begins a little above the slots in use.
+const FIRST_STEP = 1.1;
 const CONFLICT = 409;
 // The server reads the number that the operator has typed, and answers so if it is none.
 const UNREADABLE = 422;
 
-// Opens the dialog. `kind` is `pause`, `open` or `capacity`, `region` is null for the whole pool, and `done` is called after
-// a change.
+// Opens the dialog. `kind` is one of the `actions`, `region` is null for the whole pool, and
+// `done` is called after a change.
 export function openChange(kind, pool, region, done) {
   const dialog = get('change');
   const where = region ? named(region.name) : wholeName(pool);
   const isCapacity = kind === 'capacity';
   const limit = region ? region.ceiling : pool.capacity;
-  const capacity = isCapacity && field(t.capacityLabel, t.f.hasLimit(limit) ? t.f.number(limit) : '', region ? t.capacityHint : '');
-  if (capacity) set(capacity.input, 'inputmode', 'numeric');
+  const { held } = region ?? pool;
+  const [value, hint] = isCapacity
+    ? [t.f.hasLimit(limit) ? t.f.number(limit) : '', region ? t.capacityHint : '']
+    : [t.f.number(Math.floor(held * FIRST_STEP) + 1), t.stepHint(held)];
+  const capacity = (isCapacity || kind === 'step') && field(t.capacityLabel, value, hint);
+  const minutes = kind === 'pause' && field(t.minutesLabel, '', t.minutesHint);
+  if (capacity || minutes) set((capacity || minutes).input, 'inputmode', 'numeric');
   const reason = field(kind === 'pause' ? t.whyUsers : t.whyAudit, '', kind === 'pause' ? t.whyUsersHint : t.whyAuditHint);
   set(reason.input, 'maxlength', MAX_REASON);
   const effects = create('div', { class: 'effects', 'aria-live': 'polite' }, create('ul', {}, create('li', {}, t.forecast)), create('table', { hidden: true }));
@@ -33,6 +40,7 @@ export function openChange(kind, pool, region, done) {
   const title = create('h2', { id: 'change-title' }, t[`${kind}Title`](where));
   const form = create('form', { submit }, title, ...(capacity ? [capacity.row] : []), effects, reason.row, error, create('p', { class: 'buttons' }, confirm, cancel));
   error.after(detail);
+  if (minutes) reason.row.after(minutes.row);
   let revision = 0;
   let asked = 0;
 
@@ -43,7 +51,7 @@ export function openChange(kind, pool, region, done) {
   }
 
   function refuse({ status, why, message }) {
-    if (status === UNREADABLE) complain(t.notANumber);
+    if (status === UNREADABLE) complain(minutes ? t.notMinutes : t.notANumber);
     else if (status) complain(t.refused[why] ?? t.refused.failed, message);
     else complain(t.lost.join('. '));
   }
@@ -52,11 +60,18 @@ export function openChange(kind, pool, region, done) {
   function order() {
     const slots = capacity && (capacity.input.value.trim() || null);
     // Only a region can do without a limit here. An empty field must not let the whole country in.
-    const isWrong = slots === null && !region;
+    const isWrong = slots === null && !(region && isCapacity);
     complain(isWrong ? t.notANumber : '');
     if (isWrong) return null;
-    const action = capacity ? { capacity: slots } : kind;
-    return { pool: pool.name, region: region?.name ?? null, action, reason: reason.input.value.trim(), revision };
+    const action = capacity ? { [kind]: slots } : kind;
+    return {
+      pool: pool.name,
+      region: region?.name ?? null,
+      action,
+      reason: reason.input.value.trim(),
+      minutes: (minutes && minutes.input.value.trim()) || null,
+      revision,
+    };
   }
 
   async function forecast() {
@@ -120,7 +135,7 @@ function field(label, value, hint = '') {
   return { input, row: create('label', {}, create('span', {}, label), input, ...(hint ? [create('small', {}, hint)] : [])) };
 }
 
-function showEffects(effects, kind, { regions, over_by: overBy, mode }, region, pool) {
+function showEffects(effects, kind, { regions, over_by: overBy, mode, kept }, region, pool) {
   const [list, table] = effects.children;
   // A change of one region gives slots to others, or takes them.
   const meant = region ? regions.filter(({ name }) => name === region.name) : regions;
@@ -129,12 +144,15 @@ function showEffects(effects, kind, { regions, over_by: overBy, mode }, region, 
   let lines;
   if (kind === 'pause') {
     lines = t.pauseEffect(inUse, people);
-  } else if (kind === 'open') {
+  } else if (kind !== 'capacity') {
     const room = (effect) => Math.max(0, Math.min(effect.waiting, effect.after - effect.in_use));
-    lines = t.openEffect(people, sum(room));
+    const opens = mode === 'open' && meant.some((effect) => effect.mode === 'open');
+    lines = opens ? t.openEffect(people, sum(room)) : [];
+    if (kind === 'reset') lines.unshift(t.resetEffect);
+    if (kept.length) lines.push(t.kept(t.where(kept.map(named))));
     // The stricter mode of a pool and its region counts.
-    if (region && mode !== 'open') lines.push(t.stillStopped(wholeName(pool), mode));
-    const stopped = region ? [] : regions.filter((effect) => effect.mode !== 'open');
+    if (mode !== 'open') lines.push(t.stillStopped(wholeName(pool), mode));
+    const stopped = meant.filter((effect) => effect.mode !== 'open');
     if (stopped.length) lines.push(t.stillStopped(t.where(stopped.map(({ name }) => named(name))), stopped[0].mode));
   } else {
     const changed = regions.filter(({ before, after }) => before !== after);
@@ -159,4 +177,8 @@ function showTable(table, changed) {
 }
 
 // Returns the actions that an operator can take on a pool or region now.
-export const actions = (pool, region) => [(region ? modeOf(pool, region) : pool.mode) === 'open' ? 'pause' : 'open', 'capacity'];
+export function actions(pool, region) {
+  const isOpen = (region ? modeOf(pool, region) : pool.mode) === 'open';
+  const isOverridden = pool.overrides.some((it) => it.region === (region?.name ?? null));
+  return [isOpen ? 'pause' : 'open', 'capacity', ...(isOverridden ? ['step', 'reset'] : [])];
+}

@@ -95,8 +95,7 @@ function showPlace(pool, region, clock) {
   ].filter(Boolean).join(' '));
   // After a change, a button has another meaning and stays the same element, so that it keeps the keyboard's focus.
   const make = () => create('button', { type: 'button', click: ({ target }) => act(target.dataset.kind) });
-  actions(pool, region).forEach((kind, at) => {
-    const button = get('actions').children[at] ?? get('actions').appendChild(make());
+  each(get('actions'), actions(pool, region), (_, at) => at, make, (button, kind) => {
     set(button, 'data-kind', kind);
     say(button, t[kind]);
   });
