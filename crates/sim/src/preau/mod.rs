@@ -50,7 +50,7 @@ pub struct Preau {
     queue_id_of: Vec<u64>,
     /// Users who were admitted after they had silently left, and when. Their slot is kept for a while.
     admitted_absent: BTreeMap<u32, Ms>,
-    /// Users who showed their token at another front-end, by the token's id.
+    /// Users whom another front-end may take over, by their id. Gates can fetch any user.
     shown: BTreeMap<u64, u32>,
     /// Time left in sessions whose front-end was killed, by user.
     interrupted: BTreeMap<u32, Ms>,
@@ -153,6 +153,9 @@ impl Preau {
         users[index] = user;
         self.front_end_of[user as usize] = front_end as u16;
         self.queue_id_of[user as usize] = entry.id;
+        if self.has_gates {
+            self.shown.insert(entry.id, user);
+        }
     }
 
     /// Handles the network's events up to now.
@@ -223,11 +226,11 @@ impl Preau {
     /// Removes a user from the queue, or ends their session.
     fn leave(&mut self, run: &mut Run<'_>, user: u32) {
         let index = std::mem::replace(&mut self.front_end_of[user as usize], NOWHERE);
+        if self.has_gates {
+            self.shown.remove(&self.queue_id_of[user as usize]);
+        }
         let index = match self.orphans.remove(&user) {
-            Some(token) => {
-                self.shown.remove(&token.id);
-                self.network.route(self.choose(run, user), &token)
-            }
+            Some(token) => self.network.route(self.choose(run, user), &token),
             None => index.into(),
         };
         if let Some(host) = self.network.hosts.get_mut(index).filter(|it| it.is_up()) {
@@ -239,8 +242,10 @@ impl Preau {
 
     /// Handles the events of a front-end's queue.
     fn handle_events(&mut self, run: &mut Run<'_>, index: usize) {
+        let mut gone = Vec::new();
         for event in Vec::from_iter(self.queue(index).events()) {
             match event {
+                Event::Called(called) if gone.contains(&called.id) => {}
                 Event::Called(called) => self.called(run, index, called),
                 Event::Ended(ended, _) => {
                     let user = self.users_at[index][ended.index as usize];
@@ -252,8 +257,11 @@ impl Preau {
                 }
                 Event::Adopted(adopted) => match self.shown.get(&adopted.id) {
                     Some(&user) => self.register(index, adopted, user),
-                    // The user has left since, at a gate that had no copy of the seat.
-                    None => drop(self.queue(index).leave(time_of(run.now), adopted.id)),
+                    // The user has left since, at another gate.
+                    None => {
+                        self.queue(index).leave(time_of(run.now), adopted.id);
+                        gone.push(adopted.id);
+                    }
                 },
                 Event::Notice(..) | Event::Abandoned(_) | Event::Moved(_) => {}
             }
