@@ -132,8 +132,8 @@ pub fn of_regions(pool: &v1::Pool) -> Vec<Override> {
     all.filter(|it| is_of_region(pool, it)).collect()
 }
 
-/// The cluster doesn't keep who set an override. Those of [`everyone`] lift a limit, and end
-/// together with its override of the sessions.
+/// The cluster doesn't keep who set an override. An override comes from [`everyone`] if it lifts a
+/// limit, and ends at the same time as the override of the session rules.
 fn is_of_region(pool: &v1::Pool, it: &Override) -> bool {
     let Some(region) = pool
         .regions

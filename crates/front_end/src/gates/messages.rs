@@ -30,7 +30,7 @@ pub struct Pull {
     pub(super) left: Vec<u64>,
     /// Users in `left` whose seat is the recipient's.
     pub(super) ended: Vec<u64>,
-    /// Users whom the sender has fetched, or took over while the recipient was out of reach.
+    /// The sender has fetched these users, or took them over while the recipient was out of reach.
     pub(super) taken: Vec<u64>,
     /// After a restart: asks for the sender's own seats, from this id on.
     pub(super) own_from: Option<u64>,

@@ -107,8 +107,8 @@ impl Hold {
         Ok(())
     }
 
-    /// Waits for a request, and takes those that came with it. Also returns the stream's end, if
-    /// that came. Nothing is awaited after the first request, so a cancelled call loses none.
+    /// Waits for a request, and takes all requests that are ready. Also returns the stream's end,
+    /// if any. Nothing is awaited after the first request, so a cancelled call loses none.
     async fn read(
         &self,
         requests: &mut Streaming<HoldRequest>,
@@ -128,7 +128,7 @@ impl Hold {
         (self.place(batch), next.map(|end| end.map(drop)))
     }
 
-    /// Gives messages their places. Only this task takes any, so those that it saw are still free.
+    /// Reserves room in the window. No other task does, so the room can't shrink after a check.
     fn place<T>(&self, messages: Vec<T>) -> Option<Placed<T>> {
         let count = u32::try_from(messages.len()).ok().filter(|&it| it > 0)?;
         let places = Arc::clone(&self.window).try_acquire_many_owned(count);

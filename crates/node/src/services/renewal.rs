@@ -18,7 +18,7 @@ static NO_RULES: LazyLock<Rules> = LazyLock::new(Rules::default);
 /// A gate's addition to a renewal.
 type GatePart = (GateReport, Option<Fence>);
 
-/// What the answer to a renewal with a queue needs of its request.
+/// The parts of a queue report that its answer depends on.
 pub(super) struct Known {
     /// The rules by which the request was read.
     rules: Arc<Rules>,
@@ -49,8 +49,8 @@ impl Context {
         })
     }
 
-    /// Messages name a class, and the log has its position in the rules. That stays the same while
-    /// any front-end reports a queue.
+    /// Messages name a class, and the log has its position in the rules. The position is fixed
+    /// while any front-end reports a queue.
     pub(super) async fn read_renewal(
         &self,
         mut message: v1::RenewRequest,
