@@ -67,6 +67,14 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     room.record(EntryPoint::Page, &answer, &user);
     let page = |status: &UserStatus| {
         let mut status = status.clone();
+        // The user's gate may hear of a new pass before this one, which has to check the code.
+        let knows_none = || {
+            !room
+                .status_cache
+                .get()
+                .is_some_and(|it| it.queue.has_passes)
+        };
+        status.pass_form.take_if(|_| knows_none());
         if let (Some(form), Some(name)) = (&mut status.pass_form, &parameters.code) {
             *form = PassForm::from_name(name);
         }
