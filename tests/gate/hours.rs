@@ -83,7 +83,5 @@ async fn users_of_a_closed_class_read_when_they_can_enter_and_others_pass_them()
     site.cluster
         .run(&["pool", "open", POOL, "--class", "everyone"]);
     leave(second).await;
-    // After so short a closure, a place by lot can be two minutes away in a full portal.
-    site.cluster.run(&["pool", "capacity", POOL, "50"]);
     parent.get_in().await;
 }

@@ -142,8 +142,8 @@ pub const SETTLE_MS: u64 = 1_500;
 pub const STEP_MS: u64 = 20;
 /// The last users admitted by a decision enter at most this long after the first ones, in milliseconds.
 pub const SPREAD_MS: u64 = 6_000;
-/// Users who arrive while their region or class is closed get a random arrival second out of this
-/// many.
+/// Users who arrive while their region or class is closed get a random arrival second out of at
+/// most this many.
 pub const LOTTERY_S: u32 = 120;
 /// A region reopens after it has had all the slots it asks for during this time, in milliseconds.
 pub const CALM_MS: u64 = 5_000;

@@ -2,8 +2,8 @@
 //! second waits.
 //!
 //! Users of the class [`LAST`] are admitted only while no user of another class waits in their
-//! region, except users whose place by lot is still to come. Among themselves, users of this class
-//! have no strict order: the slot of one can go to a later user of another class.
+//! region. Among themselves, users of this class have no strict order: the slot of one can go to a
+//! later user of another class.
 //!
 //! The cluster promises this only for front-ends that are in touch with it. A front-end that is cut off can't
 //! report its queue or hear who is next. A user who brings an older ticket to another front-end is unknown to
@@ -44,8 +44,6 @@ use crate::verdict::{Rule, Violation, violation};
 /// The name of the class with `priority = "last"` in the rules of the recorded pools.
 pub const LAST: &str = "last";
 
-/// Time from the decision to admit users to their admission. Every front-end in touch hears of it in time.
-const SETTLE_NS: u64 = 1_500_000_000;
 /// How exactly front-ends follow the admission schedule and record it.
 const SHARPNESS_NS: u64 = 100_000_000;
 
@@ -80,7 +78,6 @@ fn check_queues(history: &[Record], slack_ns: u64) -> Vec<QueueVerdict> {
     let mut regions: BTreeMap<(&str, &str), Vec<&Waits>> = BTreeMap::new();
     let mut uses: BTreeMap<(&str, &str), Vec<&Use>> = BTreeMap::new();
     let mut leads: Vec<u64> = Vec::new();
-    let mut cluster_times: Vec<(u64, u64)> = Vec::new();
     for record in history {
         match record {
             Record::Served(user) => {
@@ -95,7 +92,6 @@ fn check_queues(history: &[Record], slack_ns: u64) -> Vec<QueueVerdict> {
                 uses.entry(holder).or_default().push(using);
             }
             Record::Leads(leader) => leads.push(leader.at_ns),
-            Record::Applied(applied) => cluster_times.push((applied.at_ns, applied.time_ms)),
             _ => {}
         }
     }
@@ -110,7 +106,6 @@ fn check_queues(history: &[Record], slack_ns: u64) -> Vec<QueueVerdict> {
             .collect(),
         answers: of_each().map(|(h, uses)| (h, answers(uses))).collect(),
         leads,
-        cluster_times,
         slack_ns,
     };
     let verdicts = regions.values().flat_map(|region| {
@@ -134,8 +129,6 @@ struct Queues<'a> {
     answers: BTreeMap<(&'a str, &'a str), Vec<(u64, u64)>>,
     /// When each leader was elected.
     leads: Vec<u64>,
-    /// When nodes were seen, and what cluster time they had reached, in milliseconds.
-    cluster_times: Vec<(u64, u64)>,
     slack_ns: u64,
 }
 
@@ -260,7 +253,7 @@ impl Queues<'_> {
                         } else {
                             SHARPNESS_NS + self.lag_ns(first, at)
                         };
-                        *to > at + late_ns && !(goes_last && self.waits_for_lot(first, at))
+                        *to > at + late_ns
                     });
                     // An older ticket can take a slot until its front-end's next answer.
                     let recent = at.saturating_sub(self.slack_ns)..=at + TOUCH_NS;
@@ -308,19 +301,6 @@ impl Queues<'_> {
             .collect();
         let touch = holders.iter().filter_map(|holder| self.touch.get(holder));
         touch.flatten().map(|(_, until)| *until).collect()
-    }
-
-    /// Returns the second of cluster time that the nodes had reached; 0 if none was seen before.
-    fn cluster_second(&self, at_ns: u64) -> u32 {
-        let before = self.cluster_times.iter().filter(|(at, _)| *at <= at_ns);
-        let time_ms = before.map(|&(_, time_ms)| time_ms).max().unwrap_or(0);
-        u32::try_from(time_ms / 1_000).unwrap_or(u32::MAX)
-    }
-
-    /// Whether the user has a place by lot whose second had not come at the decision.
-    fn waits_for_lot(&self, user: &Waits, at_ns: u64) -> bool {
-        user.joined_s.is_some_and(|joined_s| user.second > joined_s)
-            && user.second >= self.cluster_second(at_ns.saturating_sub(SETTLE_NS))
     }
 
     /// Whether some front-ends may not know the current leader yet.

@@ -342,19 +342,10 @@ fn users_who_go_last_pass_no_one() {
             seated: true,
         })
     };
-    let applied = Record::Applied(Applied {
-        at_ns: 18 * S,
-        node: 1,
-        index: 1,
-        term: 1,
-        time_ms: 18_000,
-        hash: 0,
-    });
     let judged = |first, second, at| {
         broken([
             waits(1, "last", 10),
             waits(2, first, second),
-            applied.clone(),
             seated(1, 20),
             seated(2, at),
         ])
@@ -363,9 +354,6 @@ fn users_who_go_last_pass_no_one() {
     // The front-end of the first user may hear of the admission a little later.
     assert_eq!(judged("everyone", 11, 21), []);
     assert_eq!(judged("last", 11, 24), []);
-    // A place by lot counts once its second has come.
-    assert_eq!(judged("everyone", 17, 24), [Rule::Order]);
-    assert_eq!(judged("everyone", 18, 24), []);
 }
 
 #[test]

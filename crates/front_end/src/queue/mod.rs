@@ -199,9 +199,11 @@ impl Queue {
     /// Returns the arrival second of a user who joins a class now. While the class is closed, it is drawn by lot.
     fn arrival_second(&mut self, class: u8, now_s: u32) -> u32 {
         match self.modes.closed_s(class) {
-            Some(closed) => closed
-                .saturating_add(self.random.u32(..LOTTERY_S))
-                .min(NONE - 1),
+            // The class may open at any moment, and a second that is still to come can't enter.
+            Some(closed) => {
+                let last = closed.saturating_add(LOTTERY_S - 1).min(now_s);
+                self.random.u32(closed.min(last)..=last).min(NONE - 1)
+            }
             None => now_s,
         }
     }

@@ -25,7 +25,7 @@ pub(crate) fn hold_back(
     let lags = newest_s > complete_s.saturating_add(1);
     let is_held_up = |(class, terms): (&ClassQueue, &ClassTerms)| {
         let has_any = |from: u32, to: u32| class.seconds.range(from..to.max(from)).next().is_some();
-        // Seconds that no front-end has reached are places by lot, if the class was closed lately.
+        // After a closure, front-ends of 0.2.0 have places by lot in seconds that are yet to come.
         let lots_end_s = terms.opened_s.saturating_add(LOTTERY_S) * u32::from(terms.opened_s > 0);
         // A second that is ahead of cluster time lasts two, and says nothing of its users' wait.
         let ahead_s = complete_s.max(next_s);

@@ -3,7 +3,7 @@
 use check::history::{Record, Served, Waits};
 use client::tokens::{Scope, TokenError};
 
-use super::{ARRIVALS_NS, CLASSES, IN_TOUCH_NS, Inner, PARENTS, POOL, Ticket, User, region};
+use super::{CLASSES, IN_TOUCH_NS, Inner, PARENTS, POOL, Ticket, User, region};
 use crate::front_end;
 use crate::system_calls;
 
@@ -41,11 +41,6 @@ impl Inner {
         if before.is_some_and(|before| before != class) {
             // From now on, the user waits in another queue.
             self.waits_no_more(id, user.front_end, false);
-        }
-        // A place by lot can be two minutes ahead, which is after the end of the run.
-        let last_ns = self.healed_ns.map(|healed_ns| healed_ns + ARRIVALS_NS);
-        if second > now_s && last_ns.is_some_and(|last_ns| system_calls::now_ns() > last_ns) {
-            user.gives_up_ns = 0;
         }
         let is_new_here = self.present.insert((id, user.front_end));
         if is_new_here && user.ticket.is_some() {

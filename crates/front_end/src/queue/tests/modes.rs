@@ -69,6 +69,20 @@ fn place_that_was_drawn_by_lot_counts_from_the_opening_in_another_class() {
 }
 
 #[test]
+fn lots_are_drawn_among_the_seconds_that_have_passed_since_the_closing() {
+    for (now_s, last_s) in [(5, 5), (12, 12), (124, 124), (900, 124)] {
+        let mut queue = queue(quiet(), &closed_to_parents(now_s, 3));
+        queue.set_classes([ClassPriority::Normal; 2]);
+        let draw = |_| {
+            let parent = expect_waiting(queue.arrive(at(now_s), PARENTS));
+            queue.arrival(parent.id).unwrap().1
+        };
+        let drawn = std::collections::BTreeSet::from_iter((0..2_000).map(draw));
+        assert_eq!(Vec::from_iter(drawn), Vec::from_iter(5..=last_s));
+    }
+}
+
+#[test]
 fn users_of_a_closed_region_draw_only_once() {
     let closed = QueueGrant {
         mode: Mode::Closed,
