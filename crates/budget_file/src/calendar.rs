@@ -1,11 +1,14 @@
 //! A pool's calendar in a budget file.
 
+use std::collections::BTreeSet;
+
 use admin::toml_file::TomlTable;
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use input::date;
 use node::calendar::{DEFAULT_ZONE, zone};
-use quota::limits::{MAX_CALENDAR, MAX_REASON_BYTES, MAX_SLOTS};
+use prost::Message as _;
+use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SLOTS};
 
 use super::dates::Limits;
 use super::region::{Region, ZONE_EXPECTED, zone_name};
@@ -17,6 +20,11 @@ const DAYS_EXPECTED: &str = "days such as \"mon-fri\" or \"wed,sat,sun\"";
 const TIME_EXPECTED: &str = "a time of day, 00:00 to 23:59";
 const MONDAY_TO_FRIDAY: u32 = 0b1_1111;
 const ACTIONS: [&str; 5] = ["open", "close", "pause", "resume", "capacity"];
+/// Size of the largest calendar. A request has 2 MiB, and also carries the regions.
+const MAX_BYTES: usize = 2_000_000;
+
+/// The entries that one table makes, and its dates.
+type Group = (Vec<v1::CalendarEntry>, Option<Limits>);
 
 /// When an entry takes effect, in a time zone that depends on the region.
 enum LocalTime {
@@ -33,24 +41,27 @@ pub(super) fn take(
     rules: &v1::Rules,
     schools: &Schools,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
-    let mut entries: Vec<v1::CalendarEntry> = Vec::new();
-    for mut table in table.tables("calendar", MAX_CALENDAR)? {
-        for entry in take_entry(&mut table, regions, rules, schools)? {
-            if entries.iter().any(|known| known.name == entry.name) {
-                return Err(table.duplicate(&entry.name, "entry of a calendar"));
-            }
-            entries.push(entry);
+    let (mut groups, mut names) = (Vec::new(), BTreeSet::new());
+    for mut table in table.tables("calendar", MAX_CALENDAR_ENTRIES)? {
+        let (entries, limits) = take_entry(&mut table, regions, rules, schools)?;
+        if let Some(twice) = entries.iter().find(|it| !names.insert(it.name.clone())) {
+            return Err(table.duplicate(&twice.name, "entry of a calendar"));
         }
-        if entries.len() > MAX_CALENDAR {
-            let given = format!("{} entries", entries.len());
-            let expected =
-                format!("at most {MAX_CALENDAR} in a calendar, counting one for each region");
+        if names.len() > MAX_CALENDAR_ENTRIES {
+            let given = format!("{} entries", names.len());
+            let most = MAX_CALENDAR_ENTRIES;
+            let expected = format!("at most {most} in a calendar, counting one for each region");
             return Err(table.invalid("name", &given, &expected));
         }
         table.finish()?;
+        groups.push((entries, limits));
     }
+    if names.len() > MAX_CALENDAR {
+        fit(table, &mut groups)?;
+    }
+    let mut entries = Vec::from_iter(groups.into_iter().flat_map(|(entries, _)| entries));
     entries.sort_by(|a, b| a.name.cmp(&b.name));
-    if let Some(close) = entries.iter().find(|it| is_never_opened(it, &entries)) {
+    if let Some(close) = never_opened(&entries) {
         let name = &close.name;
         table.note(
             "calendar",
@@ -60,20 +71,39 @@ pub(super) fn take(
     Ok(entries)
 }
 
-/// Whether an entry closes every week, and no entry of its place opens as often.
-fn is_never_opened(close: &v1::CalendarEntry, all: &[v1::CalendarEntry]) -> bool {
-    let opens = |it: &v1::CalendarEntry| {
-        let on_fewer_days = matches!(
-            (&close.when, &it.when),
-            (Some(When::Weekly(_)), Some(When::Dated(_)))
-        );
-        matches!(it.action, Some(Action::Open(_)))
-            && (&it.region, &it.class) == (&close.region, &close.class)
-            && !on_fewer_days
-    };
-    matches!(close.action, Some(Action::Close(_)))
-        && !matches!(close.when, Some(When::AtUnixS(_)))
-        && !all.iter().any(opens)
+/// Makes a long calendar fit into one request. Each entry has a copy of its holidays, and the
+/// published files span decades.
+fn fit(table: &TomlTable<'_>, groups: &mut [Group]) -> Result<(), String> {
+    let mut bytes = 0;
+    for (entries, limits) in groups {
+        for entry in entries {
+            if let (Some(limits), Some(When::Dated(dated))) = (&limits, &mut entry.when) {
+                limits.drop_distant_holidays(dated);
+            }
+            bytes += entry.encoded_len();
+        }
+    }
+    if bytes > MAX_BYTES {
+        let expected = format!("at most {MAX_BYTES}: use fewer entries or shorter reasons");
+        return Err(table.invalid("calendar", &format!("{bytes} bytes"), &expected));
+    }
+    Ok(())
+}
+
+/// Finds an entry that closes every week, while no entry of its place opens as often.
+fn never_opened(all: &[v1::CalendarEntry]) -> Option<&v1::CalendarEntry> {
+    let is_dated = |it: &v1::CalendarEntry| matches!(it.when, Some(When::Dated(_)));
+    let openings = all
+        .iter()
+        .filter(|it| matches!(it.action, Some(Action::Open(_))));
+    let openings = BTreeSet::from_iter(openings.map(|it| (&it.region, &it.class, is_dated(it))));
+    all.iter().find(|close| {
+        let opens = |is_dated| openings.contains(&(&close.region, &close.class, is_dated));
+        matches!(close.action, Some(Action::Close(_)))
+            && !matches!(close.when, Some(When::AtUnixS(_)))
+            && !opens(false)
+            && !opens(is_dated(close))
+    })
 }
 
 fn take_entry(
@@ -81,7 +111,7 @@ fn take_entry(
     regions: &[Region],
     rules: &v1::Rules,
     schools: &Schools,
-) -> Result<Vec<v1::CalendarEntry>, String> {
+) -> Result<Group, String> {
     let name = table.required_name()?;
     let names: Vec<&str> = regions.iter().map(|it| it.name.as_str()).collect();
     let region = table.one_of("region", "a region of this pool in the file", &names)?;
@@ -151,7 +181,8 @@ fn take_entry(
             action: Some(action.clone()),
         })
     };
-    targets.into_iter().map(entry).collect()
+    let entries: Result<_, String> = targets.into_iter().map(entry).collect();
+    Ok((entries?, limits))
 }
 
 /// Parses `at` into Unix time. Notes a date such as `06/04/2027` in words.

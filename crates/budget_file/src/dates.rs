@@ -1,7 +1,8 @@
 //! The dates of a weekly calendar entry in a budget file.
 
-use admin::days::day_text;
+use admin::days::{day_text, today};
 use admin::toml_file::TomlTable;
+use api::v1;
 use input::date;
 use jiff::tz::TimeZone;
 use node::calendar::{date_of, day_of};
@@ -76,6 +77,17 @@ impl Limits {
             return Err(table.invalid("except", &given, &expected));
         }
         Ok(dates)
+    }
+
+    /// Drops the holidays of past years, and those after the end of the school calendar.
+    pub fn drop_distant_holidays(&self, dated: &mut v1::Dated) {
+        // In steps of a year, so that `apply` doesn't find a change after each holiday.
+        let first = (today() - 31) / 365 * 365;
+        let near = (first, dated.known_until_day.unwrap_or(Day::MAX));
+        dated.except.retain(|off| {
+            let mut kept = [&near].into_iter().chain(&self.own.except);
+            kept.any(|&(first, last)| off.first_day <= last && first <= off.last_day)
+        });
     }
 }
 

@@ -97,3 +97,61 @@ fn apply_warns_when_sessions_would_no_longer_end() {
     let files = ["", "session.idle_s = 9", "session.max_s = 9", ""];
     assert_eq!(files.map(warns), [false, false, false, true]);
 }
+
+#[test]
+fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions() {
+    let (cluster, files) = (Cluster::of(1), tempfile::tempdir().unwrap());
+    let year = jiff::tz::TimeZone::UTC
+        .to_datetime(jiff::Timestamp::now())
+        .year();
+    let mut school = "Date de début;Date de fin;Zones\n".to_owned();
+    let mut public = "date,zone,nom_jour_ferie\n".to_owned();
+    for (past, month) in (0..10).flat_map(|past| [2, 4, 7, 10, 12].map(|it| (past, it))) {
+        school += &format!(
+            "{0}-{month:02}-01;{0}-{month:02}-17;Zone B\n",
+            year + 1 - past
+        );
+    }
+    for (past, month) in (0..25).flat_map(|past| (1..=11).map(move |it| (past, it))) {
+        public += &format!("{}-{month:02}-08,Métropole,férié\n", year + 5 - past);
+    }
+    let mut budget = "[[pool]]\nname = 'ent'\ncapacity = 1000\n".to_owned()
+        + "school_calendar = ['school.csv', 'public.csv']\n";
+    for nth in 0..180 {
+        budget += &format!("[[pool.region]]\nname = 'departement-{nth}'\n");
+        budget += "nominal = 1\nschool_zone = 'B'\n";
+    }
+    let close = "'close'\nreason = 'Le portail ouvre pour votre niveau à 8 h 30.'";
+    for class in ["ecoles", "colleges", "lycees", "parents"] {
+        budget += &format!("[[pool.class]]\nname = '{class}'\n");
+        for days in ["mon,tue,thu,fri", "wed"] {
+            for (time, action) in [("7h00", close), ("8h30", "'open'")] {
+                budget += &format!(
+                    "[[pool.calendar]]\nname = '{class}-{days}-{time}'\nclass = '{class}'\n\
+                     for_each_region = true\nschool_days = true\nexcept = ['2099-05-07']\n\
+                     days = '{days}'\ntime = '{time}'\naction = {action}\n"
+                );
+            }
+        }
+    }
+    for (name, text) in [
+        ("school.csv", school),
+        ("public.csv", public),
+        ("b.toml", budget),
+    ] {
+        std::fs::write(files.path().join(name), text).unwrap();
+    }
+    let path = files.path().join("b.toml");
+    let apply = [
+        "apply",
+        "--timeout-ms",
+        "60000",
+        "-f",
+        path.to_str().unwrap(),
+    ];
+    cluster.run(&apply).ok();
+    let file = check_round_trip(&cluster);
+    for kept in ["2099-05-07".into(), format!("{}-05-08", year + 1)] {
+        assert_eq!(file.matches(&kept).count(), 180 * 16, "{kept}");
+    }
+}

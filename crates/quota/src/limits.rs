@@ -77,8 +77,10 @@ pub const MAX_ACCESS_AUDIT_BYTES: usize = 1 << 20;
 pub const KEEP_AUDIT_MS: u64 = 360 * 24 * 60 * 60 * 1_000;
 /// Most bytes in the name of a time zone.
 pub const MAX_ZONE_BYTES: usize = 64;
-/// Most entries in a pool's calendar.
+/// Most entries in a pool's calendar before cluster version 3.
 pub const MAX_CALENDAR: usize = 256;
+/// Most entries in a pool's calendar.
+pub const MAX_CALENDAR_ENTRIES: usize = 8_192;
 /// Most periods that one calendar entry leaves out.
 pub const MAX_EXCEPTIONS: usize = 512;
 /// Maximum number of passes of one pool. Passes that have ended count too. Front-ends get all of them whenever one changes.

@@ -3,8 +3,9 @@
 use crate::common::*;
 use quota::limits::*;
 use quota::{
-    AuditEvent, AuditFilter, AuditRecord, Batch, Call, CallerId, Change, Command, MemberChange,
-    Mode, Origin, RecordMembers, Role, Setting, State,
+    Action, AuditEvent, AuditFilter, AuditRecord, Batch, CalendarEntry, Call, CallerId, Change,
+    Command, MemberChange, Mode, Origin, RecordMembers, Role, RunCalendarEntry, Setting, State,
+    When,
 };
 
 fn trail(state: &State) -> Vec<&AuditRecord> {
@@ -81,6 +82,42 @@ fn changes_of_the_budget_push_out_none_of_the_access_list() {
     ));
     let copy = State::restore(&snapshot).unwrap();
     assert_eq!(copy.snapshot(), snapshot);
+}
+
+#[test]
+fn a_busy_calendar_pushes_no_change_of_an_operator_out() {
+    let mut state = start();
+    run(&mut state, 0, Command::RaiseVersion(3)).unwrap();
+    let name = |nth: i64| format!("{:0>128}", nth % 2);
+    let entry = |nth| CalendarEntry {
+        name: name(nth),
+        region: None,
+        class: None,
+        when: When::Weekly {
+            days: 127,
+            minute: 0,
+            zone: None,
+        },
+        action: Action::SetCapacity(500 + nth as u64),
+    };
+    let set = Change::SetCalendar {
+        pool: "ent".into(),
+        entries: vec![entry(0), entry(1)],
+        since_s: 0,
+    };
+    run(&mut state, 0, configure("hours", vec![set])).unwrap();
+    let changes = trail(&state).len();
+    for nth in 1..30_000 {
+        let due = RunCalendarEntry {
+            pool: "ent".into(),
+            entry: name(nth),
+            occurrence_s: nth,
+        };
+        state.apply(&Batch::new(0, vec![Command::RunCalendarEntry(due)]));
+    }
+    let numbers = Vec::from_iter(trail(&state).iter().rev().map(|it| it.number));
+    assert_eq!(numbers[changes - 1], changes as u64);
+    assert!(numbers[changes] > 1_000, "the trail was full");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The calendar entries of a pool, and what each one does to a mode.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::budget::mode::ModeStatus;
@@ -50,8 +52,9 @@ pub(crate) fn replaced(
     entries: &[CalendarEntry],
     since_s: i64,
 ) -> Vec<Scheduled> {
+    let before = BTreeMap::from_iter(before.iter().map(|old| (&old.entry.name, old)));
     let scheduled = entries.iter().map(|entry| {
-        let old = before.iter().find(|old| old.entry.name == entry.name);
+        let old = before.get(&entry.name);
         Scheduled {
             since_s: match old {
                 Some(old) if old.entry == *entry => old.since_s,

@@ -9,8 +9,9 @@
 //! | 2 | tagged options; recovery from a wrong clock; corrected admission; gates; take-overs |
 //! | | calendar entries with dates; overrides |
 //! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
-//! | | fences of gates |
+//! | | fences of gates; long calendars, whose records leave the audit trail first |
 
+use crate::limits::MAX_CALENDAR;
 use crate::messages::command::Command;
 use crate::messages::operation::Operation;
 use crate::messages::settings::calendar::{CalendarEntry, When};
@@ -70,6 +71,7 @@ impl Change {
         match self {
             Self::SetOption { option, .. } => option.version(),
             Self::SetTerm { .. } => 2,
+            Self::SetCalendar { entries, .. } if entries.len() > MAX_CALENDAR => 3,
             Self::SetCalendar { entries, .. } if entries.iter().any(is_dated) => 2,
             _ => FIRST_VERSION,
         }

@@ -16,6 +16,8 @@ use crate::messages::command::MemberChange;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 
+const MAX_BUDGET_BYTES: usize = MAX_AUDIT_BYTES - MAX_ACCESS_AUDIT_BYTES;
+
 /// The records of the audit trail.
 #[derive(Debug, Default)]
 pub(crate) struct AuditTrail {
@@ -56,11 +58,27 @@ impl State {
         let caller = self.access.get(author.by);
         let caller = caller.map_or_else(String::new, |entry| entry.name.clone());
         let origin = author.origin.cloned().unwrap_or_default();
+        if self.version() >= 3 {
+            self.audit.drop_routine();
+        }
         self.audit.add(self.now, caller, origin, event);
     }
 }
 
 impl AuditTrail {
+    /// Makes room for a record at the cost of old calendar runs. A long calendar has thousands a
+    /// day, which would push out the operators' changes within a week.
+    fn drop_routine(&mut self) {
+        let ring = &mut self.budget;
+        let is_run = |it: &Recorded| matches!(it.record.event, AuditEvent::CalendarEntryRun { .. });
+        while ring.bytes + 2 * MAX_AUDIT_RECORD_BYTES > MAX_BUDGET_BYTES
+            && let older = ring.records.len() / 2
+            && let Some(at) = ring.records.iter().take(older).position(is_run)
+        {
+            ring.remove(at);
+        }
+    }
+
     fn add(&mut self, at: ClusterTime, caller: String, origin: Origin, event: AuditEvent) {
         // Only a forged snapshot can use up the numbers.
         let Some(number) = self.last.checked_add(1) else {
@@ -87,8 +105,7 @@ impl AuditTrail {
         if event.places().is_empty() && !is_election {
             self.access.push(recorded, MAX_ACCESS_AUDIT_BYTES);
         } else {
-            let most = MAX_AUDIT_BYTES - MAX_ACCESS_AUDIT_BYTES;
-            self.budget.push(recorded, most);
+            self.budget.push(recorded, MAX_BUDGET_BYTES);
         }
     }
 
@@ -116,7 +133,7 @@ impl AuditTrail {
     pub fn forget(&mut self, until: ClusterTime) {
         for ring in [&mut self.budget, &mut self.access] {
             while ring.records.front().is_some_and(|first| first.at <= until) {
-                ring.remove_oldest();
+                ring.remove(0);
             }
         }
     }
@@ -151,13 +168,13 @@ impl Ring {
         self.bytes += codec::size(&recorded);
         self.records.push_back(recorded);
         while self.bytes > most {
-            self.remove_oldest();
+            self.remove(0);
         }
     }
 
-    fn remove_oldest(&mut self) {
-        if let Some(oldest) = self.records.pop_front() {
-            self.bytes -= codec::size(&oldest);
+    fn remove(&mut self, at: usize) {
+        if let Some(removed) = self.records.remove(at) {
+            self.bytes -= codec::size(&removed);
         }
     }
 }

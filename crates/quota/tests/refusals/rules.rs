@@ -285,9 +285,18 @@ fn calendars_with_invalid_entries() {
         })
     };
     let entries = |count: usize| (0..count).map(|i| entry(i.to_string())).collect::<Vec<_>>();
-    assert!(run(&mut fixture().state, NOW, set(entries(MAX_CALENDAR))).is_ok());
-    let words = "changes[0].set_calendar.entries: 257 entries given, expected at most 256";
-    refused(&mut fixture(), set(entries(MAX_CALENDAR + 1)), words);
+    let mut older = quota::State::default();
+    run(&mut older, NOW, Command::RaiseVersion(2)).unwrap();
+    assert!(older.knows(&set(entries(MAX_CALENDAR))).is_ok());
+    assert!(older.knows(&set(entries(MAX_CALENDAR + 1))).is_err());
+    let [mut full, mut newest] = [fixture(), fixture()].map(|mut it| {
+        run(&mut it.state, NOW, Command::RaiseVersion(3)).unwrap();
+        it
+    });
+    run(&mut full.state, NOW, set(entries(MAX_CALENDAR_ENTRIES))).unwrap();
+    assert!(quota::State::restore(&full.state.snapshot()).is_ok());
+    let words = "changes[0].set_calendar.entries: 8193 entries given, expected at most 8192";
+    refused(&mut newest, set(entries(MAX_CALENDAR_ENTRIES + 1)), words);
     let refused_with = |change: fn(&mut CalendarEntry), words: &str| {
         let mut entry = entry("a".into());
         change(&mut entry);

@@ -1,5 +1,7 @@
 //! Audit records of a request: each setting before and after its change.
 
+use std::collections::BTreeMap;
+
 use crate::budget::mode::Modes;
 use crate::commands::configure::draft::{Draft, PoolDraft, RegionDraft};
 use crate::messages::audit::AuditEvent;
@@ -125,7 +127,8 @@ fn changed(mut before: Vec<Change>, after: Vec<Change>, change: &Change) -> Audi
 /// Removes the entries that two calendars have in common. If only their order differs, both keep all entries.
 fn keep_differing(old: &mut Vec<CalendarEntry>, new: &mut Vec<CalendarEntry>) {
     let missing_in = |other: &[CalendarEntry], of: &[CalendarEntry]| -> Vec<CalendarEntry> {
-        let missing = of.iter().filter(|entry| !other.contains(entry));
+        let other = BTreeMap::from_iter(other.iter().map(|entry| (&entry.name, entry)));
+        let missing = of.iter().filter(|it| other.get(&it.name) != Some(it));
         missing.cloned().collect()
     };
     let differing = (missing_in(new, old), missing_in(old, new));

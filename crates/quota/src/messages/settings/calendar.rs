@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{MAX_CALENDAR, MAX_ZONE_BYTES};
+use crate::limits::{MAX_CALENDAR_ENTRIES, MAX_ZONE_BYTES};
 use crate::messages::check;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
@@ -142,9 +142,9 @@ pub(crate) fn check_entries(
     entries: &[CalendarEntry],
     field: impl Fn(&str) -> String,
 ) -> Result<(), Refusal> {
-    if entries.len() > MAX_CALENDAR {
+    if entries.len() > MAX_CALENDAR_ENTRIES {
         let given = format!("{} entries", entries.len());
-        let expected = format!("at most {MAX_CALENDAR}");
+        let expected = format!("at most {MAX_CALENDAR_ENTRIES}");
         return Err(invalid(&field("entries"), given, expected));
     }
     let mut names = std::collections::BTreeSet::new();

@@ -98,7 +98,7 @@ pub enum Change {
     SetCalendar {
         /// The pool's name.
         pool: String,
-        /// At most [`MAX_CALENDAR`](crate::limits::MAX_CALENDAR).
+        /// At most [`MAX_CALENDAR_ENTRIES`](crate::limits::MAX_CALENDAR_ENTRIES).
         entries: Vec<CalendarEntry>,
         /// The operator's time, in seconds since 1970 (UTC). Earlier occurrences of new
         /// and changed entries have no effect.
