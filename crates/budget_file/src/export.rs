@@ -42,7 +42,9 @@ impl File {
     }
 
     fn set(&mut self, key: &str, value: impl Into<Value>) {
-        self.0 += &format!("{key} = {}\n", value.into());
+        // As JSON: TOML's own printer prefers single quotes, in which nothing can be escaped.
+        let value = serde_json::json!(value.into());
+        self.0 += &format!("{key} = {value}\n");
     }
 
     fn unless<T: Into<Value> + PartialEq>(&mut self, key: &str, value: T, default: T) {

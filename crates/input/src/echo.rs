@@ -1,5 +1,7 @@
 //! Makes input safe to repeat in a message: short, and unable to command a terminal.
 
+use std::borrow::Cow;
+
 /// Most characters of a value.
 const MAX_VALUE_CHARS: usize = 140;
 /// Most characters in one line of a message.
@@ -19,15 +21,31 @@ pub fn message(text: &str) -> String {
     lines.join("\n")
 }
 
+/// Escapes the characters that change the direction of text. Strings of JSON keep their value.
+pub fn in_order(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || !text.contains(reorders) {
+        return text.into();
+    }
+    let escape = |c: char| match reorders(c) {
+        true => format!("\\u{:04x}", u32::from(c)),
+        false => c.into(),
+    };
+    text.chars().map(escape).collect()
+}
+
+/// Unicode's bidirectional controls, and its separators of lines and paragraphs.
+fn reorders(c: char) -> bool {
+    matches!(u32::from(c), 0x61c | 0x200e | 0x200f | 0x2028..=0x202e | 0x2066..=0x2069)
+}
+
 /// Escapes control characters. Of a long text it keeps both ends, which have the field and cure.
 fn escaped(text: &str, max_chars: usize) -> String {
     let (count, half) = (text.chars().count(), max_chars / 2);
     let mut shown = String::new();
     for (at, c) in text.chars().enumerate() {
-        let reorders = matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
         if count > max_chars && (half..count - half).contains(&at) {
             shown.extend((at == half).then_some('…'));
-        } else if c.is_control() || reorders {
+        } else if c.is_control() || reorders(c) {
             shown.extend(c.escape_default());
         } else {
             shown.push(c);

@@ -17,7 +17,7 @@ school_calendar = ["FILES/school.csv", "FILES/public.csv"]
 session = { max_s = 90, idle_s = 30, when_waiting_s = 60, warning_s = 5, min_s = 10 }
 class = [{ name = "élèves", weight = 3 }, { name = "parents", priority = "last" }]
 calendar = [
-  { name = "once", at = "2099-04-06 08:45:30", action = "pause", reason = "a \\ b" },
+  { name = "once", at = "2099-04-06 08:45:30", action = "pause", reason = "a \\ \u202eb" },
   { name = "daily", days = "mon-sun", time = "0:00", action = "capacity", capacity = 200 },
   { name = "school", for_each_region = true, school_days = true, time = "7:30", action = "open" },
 ]
@@ -85,6 +85,27 @@ fn every_key_comes_back_also_in_an_emergency() {
         check_round_trip(&cluster);
         assert!(cluster.run(&["export"]).err.contains("has overrides"));
     }
+}
+
+#[test]
+fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
+    let (cluster, name) = (Cluster::of(1), "a\u{202e}b\u{200f}c");
+    cluster.run(&["pool", "set", name, "--capacity", "1"]).ok();
+    let pause = ["pool", "pause", name, "--reason", name, "--comment", name];
+    for command in [
+        &pause[..],
+        &["status"],
+        &["pool", "show", name],
+        &["audit"],
+        &["export"],
+    ] {
+        for output in ["table", "json"] {
+            let said = cluster.run(&[command, &["--output", output]].concat()).ok();
+            assert!(!said.contains(['\u{202e}', '\u{200f}']), "{said}");
+        }
+    }
+    let shown = cluster.run(&["pool", "show", name, "--output", "json"]);
+    assert_eq!(shown.json()["reason"], name);
 }
 
 #[test]

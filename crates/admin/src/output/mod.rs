@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 
-pub use numbers::{bytes, thousands};
+pub use numbers::{bytes, counted, thousands};
 pub use table::{colours_allowed, row, table};
 
 /// Output format.
@@ -57,7 +57,7 @@ pub fn note(text: &str) {
 /// Prints text to stdout, with one line break at its end.
 pub fn print_line(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
-    writeln!(out, "{}", text.trim_end())
+    writeln!(out, "{}", input::echo::in_order(text.trim_end()))
         .and_then(|()| out.flush())
         .map_err(|e| Failure::stdout(&e))
 }

@@ -19,7 +19,7 @@ pub fn redraw(text: &str) -> Result<(), Failure> {
         lines.try_for_each(|line| {
             queue!(
                 out,
-                Print(line),
+                Print(input::echo::in_order(line)),
                 Clear(ClearType::UntilNewLine),
                 Print("\r\n")
             )

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use input::echo::in_order;
 use monitoring::count_dropped_log_lines;
 
 /// Most bytes that wait for the reader.
@@ -61,7 +62,10 @@ pub fn write_queue() {
         );
         queue.is_writing = true;
         drop(queue);
-        if io::stderr().write_all(&text).is_err() {
+        if io::stderr()
+            .write_all(in_order(&String::from_utf8_lossy(&text)).as_bytes())
+            .is_err()
+        {
             count_dropped_log_lines(text.iter().filter(|byte| **byte == b'\n').count() as u64);
         } else if dropped > 0 {
             tracing::warn!(

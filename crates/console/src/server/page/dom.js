@@ -2,6 +2,9 @@
 
 export const get = (id) => document.getElementById(id);
 
+// Names and reasons come from other people, and must not turn the words around them.
+export const inOrder = (text) => String(text ?? '').replace(/\p{Bidi_Control}/gu, '\ufffd');
+
 // Creates an element. Functions among the attributes listen to events.
 export function create(tag, attributes = {}, ...children) {
   const element = tag === 'svg' || tag === 'path'
@@ -11,7 +14,7 @@ export function create(tag, attributes = {}, ...children) {
     if (typeof value === 'function') element.addEventListener(name, value);
     else set(element, name, value);
   }
-  element.append(...children);
+  element.append(...children.map((it) => (typeof it === 'string' ? inOrder(it) : it)));
   return element;
 }
 
@@ -26,7 +29,8 @@ export function set(element, name, value) {
 }
 
 export function say(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  const shown = inOrder(text);
+  if (element.textContent !== shown) element.textContent = shown;
 }
 
 // Sets a CSS property. The page's policy forbids `style` attributes.

@@ -1,5 +1,5 @@
 // The problems in words, the most urgent first, and the health of each node.
-import { create, each, get, say, set } from './dom.js';
+import { create, each, get, inOrder, say, set } from './dom.js';
 import { named } from './map.js';
 import { t } from './texts/index.js';
 
@@ -40,7 +40,8 @@ export function showProblems(problems, extra = '', shown = '') {
     const [title, advice] = typeof words === 'function' ? words(problem, named) : words;
     const isElsewhere = problem.regions?.length && problem.pool !== shown;
     const placed = isElsewhere ? t.inPool(problem.pool, title) : title;
-    return { title: placed, advice, command: problem.command, level: LEVELS[problem.kind] };
+    const texts = { title: inOrder(placed), advice: inOrder(advice) };
+    return { ...texts, command: inOrder(problem.command), level: LEVELS[problem.kind] };
   });
   const [worst, ...others] = worded;
   set(get('headline'), 'class', worst.level);
