@@ -105,7 +105,7 @@ async fn diagnosis_names_a_pause_a_dead_gate_and_stuck_slots_and_its_commands_me
 
     site.kill_gate(0);
     mend(&site, "Gate \"gate-0\" of normandie (ent) has not reported").await;
-    site.cluster.wait_for_finding("0 of 1 gates report").await;
+    site.cluster.wait_for_finding("no gates report").await;
     site.spawn_gate(0);
     site.cluster.wait_for_health().await;
 

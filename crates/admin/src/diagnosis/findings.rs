@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::problem::Problem;
 use super::supervisor::{CHECK, command};
-use crate::output::thousands;
+use crate::output::{counted, thousands};
 
 /// Shows where each pod runs, or why it doesn't.
 const PODS: Option<&str> = Some("kubectl -n preau get pods -o wide");
@@ -205,7 +205,10 @@ impl Problem {
                 reporting,
                 expected,
             } => (
-                format!("In {region} ({pool}), {reporting} of {expected} gates report."),
+                match expected {
+                    1 => format!("In {region} ({pool}), no gates report."),
+                    _ => format!("In {region} ({pool}), {reporting} of {expected} gates report."),
+                },
                 "Find the missing ones, and start them",
             ),
             Self::SlotsStuck {
@@ -216,8 +219,8 @@ impl Problem {
                 restarted,
             } => (
                 format!(
-                    "Dead leases of {holder:?} hold {} slots of {pool} for another {} s.",
-                    thousands(*slots),
+                    "Dead leases of {holder:?} hold {} of {pool} for another {} s.",
+                    counted(*slots, "slot"),
                     thousands(*free_in_s)
                 ),
                 match (restarted, holder == quota::LOST_CLUSTER) {
@@ -261,7 +264,10 @@ impl Problem {
                 "If it doesn't catch up, check its machine",
             ),
             Self::DataRolledBack { node, entries } => (
-                format!("Node {node} started without {entries} entries that it had stored."),
+                format!(
+                    "Node {node} started without {} that it had stored.",
+                    counted(*entries, "entry")
+                ),
                 "It votes once it has caught up. If no one restored a copy, distrust its disk",
             ),
             Self::DiskSlow { node, sync_ms } => (
@@ -278,7 +284,10 @@ impl Problem {
                 "The calendar and a recovery of all data need the right time. Synchronise it",
             ),
             Self::CertificateExpires { node, days } => (
-                format!("The certificate of node {node} expires in {days} days."),
+                match u64::try_from(*days).map(|days| counted(days, "day")) {
+                    Ok(days) => format!("The certificate of node {node} expires in {days}."),
+                    Err(_) => format!("The certificate of node {node} has expired."),
+                },
                 "Renew it, or its authority if that ends first. No restart is needed. See",
             ),
             Self::MixedReleases { nodes } => {
@@ -299,9 +308,12 @@ impl Problem {
             } => (
                 match regions.join(", ") {
                     all if all.is_empty() => {
-                        format!("Pool {pool} is {mode}; {waiting} users wait.")
+                        format!("Pool {pool} is {mode}; {}.", users_wait(*waiting))
                     }
-                    some => format!("In {pool}, these are {mode}: {some}; {waiting} users wait."),
+                    some => format!(
+                        "In {pool}, these are {mode}: {some}; {}.",
+                        users_wait(*waiting)
+                    ),
                 },
                 "When the reason has passed",
             ),
@@ -326,10 +338,10 @@ impl Problem {
             }
             Self::OverCapacity { pool, over_by } => (
                 format!(
-                    "Pool {pool} is {} slots over its capacity.",
-                    thousands(*over_by)
+                    "Pool {pool} is {} over its capacity.",
+                    counted(*over_by, "slot")
                 ),
-                "They become free as sessions end. Watch",
+                "Slots become free as sessions end. Watch",
             ),
         })
     }
@@ -350,4 +362,8 @@ fn word(name: &str) -> String {
         true => name.to_owned(),
         false => format!("'{}'", name.replace('\'', r"'\''")),
     }
+}
+
+fn users_wait(users: u64) -> String {
+    counted(users, "user") + if users == 1 { " waits" } else { " wait" }
 }

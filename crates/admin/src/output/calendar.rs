@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use node::calendar::{DEFAULT_ZONE, zone};
 
-use super::numbers::thousands;
+use super::numbers::{counted, thousands};
 use crate::days::day_text;
 
 /// Days of the week, as budget files write them.
@@ -33,8 +33,7 @@ pub fn when_text(entry: &v1::CalendarEntry) -> String {
                 .map(|it| it.last_day.abs_diff(it.first_day));
             match lengths.map(|days| u64::from(days) + 1).sum() {
                 0 => text,
-                1 => text + ", 1 day off",
-                days => format!("{text}, {} days off", thousands(days)),
+                days => format!("{text}, {} off", counted(days, "day")),
             }
         }
         None => "never".into(),

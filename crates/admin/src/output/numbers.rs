@@ -13,6 +13,15 @@ pub fn thousands(number: u64) -> String {
     text
 }
 
+/// Formats a number with its noun: `1 slot`, `4,000 slots`, `2 entries`.
+pub fn counted(number: u64, noun: &str) -> String {
+    match (number, noun.strip_suffix("ry")) {
+        (1, _) => format!("1 {noun}"),
+        (_, Some(stem)) => format!("{} {stem}ries", thousands(number)),
+        (_, None) => format!("{} {noun}s", thousands(number)),
+    }
+}
+
 /// Formats a number of bytes: `64.0 MiB`.
 pub fn bytes(number: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
@@ -37,6 +46,8 @@ mod tests {
         assert_eq!(thousands(0), "0");
         assert_eq!(thousands(999), "999");
         assert_eq!(thousands(4_000_000), "4,000,000");
+        let counts = [(0, "day"), (1, "slot"), (2_000, "entry")].map(|(n, it)| counted(n, it));
+        assert_eq!(counts, ["0 days", "1 slot", "2,000 entries"]);
         assert_eq!(bytes(1023), "1023 B");
         assert_eq!(bytes(64 << 20), "64.0 MiB");
     }

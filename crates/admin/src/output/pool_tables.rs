@@ -5,7 +5,7 @@ use std::iter::once;
 use comfy_table::Table;
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
 
-use super::numbers::thousands;
+use super::numbers::{counted, thousands};
 use super::overrides::overrides_text;
 use super::pools::{ClassMode, OverCapacity, Pool, Region, Rules};
 use super::table::table;
@@ -122,9 +122,9 @@ pub fn regions_table<'a>(pools: impl IntoIterator<Item = &'a Pool>) -> Table {
 pub fn over_capacity_text(pools: &[OverCapacity]) -> String {
     let line = |over: &OverCapacity| {
         format!(
-            "\npool {:?} holds {} slots above its capacity; they come back as sessions end",
+            "\npool {:?} holds {} above its capacity; slots come back as sessions end",
             over.pool,
-            thousands(over.over_by)
+            counted(over.over_by, "slot")
         )
     };
     pools.iter().map(line).collect()
@@ -192,20 +192,20 @@ impl Pool {
             let portal = &region.portal;
             if let Some(slots) = portal.slots {
                 let slots = match slots {
-                    MAX_SLOTS => "all its".into(),
-                    _ => thousands(slots),
+                    MAX_SLOTS => "all its slots".into(),
+                    _ => counted(slots, "slot"),
                 };
                 return Some(format!(
-                    "region {:?} may use {slots} slots whatever its portal's health: an operator has fixed them",
+                    "region {:?} may use {slots} whatever its portal's health: an operator has fixed them",
                     region.name
                 ));
             }
             let limit = portal.limit?;
             let slow = thousands((100 * portal.slow).div_ceil(portal.answers.max(1)));
             Some(format!(
-                "the portal of region {:?} limits it to {} slots, {} guaranteed: {slow} % of its answers are slow",
+                "the portal of region {:?} limits it to {}, {} guaranteed: {slow} % of its answers are slow",
                 region.name,
-                thousands(limit),
+                counted(limit, "slot"),
                 thousands(region.nominal),
             ))
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use admin::cluster::{self, budget, request_id};
 use admin::failure::Failure;
-use admin::output::{Output, row, table, thousands};
+use admin::output::{Output, counted, row, table};
 use api::v1;
 use clap::Subcommand;
 use serde::Serialize;
@@ -159,10 +159,10 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
         slots: answer.slots,
     };
     output.show(&removed, |r| {
-        let slots = thousands(r.slots);
+        let slots = counted(r.slots, "slot");
         let freed = match args.stopped {
-            true => format!("{slots} slots are free, or go to another gate with their users"),
-            false => format!("its leases expire, which frees {slots} slots"),
+            true => format!("this frees {slots}, unless another gate takes over its users"),
+            false => format!("its leases expire, which frees {slots}"),
         };
         format!("holder {:?} removed; {freed}", r.holder)
     })

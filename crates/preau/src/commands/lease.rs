@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use admin::cluster::{self, Cluster, lease};
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, table, thousands};
+use admin::output::{Output, counted, table, thousands};
 use api::v1;
 use api::v1::restart_service_client::RestartServiceClient;
 use clap::Subcommand;
@@ -293,8 +293,8 @@ async fn give_back(args: &Return, output: Output) -> Result<(), Failure> {
         returned: answer.await?.returned,
     };
     output.show(&returned, |r| {
-        let slots = thousands(r.returned);
-        format!("lease {} returned with {slots} slots", r.lease_id)
+        let slots = counted(r.returned, "slot");
+        format!("lease {} returned with {slots}", r.lease_id)
     })
 }
 
@@ -377,10 +377,10 @@ impl Grant {
     }
 
     fn text(&self) -> String {
-        let (slots, ttl_ms) = (thousands(self.slots), thousands(self.ttl_ms));
-        let mut text = format!("lease {} has {slots} slots for {ttl_ms} ms", self.lease_id);
+        let (slots, ttl_ms) = (counted(self.slots, "slot"), thousands(self.ttl_ms));
+        let mut text = format!("lease {} has {slots} for {ttl_ms} ms", self.lease_id);
         if self.target != self.slots {
-            text += &format!("; its target is {} slots", thousands(self.target));
+            text += &format!("; its target is {}", counted(self.target, "slot"));
         }
         text
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use admin::cluster::{self, Cluster, budget, request_id};
 use admin::failure::Failure;
 use admin::output::time::local_text;
-use admin::output::{Output, thousands};
+use admin::output::{Output, counted, thousands};
 use api::v1;
 use quota::limits::{MAX_BACKUP_BYTES, MAX_RESTORE_PART_BYTES};
 
@@ -63,8 +63,8 @@ fn would_lose(pools: &[v1::Pool], content: &Content) -> Failure {
     let status = pools.iter().filter_map(|pool| pool.status.as_ref());
     let lost: Vec<String> = status
         .map(|pool| {
-            let (capacity, held) = (thousands(pool.capacity), thousands(pool.held));
-            format!("pool {:?} ({held} of {capacity} slots in use)", pool.name)
+            let (capacity, held) = (counted(pool.capacity, "slot"), thousands(pool.held));
+            format!("pool {:?} ({held} of {capacity} in use)", pool.name)
         })
         .collect();
     Failure::operation(format!(

@@ -9,6 +9,7 @@ mod export;
 use admin::cluster;
 use admin::failure::Failure;
 use admin::output::Output;
+use admin::output::counted;
 use admin::toml_file;
 use serde::Serialize;
 
@@ -69,8 +70,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     };
     output.show(&migrated, |done| {
         format!(
-            "migrated: {} pools, {} regions, {} calendar entries{RECOVERS}",
-            done.pools, done.regions, done.calendar_entries
+            "migrated: {}, {}, {}{RECOVERS}",
+            counted(done.pools as u64, "pool"),
+            counted(done.regions as u64, "region"),
+            counted(done.calendar_entries as u64, "calendar entry")
         )
     })
 }

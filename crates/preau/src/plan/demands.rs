@@ -1,6 +1,6 @@
 //! The plan file: one capacity, and regions with their demands.
 
-use admin::output::{row, table, thousands};
+use admin::output::{counted, row, table, thousands};
 use admin::toml_file::TomlTable;
 use budget_file::Terms;
 use quota::limits::{MAX_REGIONS_PER_POOL, MAX_SLOTS};
@@ -117,11 +117,8 @@ impl Demands {
             }
             rows.add_row(row([given.name.as_str()], numbers));
         }
-        let (granted, capacity) = (thousands(plan.granted), thousands(plan.capacity));
-        format!(
-            "{}\n\n{granted} of {capacity} slots granted",
-            rows.trim_fmt()
-        )
+        let (granted, capacity) = (thousands(plan.granted), counted(plan.capacity, "slot"));
+        format!("{}\n\n{granted} of {capacity} granted", rows.trim_fmt())
     }
 }
 

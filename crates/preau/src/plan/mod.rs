@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_moment};
 use admin::output::time::zoned_text;
-use admin::output::{Output, table, thousands};
+use admin::output::{Output, counted, table, thousands};
 use admin::toml_file;
 use admin::week::Week;
 use budget_file::{Budget, Pool};
@@ -265,7 +265,8 @@ impl Plan {
                     None => format!("{name}=SLOTS too, for all classes together"),
                 };
                 return Err(format!(
-                    "--demand: {all} slots for classes of {name:?} given, expected {expected}"
+                    "--demand: {} for classes of {name:?} given, expected {expected}",
+                    counted(all, "slot")
                 ));
             }
             let demand = match closed.len() == pool.rules.classes.len() {
@@ -330,10 +331,10 @@ impl Plan {
         }
         let usable = self.capacity.saturating_sub(self.reserved);
         let mut text = format!(
-            "{}\n\n{} of {} slots granted",
+            "{}\n\n{} of {} granted",
             rows.trim_fmt(),
             thousands(self.granted),
-            thousands(usable)
+            counted(usable, "slot")
         );
         if self.reserved > 0 {
             text += &format!(", {} more are reserved", thousands(self.reserved));

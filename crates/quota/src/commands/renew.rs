@@ -5,7 +5,7 @@ use crate::index::LeaseIndex;
 use crate::leases::lease::{AnswerKind, Phase};
 use crate::messages::check::{self, invalid};
 use crate::messages::command::Renew;
-use crate::messages::refusal::Refusal;
+use crate::messages::refusal::{Refusal, slots_text};
 use crate::messages::reply::{Outcome, Reply};
 use crate::state::State;
 
@@ -27,7 +27,7 @@ impl State {
             // The answer that reclaimed the others may have got lost.
             let most = lease.slots + self.reclaimed_from(index);
             if renew.kept > most {
-                let expected = format!("at most the {most} slots of the lease");
+                let expected = format!("at most the {} of the lease", slots_text(most));
                 return Err(invalid("kept", renew.kept, expected));
             }
             return self.renew(&renew.clone().keeping(lease.slots));

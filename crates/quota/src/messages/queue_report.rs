@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::limits::{MAX_BUCKETS, MAX_CLAIMS_PER_REPORT, MAX_PASSES, SESSION_AGES};
 use crate::messages::check;
 use crate::messages::check::invalid;
-use crate::messages::refusal::Refusal;
+use crate::messages::refusal::{Refusal, slots_text};
 
 /// A front-end's sessions and queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,7 +129,7 @@ impl QueueReport {
     /// `classes` is their number in the pool.
     pub(crate) fn check(&self, kept: u64, wanted: u64, classes: usize) -> Result<(), Refusal> {
         if self.in_use > kept {
-            let expected = format!("at most the {kept} slots kept");
+            let expected = format!("at most the {} kept", slots_text(kept));
             return Err(invalid("queue.in_use", self.in_use, expected));
         }
         check_buckets("queue.waiting", &self.waiting, classes)?;

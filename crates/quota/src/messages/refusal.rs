@@ -89,7 +89,8 @@ pub enum Refusal {
     },
     /// Front-ends still have slots of it.
     #[error(
-        "{what} has {slots} slots out; set its {lower} to 0, wait until they have drained, then remove it"
+        "{what} has {} out; set its {lower} to 0, wait until they have drained, then remove it",
+        slots_text(*.slots)
     )]
     InUse {
         /// Such as `pool "ent"`.
@@ -181,4 +182,8 @@ pub enum Refusal {
         /// The name given.
         pass: String,
     },
+}
+
+pub(crate) fn slots_text(slots: u64) -> String {
+    format!("{slots} slot{}", if slots == 1 { "" } else { "s" })
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use admin::diagnosis::SOON_DAYS;
 use admin::failure::Failure;
-use admin::output::{bytes, thousands};
+use admin::output::{bytes, counted, thousands};
 use node::Config;
 
 use super::Report;
@@ -76,8 +76,8 @@ fn check_expiry(setting: &'static str, path: &Path, report: &mut Report) {
             action,
         ),
         Ok(left) if left < DAY * SOON_DAYS as u32 => {
-            let days = left.as_secs() / DAY.as_secs();
-            let problem = format!("{setting}: a certificate in {path} expires in {days} days.");
+            let days = counted(left.as_secs() / DAY.as_secs(), "day");
+            let problem = format!("{setting}: a certificate in {path} expires in {days}.");
             report.warning(problem, action);
         }
         Ok(_) => report.checked.push(format!("expiry of {setting}")),

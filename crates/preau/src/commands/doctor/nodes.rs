@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
 use admin::diagnosis::{Status, Survey, diagnose};
+use admin::output::counted;
 use admin::output::pools::Pool;
 use api::status::Reason;
 
@@ -29,18 +30,16 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
     report.findings.extend(outcome.findings(diagnose(&status)));
     let pools = status.budget.iter().flat_map(|budget| &budget.pools);
     report.not_checked.extend(unwatched_portals(pools));
-    let count = |count, thing| match count {
-        1 => format!("1 {thing}"),
-        count => format!("{count} {thing}s"),
-    };
     let answering = status.nodes.iter().filter(|node| node.reachable).count();
-    report.checked.push(count(answering, "node"));
+    report.checked.push(counted(answering as u64, "node"));
     if status.commits == Some(true) {
         report.checked.push("a commit".into());
     }
     let has_pools = status.budget.iter().any(|budget| !budget.pools.is_empty());
     if !status.gates.is_empty() {
-        report.checked.push(count(status.gates.len(), "gate"));
+        report
+            .checked
+            .push(counted(status.gates.len() as u64, "gate"));
     }
     match outcome.unheard_gates {
         None => report.skipped("whether users get in (no leader can tell)"),
@@ -59,7 +58,7 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         }
         Some(gates) => {
             report.checked.push("admissions".into());
-            let gates = count(gates as usize, "gate");
+            let gates = counted(gates, "gate");
             report.skipped(&format!("the problems of {gates} (no report has come)"));
         }
     }

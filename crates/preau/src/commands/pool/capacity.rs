@@ -2,7 +2,7 @@
 
 use admin::cluster;
 use admin::failure::Failure;
-use admin::output::{Output, thousands};
+use admin::output::{Output, counted, thousands};
 use api::v1;
 use api::v1::change::Change;
 use input::number;
@@ -76,7 +76,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         None => format!("pool {:?}", args.name),
     };
     let text = |slots: Option<u64>| match slots.filter(|&slots| slots < MAX_SLOTS) {
-        Some(slots) => format!("a capacity of {} slots", thousands(slots)),
+        Some(slots) => format!("a capacity of {}", counted(slots, "slot")),
         None => "no limit".into(),
     };
     let before = before.map_or(String::new(), |before| {
@@ -87,8 +87,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     output.show(&changed, |c| {
         let mut text = c.text(&done);
         if let Some(slots) = lowered {
-            let (slots, nominal) = (thousands(slots), thousands(nominal));
-            text += &format!("\nits nominal was {nominal} slots, and is {slots} now");
+            let (slots, nominal) = (thousands(slots), counted(nominal, "slot"));
+            text += &format!("\nits nominal was {nominal}, and is {slots} now");
         }
         text
     })

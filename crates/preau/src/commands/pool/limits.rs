@@ -1,7 +1,7 @@
 //! The limits that `preau pool open` sets or lifts until `preau pool reset`.
 
 use admin::emergency::usual_capacity;
-use admin::output::thousands;
+use admin::output::counted;
 use api::v1;
 use budget_file::portal;
 use quota::limits::MAX_SLOTS;
@@ -38,12 +38,12 @@ impl Limits {
         let most = usual_capacity(pool);
         match self.slots {
             Some(slots) if region.is_empty() && slots >= most => {
-                format!(" with its usual capacity of {} slots", thousands(most))
+                format!(" with its usual capacity of {}", counted(most, "slot"))
             }
             None if self.everyone => " to everyone".into(),
             None => String::new(),
             Some(MAX_SLOTS) => " with all its slots".into(),
-            Some(slots) => format!(" with at most {} slots", thousands(slots)),
+            Some(slots) => format!(" with at most {}", counted(slots, "slot")),
         }
     }
 }

@@ -9,8 +9,8 @@ use api::v1;
 
 /// Put back what pause, drain, freeze, --until, --slots and --everyone have changed.
 ///
-/// Modes and the capacity become what the calendar has made of them in the meantime. What was set
-/// with --region stays, until you name that region or pass --all.
+/// Modes and the capacity become what the calendar has made of them in the meantime. A region's
+/// own pause or limit stays, unless you name that region or pass --all.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
