@@ -8,7 +8,7 @@ use std::time::Duration;
 use client::{FrontEnd, Holder, Nodes, QueueAnswer};
 use tokio::time::sleep;
 
-use crate::harness::{Cluster, preau};
+use crate::harness::{Cluster, free_port, preau};
 
 #[path = "../browser/scripts.rs"]
 mod scripts;
@@ -80,6 +80,22 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
             "Le portail est en réparation"
         ]
     );
+}
+
+#[test]
+#[ignore = "long: opens the console of `preau run` in Chromium"]
+fn a_school_has_a_page_of_its_own() {
+    let Some(scripts) = scripts::prepare() else {
+        return;
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let status = Command::new("node")
+        .arg(scripts.join("school.mjs"))
+        .arg(preau().get_program())
+        .arg(folder.path())
+        .args([free_port(), free_port()].map(|it| it.to_string()))
+        .status();
+    assert!(status.unwrap().success());
 }
 
 /// A pool with the regions of France, and the roles of the test.

@@ -7,11 +7,12 @@ use crate::v1::audit_record::Event;
 
 impl From<AuditRecord> for v1::AuditRecord {
     fn from(record: AuditRecord) -> Self {
+        let (caller, address) = record.who();
         Self {
             number: record.number,
             unix_ms: record.origin.unix_ms,
-            caller: record.caller,
-            address: record.origin.address,
+            caller: caller.into(),
+            address: address.into(),
             comment: record.origin.comment,
             event: Some(record.event.into()),
         }

@@ -8,5 +8,5 @@ pub mod report;
 mod server;
 mod words;
 
-pub use server::{Began, Console, Demo};
+pub use server::{Began, Console, Demo, Settings};
 pub use words::Language;

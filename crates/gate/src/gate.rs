@@ -20,7 +20,7 @@ use crate::endpoints::Endpoints;
 use crate::health::Health;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
-use crate::proxy::{HealthAddress, Proxy, Upstream};
+use crate::proxy::{HealthAddress, Probe, Proxy, Upstream};
 use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
@@ -83,8 +83,11 @@ pub struct Gate {
     session_api: Option<SocketAddr>,
     secrets: Secrets,
     tasks: Tasks,
-    /// Answers operators until the gate has stopped.
-    _monitoring: JoinSet<()>,
+    /// Answers operators, and watches the portal, until the gate has stopped.
+    monitoring: JoinSet<()>,
+    probe: Option<Probe>,
+    /// A certificate that had expired at the start, or nearly.
+    expiry: Option<String>,
     room: Arc<WaitingRoom>,
     /// Keeps the lease file locked while requests are still in progress, so that no other gate resumes the lease.
     lease_file: Option<LeaseFile>,
@@ -199,8 +202,8 @@ impl Gate {
             node_tls: node_tls.clone(),
             https: https.clone(),
         };
-        // An observer may have no role but that of a viewer.
-        let reports = health.report(nodes.clone().filter(|_| !config.observe));
+        let (expiry, probe) = (health.expiry(), Probe::new(&config));
+        let reports = health.report(nodes.clone());
         let reports = stop.clone().run_until_cancelled_owned(reports);
         tasks.spawn("the reports of problems", reports.map(|_| ()));
         let monitored = admin::Monitored {
@@ -273,7 +276,9 @@ impl Gate {
             session_api,
             secrets,
             tasks,
-            _monitoring: monitoring,
+            monitoring,
+            probe,
+            expiry,
             room,
             lease_file,
             drain,
@@ -287,6 +292,20 @@ impl Gate {
     /// If a setting or a file is unusable.
     pub fn check(config: &Config) -> Result<(), StartError> {
         Parts::new(config, &Options::default()).map(drop)
+    }
+
+    /// Returns what will keep users out: a portal that accepts no connection, or a certificate that
+    /// expires. From here on, the gate also notices a dead portal while no user asks for it.
+    pub async fn check_up(&mut self) -> Vec<String> {
+        let mut found = Vec::from_iter(self.expiry.clone());
+        if let Some(probe) = self.probe.take() {
+            let failure = probe.failure().await;
+            let cure = "start it, or correct `upstream`";
+            found.extend(failure.iter().map(|why| format!("{why}; {cure}")));
+            self.monitoring
+                .spawn(probe.watch(Arc::clone(&self.room), failure));
+        }
+        found
     }
 
     /// Returns the address for users.

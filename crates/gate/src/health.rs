@@ -38,7 +38,7 @@ pub struct Health {
 
 impl Health {
     /// Reports without end. A gate without nodes only logs.
-    pub async fn report(self, nodes: Option<Nodes>) {
+    pub async fn report(self, mut nodes: Option<Nodes>) {
         let (mut since, mut logged) = (BTreeMap::new(), BTreeSet::new());
         let mut report = ReportHealthRequest::default();
         (report.pool, report.region) = (self.config.pool.clone(), self.config.region.clone());
@@ -51,6 +51,8 @@ impl Health {
                 .into();
             let unused = self.front_end().map(FrontEnd::unused).unwrap_or_default();
             (report.held, report.silent) = (unused.held, unused.called + unused.endless);
+            let observer = self.secrets.room.admission.observer.as_ref();
+            report.observation = observer.map(|it| it.observation());
             report.problems = self.problems(&mut since);
             for it in report
                 .problems
@@ -60,11 +62,13 @@ impl Health {
                 tracing::warn!(code = it.code, why = it.text, "the gate has a problem");
             }
             logged = codes(&report.problems);
-            let is_refused = match &nodes {
-                Some(nodes) => is_refused(nodes, &report).await,
-                None => false,
+            let refusal = match &nodes {
+                Some(nodes) => send(nodes, &report).await,
+                None => None,
             };
-            sleep(if is_refused {
+            // An observer may have no role but that of a viewer.
+            nodes.take_if(|_| self.config.observe && refusal == Some(Code::PermissionDenied));
+            sleep(if refusal.is_some() {
                 REFUSED_PAUSE
             } else {
                 REPORT_EVERY
@@ -125,6 +129,12 @@ impl Health {
         Some(format!("the gate at {address} is out of reach; {cure}"))
     }
 
+    /// Says which certificate has expired, or soon will.
+    pub fn expiry(&self) -> Option<String> {
+        self.expires_within(Duration::ZERO)
+            .or_else(|| self.expires_within(EXPIRY_WARNING))
+    }
+
     fn expires_within(&self, time: Duration) -> Option<String> {
         let to_nodes = self
             .node_tls
@@ -171,17 +181,18 @@ impl Health {
     }
 }
 
-/// Sends a report, and returns whether a node has refused it. The lease's task logs an outage.
-async fn is_refused(nodes: &Nodes, report: &ReportHealthRequest) -> bool {
+/// Sends a report, and returns the code of a refusal. The lease's task logs an outage.
+async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> Option<Code> {
     let send = |channel| async {
         GateServiceClient::new(channel)
             .report_health(report.clone())
             .await
     };
-    nodes.call(REPORT_EVERY, send).await.is_err_and(|it| {
-        matches!(
-            it.code(),
-            Code::Unimplemented | Code::PermissionDenied | Code::InvalidArgument
-        )
-    })
+    let code = nodes.call(REPORT_EVERY, send).await.err()?.code();
+    let refusals = [
+        Code::Unimplemented,
+        Code::PermissionDenied,
+        Code::InvalidArgument,
+    ];
+    refusals.contains(&code).then_some(code)
 }

@@ -70,6 +70,13 @@ impl Problems {
         }
     }
 
+    /// Notes that the portal accepts no connection, or that it does again.
+    pub fn set_portal(&self, failure: Option<String>) {
+        let lead = failure.as_ref().map_or(0, |_| PORTAL_LEAD.0);
+        self.portal_lead.store(lead, Relaxed);
+        self.count_portal(failure);
+    }
+
     fn add(&self, level: Level, code: &'static str, text: String, incident: Option<u64>) {
         let (at, mut all) = (Instant::now(), self.lock());
         let mut incidents = all.remove(code).map(|it| it.incidents).unwrap_or_default();

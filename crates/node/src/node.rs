@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use accounts::Admins;
 use api::connect::{self, Connector, Dial};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -91,16 +92,27 @@ impl Node {
     /// # Errors
     /// If the configuration, a certificate, the address or the data directory can't be used.
     pub async fn start(config: Config) -> Result<Self, StartError> {
-        Self::boxed_start(config).await
+        Self::boxed_start(config, None).await
+    }
+
+    /// Like [`Node::start`], for callers on this machine only. All but the `admins` can only read.
+    ///
+    /// # Errors
+    /// Those of [`Node::start`].
+    pub async fn start_restricted(config: Config, admins: Admins) -> Result<Self, StartError> {
+        Self::boxed_start(config, Some(admins)).await
     }
 
     /// Compiles the future in this crate. Unboxed, each caller would compile all of its tasks.
     #[inline(never)]
-    fn boxed_start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::open(config))
+    fn boxed_start(
+        config: Config,
+        admins: Option<Admins>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open(config, admins))
     }
 
-    async fn open(config: Config) -> Result<Self, StartError> {
+    async fn open(config: Config, admins: Option<Admins>) -> Result<Self, StartError> {
         config.validate()?;
         let (recognition, tls) = load(&config)?.unzip();
         let (listener, address) = bind("listen", config.listen).await?;
@@ -114,7 +126,7 @@ impl Node {
             tls,
             ..Connector::default()
         };
-        let incoming = connections::incoming(listener);
+        let incoming = connections::incoming(listener, admins);
         let history = Some(Arc::new(History::new(config.data_dir.join("history"))));
         let mut node = Self::run(
             config,
@@ -163,7 +175,11 @@ impl Node {
         let address = config.listen;
         let incoming = Box::pin(machine.incoming.map(|stream| {
             let identity = Identity::default();
-            Ok(Accepted { stream, identity })
+            Ok(Accepted {
+                stream,
+                identity,
+                account: None,
+            })
         }));
         Self::run(
             config,

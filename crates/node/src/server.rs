@@ -23,12 +23,12 @@ use tonic::transport::Server;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use crate::access::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, require_node};
+use crate::access::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, refuse_account, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
 use crate::services::{
-    Budget, CallCounts, Cluster, Context, CountedCall, Gates, Leases, Maintenance, Restarts,
+    Budget, Cluster, Context, CountedCall, Gates, Leases, Maintenance, Restarts,
 };
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
@@ -112,7 +112,6 @@ async fn run(
             Ok(request)
         }
     };
-    let calls = context.calls.clone();
     let leases = LeaseServiceServer::new(Leases(context.clone()))
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let gates = GateServiceServer::new(Gates(context.clone()))
@@ -122,7 +121,7 @@ async fn run(
     let budget = BudgetServiceServer::new(Budget(context.clone()));
     let gossip = GossipServiceServer::new(context.gossip.clone());
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone()));
-    let cluster = ClusterServiceServer::new(Cluster(context));
+    let cluster = ClusterServiceServer::new(Cluster(context.clone()));
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
         .add_service(restarts)
@@ -144,7 +143,7 @@ async fn run(
         leases,
         gates,
         others: others.prepare(),
-        calls,
+        context,
     };
 
     // It ends with this function.
@@ -168,7 +167,7 @@ struct Services {
     leases: LeaseServiceServer<Leases>,
     gates: GateServiceServer<Gates>,
     others: Routes,
-    calls: CallCounts,
+    context: Context,
 }
 
 impl Service<http::Request<Body>> for Services {
@@ -181,6 +180,12 @@ impl Service<http::Request<Body>> for Services {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let counts = self.context.calls.clone();
+        if let Some(refusal) = refuse_account(&request) {
+            self.context.log_refused(None, &refusal);
+            let call = Box::pin(std::future::ready(Ok(refusal.into_http())));
+            return CountedCall { call, counts };
+        }
         let path = request.uri().path().strip_prefix('/');
         let service = path.and_then(|path| path.split_once('/'));
         let call = match service {
@@ -188,7 +193,6 @@ impl Service<http::Request<Body>> for Services {
             Some((v1::gate_service_server::SERVICE_NAME, _)) => self.gates.call(request),
             _ => Box::pin(self.others.call(request)),
         };
-        let counts = self.calls.clone();
         CountedCall { call, counts }
     }
 }

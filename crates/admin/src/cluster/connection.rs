@@ -52,6 +52,13 @@ impl Cluster {
         this.with_nodes(self.addresses())
     }
 
+    /// Returns a connection that acts under this name.
+    pub fn with_name(&self, name: &str) -> Result<Self, Failure> {
+        let mut this = self.clone();
+        this.options.connector.statement.name = Some(name.to_owned());
+        this.with_nodes(self.addresses())
+    }
+
     /// Returns the same connection with a timeout of at most `timeout`.
     pub fn with_timeout(self, timeout: Duration) -> Self {
         let timeout = timeout.min(self.timeout);

@@ -7,6 +7,7 @@
 mod budget;
 mod findings;
 mod nodes;
+mod observer;
 mod outcome;
 mod problem;
 pub mod status;
@@ -14,6 +15,7 @@ mod supervisor;
 mod survey;
 
 pub use findings::{Finding, Severity};
+pub use observer::Observer;
 pub use outcome::{Outcome, Report};
 pub use problem::Problem;
 pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};

@@ -5,7 +5,9 @@ use api::v1;
 use serde::Serialize;
 
 use super::findings::{Finding, Severity};
+use super::observer::Observer;
 use super::problem::Problem;
+use crate::cluster::{Cluster, maintenance};
 
 /// The leader's view of the regions' users.
 #[derive(Debug, Clone, Default)]
@@ -15,6 +17,8 @@ pub struct Outcome {
     pub reports: Vec<Report>,
     /// Front-ends with a queue that don't report their health; `None` if the leader gave no view.
     pub unheard_gates: Option<u64>,
+    /// Gates that let every user in.
+    pub observers: Vec<Observer>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -57,18 +61,50 @@ impl From<v1::DiagnoseResponse> for Outcome {
         Self {
             reports,
             unheard_gates: Some(response.unheard_gates),
+            observers: response
+                .observers
+                .into_iter()
+                .filter_map(Observer::of)
+                .collect(),
         }
     }
 }
 
 impl Outcome {
-    /// Leaves out that a portal is slow if it fails, and that a region is full if it is stuck.
+    /// Asks the leader. Without an answer, the outcome is empty.
+    pub async fn of(cluster: &Cluster) -> Self {
+        let request = v1::DiagnoseRequest::default();
+        let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
+        cluster
+            .call(diagnose)
+            .await
+            .map(Self::from)
+            .unwrap_or_default()
+    }
+
+    /// Leaves out that a portal is slow if it fails, that a region is full if it is stuck, and that
+    /// a gate is gone if it observes.
     pub fn refine(&self, mut problems: Vec<Problem>) -> Vec<Problem> {
         let has = |pool: &str, region: &str, code: &str| {
             let mut reports = self.reports.iter();
             reports.any(|it| it.pool == pool && it.region == region && it.code == code)
         };
+        let observers = self.observers.iter();
         problems.retain_mut(|problem| match problem {
+            Problem::GateSilent { pool, gate, .. }
+            | Problem::SlotsStuck {
+                pool, holder: gate, ..
+            } => !observers
+                .clone()
+                .any(|it| it.pool == *pool && it.gate == *gate),
+            Problem::GatesMissing {
+                pool,
+                region,
+                expected: 1,
+                ..
+            } => !observers
+                .clone()
+                .any(|it| it.pool == *pool && it.region == *region),
             Problem::SlowPortals { pool, regions } => {
                 regions.retain(|it| !has(pool, &it.region, PORTAL_FAILS));
                 !regions.is_empty()

@@ -10,7 +10,7 @@ use tonic::{Code, Response};
 
 use super::outcome::Outcome;
 use super::status::{Node, Status};
-use crate::cluster::{Cluster, host_port, maintenance};
+use crate::cluster::{Cluster, DEFAULT_NODES, host_port, maintenance};
 use crate::failure::Failure;
 use crate::output::pools::Pools;
 
@@ -74,6 +74,15 @@ impl Survey {
         let committed = committed.max().unwrap_or(0);
         let versions = answers.nodes.values().map(|a| a.status.cluster_version);
         let cluster_version = versions.max().filter(|&version| version > 0);
+        // The default addresses are only a guess: `preau run` has no node at two of them.
+        let given = self.cluster.addresses();
+        let is_given = |guess| given.iter().any(|it| host_port(it) == guess);
+        if !addresses.is_empty() && DEFAULT_NODES.split(',').all(is_given) {
+            let is_member = |address| addresses.values().any(|it| *it == address);
+            answers
+                .silent
+                .retain(|(it, _)| is_member(host_port(it).to_owned()));
+        }
         let leader = answers.nodes.get(&leader_id);
         let by_leader = leader
             .map(|answer| answer.status.members.clone())
@@ -147,10 +156,7 @@ impl Survey {
         if status.commits != Some(true) {
             return Outcome::default();
         }
-        let request = v1::DiagnoseRequest::default();
-        let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
-        let answer = self.cluster.call(diagnose).await;
-        answer.map(Outcome::from).unwrap_or_default()
+        Outcome::of(&self.cluster).await
     }
 
     /// Returns whether the cluster commits, and what the leader knows of the gates.

@@ -54,6 +54,11 @@ pub fn note(text: &str) {
     let _ = writeln!(std::io::stderr(), "note: {}", input::echo::message(text));
 }
 
+/// Tells the operator on stderr of something that they will want to mend.
+pub fn warn(text: &str) {
+    let _ = writeln!(std::io::stderr(), "warning: {}", input::echo::message(text));
+}
+
 /// Prints text to stdout, with one line break at its end.
 pub fn print_line(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();

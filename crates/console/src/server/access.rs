@@ -55,19 +55,20 @@ pub struct Access {
 }
 
 impl Access {
-    /// Makes a new secret for a server at this address.
-    pub fn new(address: SocketAddr) -> Result<Self, Failure> {
+    /// Guards a server at this address, with the secret of its last start or a new one.
+    pub fn new(address: SocketAddr, last_secret: Option<&str>) -> Result<Self, Failure> {
         let random = SystemRandom::new();
         let mut secret = [0; 32];
         let no_random = |_| Failure::operation("the operating system provides no random bytes");
         random.fill(&mut secret).map_err(no_random)?;
+        let last = last_secret.and_then(|it| URL_SAFE_NO_PAD.decode(it).ok()?.try_into().ok());
         Ok(Self {
             // Browsers leave out the default port.
             host: match address.port() {
                 80 => address.ip().to_string(),
                 _ => address.to_string(),
             },
-            secret: URL_SAFE_NO_PAD.encode(secret),
+            secret: URL_SAFE_NO_PAD.encode(last.unwrap_or(secret)),
             key: hmac::Key::generate(hmac::HMAC_SHA256, &random).map_err(no_random)?,
         })
     }
@@ -136,7 +137,7 @@ mod tests {
     #[test]
     fn the_address_is_the_one_that_browsers_send() {
         let printed = |port| {
-            let access = Access::new(SocketAddr::from(([127, 0, 0, 1], port))).ok();
+            let access = Access::new(SocketAddr::from(([127, 0, 0, 1], port)), None).ok();
             access.map(|access| access.printed_address())
         };
         let begins = |port, host| printed(port).is_some_and(|address| address.starts_with(host));

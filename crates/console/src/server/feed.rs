@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Outcome, Problem, Report, Status, Survey, diagnose};
+use admin::diagnosis::{Observer, Outcome, Problem, Report, Status, Survey, diagnose};
 use admin::failure::Failure;
 use admin::output::json;
 use admin::week::Week;
@@ -38,6 +38,7 @@ struct Picture<'a> {
     reports: &'a [Report],
     /// Whether the leader has looked for them.
     is_checked: bool,
+    observers: &'a [Observer],
     #[serde(flatten)]
     status: &'a Status,
     /// Events of the last hours, oldest first.
@@ -128,6 +129,7 @@ impl Feed {
                 problems: problems.iter().map(Mendable::from).collect(),
                 reports: &polled.outcome.reports,
                 is_checked: polled.outcome.unheard_gates.is_some(),
+                observers: &polled.outcome.observers,
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 region_names: region_names(),

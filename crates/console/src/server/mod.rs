@@ -18,6 +18,7 @@ mod timeline;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use accounts::Admins;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use tokio::net::TcpListener;
@@ -30,6 +31,18 @@ pub use demo::{Began, Demo};
 
 /// Port of the console, if it is free.
 const PORT: u16 = 4_500;
+
+/// Settings of a console.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    pub port: Option<u16>,
+    pub demo: Option<Demo>,
+    /// An earlier [`Console::address`] to serve again, so that bookmarks keep working.
+    pub last_address: Option<String>,
+    /// The accounts whose browsers may make changes; `None` for all that have the address.
+    pub admins: Option<Admins>,
+}
 
 /// The console's server. Dropping it stops the server.
 pub struct Console {
@@ -44,11 +57,31 @@ impl Console {
         port: Option<u16>,
         demo: Option<Demo>,
     ) -> Result<Self, Failure> {
-        let listener = listen(port).await?;
+        let settings = Settings {
+            port,
+            demo,
+            ..Settings::default()
+        };
+        Self::start_with(cluster, settings).await
+    }
+
+    /// Like [`Console::start`], with further settings.
+    pub async fn start_with(cluster: Cluster, settings: Settings) -> Result<Self, Failure> {
+        let Settings {
+            port,
+            demo,
+            last_address,
+            admins,
+        } = settings;
+        let last = last_address
+            .as_ref()
+            .and_then(|it| it.trim().rsplit_once("/#"));
+        let last_port = last.and_then(|(origin, _)| origin.rsplit(':').next()?.parse().ok());
+        let listener = listen(port, last_port.unwrap_or(PORT)).await?;
         let address = listener
             .local_addr()
             .map_err(|e| Failure::operation(format!("can't listen for the console: {e}")))?;
-        let access = Access::new(address)?;
+        let access = Access::new(address, last.map(|(_, secret)| secret))?;
         let mut tasks = JoinSet::new();
         let is_demo = demo.is_some();
         let feed = Arc::new(Feed::new(cluster, demo));
@@ -58,7 +91,8 @@ impl Console {
             tasks.spawn(async move { feed.keep_polling().await });
         }
         let printed = access.printed_address();
-        let router = routes::router(access, feed);
+        let router = routes::router(access, feed, admins.map(|it| (it, address)));
+        let router = router.into_make_service_with_connect_info::<SocketAddr>();
         tasks.spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 tracing::error!(%error, "the console has stopped");
@@ -76,11 +110,11 @@ impl Console {
     }
 }
 
-async fn listen(port: Option<u16>) -> Result<TcpListener, Failure> {
+async fn listen(port: Option<u16>, usual: u16) -> Result<TcpListener, Failure> {
     let on = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let listener = match port {
         Some(port) => on(port).await,
-        None => match on(PORT).await {
+        None => match on(usual).await {
             Err(_) => on(0).await,
             listener => listener,
         },

@@ -1,16 +1,18 @@
 //! The console's pages and its HTTP interface.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
-use admin::cluster::Changed;
+use accounts::Admins;
 use admin::failure::Failure;
 use api::status::Reason;
-use axum::extract::{DefaultBodyLimit, Path, Query, State};
+use axum::extract::{ConnectInfo, DefaultBodyLimit, Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use axum::{Json, Router, middleware};
+use axum::{Extension, Json, Router, middleware};
 use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
 
 use super::access::{Access, guard};
 use super::change::{Forecast, Order};
@@ -31,10 +33,12 @@ const FILES: &[(&str, &str, &str)] = &[
     ("headline.js", JS, include_str!("page/headline.js")),
     ("map.js", JS, include_str!("page/map.js")),
     ("lines.js", JS, include_str!("page/lines.js")),
+    ("portal.js", JS, include_str!("page/portal.js")),
     ("week.js", JS, include_str!("page/week.js")),
     ("scale.js", JS, include_str!("page/scale.js")),
     ("change.js", JS, include_str!("page/change.js")),
     ("texts/index.js", JS, include_str!("page/texts/index.js")),
+    ("texts/portal.js", JS, include_str!("page/texts/portal.js")),
     ("texts/fr.js", JS, include_str!("page/texts/fr.js")),
     ("texts/en.js", JS, include_str!("page/texts/en.js")),
 ];
@@ -56,7 +60,10 @@ struct Shown {
     region: Option<String>,
 }
 
-pub fn router(access: Access, feed: Arc<Feed>) -> Router {
+/// The accounts that may make changes, and the address to which they connect.
+type Restriction = Option<(Admins, SocketAddr)>;
+
+pub fn router(access: Access, feed: Arc<Feed>, restriction: Restriction) -> Router {
     Router::new()
         .route("/", get(async || file("")))
         .route(
@@ -66,7 +73,7 @@ pub fn router(access: Access, feed: Arc<Feed>) -> Router {
         .route("/api/picture", get(picture))
         .route("/api/lines", get(lines))
         .route("/api/forecast", post(forecast))
-        .route("/api/change", post(change))
+        .route("/api/change", post(change).layer(Extension(restriction)))
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES))
         .layer(middleware::from_fn_with_state(access, guard))
         .with_state(feed)
@@ -101,11 +108,24 @@ async fn forecast(
 
 async fn change(
     State(feed): State<Arc<Feed>>,
+    Extension(restriction): Extension<Restriction>,
+    ConnectInfo(browser): ConnectInfo<SocketAddr>,
     Json(order): Json<Order>,
-) -> Result<Json<Changed>, Failed> {
-    let changed = order.carry_out(&feed.cluster).await?;
+) -> Result<Response, Failed> {
+    let mut cluster = feed.cluster.clone();
+    if let Some((admins, server)) = restriction {
+        let error = format!("only these accounts may make changes: {admins}");
+        match spawn_blocking(move || admins.identify(browser, server)).await {
+            Ok(Ok(account)) if account.is_admin => cluster = cluster.with_name(&account.name)?,
+            _ => {
+                let cause = "not_admin";
+                return Ok((StatusCode::FORBIDDEN, Json(Refused { error, cause })).into_response());
+            }
+        }
+    }
+    let changed = order.carry_out(&cluster).await?;
     feed.expire().await;
-    Ok(Json(changed))
+    Ok(Json(changed).into_response())
 }
 
 /// A failure, as the page gets it.

@@ -12,6 +12,7 @@ mod invitations;
 mod keyed_hash;
 mod late_work;
 mod lending;
+mod observed_speed;
 mod observer;
 mod overtime;
 mod places;

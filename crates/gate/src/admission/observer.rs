@@ -5,11 +5,13 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use api::v1::Observation;
 use client::tokens::TOKEN_LIFE_S;
 use front_end::queue::{LOGOUT_PAGE_S, Step};
 
 use super::answer::{Answer, TokenChange};
 use super::hints::{Hint, Hints};
+use super::observed_speed::ObservedSpeed;
 use crate::config::{Action, Trial};
 use crate::path_log::PathLog;
 use crate::request::{PortalRequest, RequestKind, User};
@@ -54,6 +56,7 @@ struct Sessions {
     /// Sessions that the pages after their logout don't extend.
     logging_out: HashSet<u64>,
     observed: Observed,
+    speed: ObservedSpeed,
 }
 
 impl Observer {
@@ -84,6 +87,23 @@ impl Observer {
             sessions: sessions.ends.len() as u64,
             ..sessions.observed.clone()
         }
+    }
+
+    /// Returns the counts for the cluster.
+    pub fn observation(&self) -> Observation {
+        let (mut sessions, mut counts) = (self.lock(), Observation::default());
+        counts.observed_s = self.started.elapsed().as_secs();
+        counts.sessions = sessions.ends.len() as u64;
+        (counts.peak, counts.would_wait) = (sessions.observed.peak, sessions.observed.would_wait);
+        sessions.speed.complete(&mut counts);
+        counts
+    }
+
+    /// Counts an answer of the portal.
+    pub(super) fn count_answer(&self, is_slow: bool) {
+        let sessions = &mut *self.lock();
+        let (now_s, open) = (self.started.elapsed().as_secs(), sessions.ends.len() as u64);
+        sessions.speed.count(now_s, open, is_slow);
     }
 
     /// Counts a request, and returns the answer that lets it through.

@@ -10,6 +10,7 @@ mod health_address;
 mod hop_headers;
 mod login;
 mod pool;
+mod probe;
 #[cfg(test)]
 mod tests;
 mod tunnel;
@@ -45,6 +46,7 @@ pub use activity::Admitted;
 pub use cache_control::make_private;
 pub use health_address::HealthAddress;
 pub use login::Login;
+pub use probe::Probe;
 pub use upstream::Upstream;
 
 /// Most answers begin within this time, and need only one timer.

@@ -21,6 +21,8 @@ const FORWARDED_ADDRESS: &str = "preau-forwarded-address";
 pub(crate) struct Caller {
     /// `None`: this node does not use TLS, so every caller may do everything.
     pub name: Option<Arc<str>>,
+    /// Its account on this machine, for the audit trail.
+    pub account: Option<Arc<str>>,
     /// The address from which it called the first node.
     pub address: Option<IpAddr>,
     /// An operator's comment on a change.
@@ -44,8 +46,14 @@ impl Caller {
         let is_forwarded = metadata.contains_key(FORWARDED);
         let comment = metadata.get_bin(COMMENT);
         let comment = comment.and_then(|comment| comment.to_bytes().ok());
+        let account = identity.account.as_ref().map(|account| {
+            // The console runs in the node's process, and says whom it acts for.
+            let stated = value(NAME).filter(|it| account.is_owner && accounts::is_name(it));
+            stated.unwrap_or(&account.name).into()
+        });
         let caller = Self {
             name: None,
+            account,
             address: identity.address,
             comment: comment.map(|comment| String::from_utf8_lossy(&comment).into_owned()),
             is_forwarded,
@@ -139,6 +147,7 @@ mod tests {
         request.extensions_mut().insert(Identity {
             address: Some([10, 0, 0, 9].into()),
             certificate: Some(Arc::new(Certificate::new(chain, "nodes.preau"))),
+            account: None,
         });
         for (key, value) in metadata {
             let value = MetadataValue::try_from(*value).expect("a valid value");

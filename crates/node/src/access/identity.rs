@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use accounts::Account;
 use tls::{Chain, Names};
 
 /// The other end of a connection. Requests carry it as an extension.
@@ -13,6 +14,8 @@ pub(crate) struct Identity {
     pub address: Option<IpAddr>,
     /// The certificate that it has shown. `None`: the connection is not encrypted.
     pub certificate: Option<Arc<Certificate>>,
+    /// Its account on this machine, if the node tells accounts apart.
+    pub account: Option<Arc<Account>>,
 }
 
 /// A certificate that an authority of this node has signed.

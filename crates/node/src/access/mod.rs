@@ -3,6 +3,7 @@
 mod caller;
 mod connector;
 mod identity;
+mod local;
 mod log_limit;
 mod request_limiter;
 mod stream_limiter;
@@ -10,6 +11,7 @@ mod stream_limiter;
 pub(crate) use caller::{Caller, require_node};
 pub(crate) use connector::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, endpoint, root_cause};
 pub(crate) use identity::{Certificate, Identity};
+pub(crate) use local::refuse_account;
 pub(crate) use log_limit::LogLimit;
 pub(crate) use request_limiter::{Call, RequestLimiter};
 pub(crate) use stream_limiter::StreamLimiter;

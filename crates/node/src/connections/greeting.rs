@@ -56,6 +56,9 @@ pub(super) async fn greet(
         };
         let mut preface = [0; PREFACE.len()];
         stream.read_exact(&mut preface).await?;
+        if let Some(account) = accepted.account {
+            identity.account = Some(Arc::new(account.await?));
+        }
         match &preface == PREFACE {
             true => Ok(Greeted { stream, identity }),
             false => Err(io::Error::other("the caller does not speak HTTP/2")),

@@ -15,11 +15,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use accounts::{Account, Admins};
 use api::connect;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, unfold};
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use tokio::net::TcpListener;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::access::{Identity, LogLimit};
@@ -44,6 +46,8 @@ pub(crate) type Incoming = BoxStream<'static, io::Result<Accepted>>;
 pub(crate) struct Accepted {
     pub stream: Box<dyn connect::Stream>,
     pub identity: Identity,
+    /// Finds the caller's account, if the node tells accounts apart.
+    pub account: Option<BoxFuture<'static, io::Result<Account>>>,
 }
 
 /// Listens on an address. Returns the one that is used: port 0 stands for any free port.
@@ -54,18 +58,26 @@ pub(crate) async fn bind(listen: SocketAddr) -> io::Result<(TcpListener, SocketA
 }
 
 /// Returns the connections to a listener.
-pub(crate) fn incoming(listener: TcpListener) -> Incoming {
-    Box::pin(unfold(listener, |listener| async {
+pub(crate) fn incoming(listener: TcpListener, admins: Option<Admins>) -> Incoming {
+    Box::pin(unfold((listener, admins), |(listener, admins)| async {
         let accepted = listener.accept().await.and_then(|(stream, from)| {
             stream.set_nodelay(true)?;
             let identity = Identity {
                 address: Some(from.ip()),
-                certificate: None,
+                ..Identity::default()
             };
+            let to = stream.local_addr()?;
+            let account = admins.clone().map(|admins| {
+                async move { spawn_blocking(move || admins.identify(from, to)).await? }.boxed()
+            });
             let stream = Box::new(stream);
-            Ok(Accepted { stream, identity })
+            Ok(Accepted {
+                stream,
+                identity,
+                account,
+            })
         });
-        Some((accepted, listener))
+        Some((accepted, (listener, admins)))
     }))
 }
 

@@ -155,6 +155,7 @@ mod tests {
         let issued = Authority::new(1).and_then(|authority| authority.issue(subject));
         let chain = [issued.expect("a valid name").certificate].into();
         Identity {
+            account: None,
             address: None,
             certificate: Some(Arc::new(Certificate::new(chain, "nodes.preau"))),
         }

@@ -89,6 +89,23 @@ impl Diagnosis {
         found.into_values().collect()
     }
 
+    /// Returns the reports of the gates that only observe.
+    pub fn observers(&self) -> Vec<ReportHealthRequest> {
+        let mut found = Vec::new();
+        for region in self.lock().values() {
+            // The newest report of a name counts: the gate may have restarted, to enforce.
+            let newest = BTreeMap::from_iter(region.reports.iter().map(|(_, it)| (&it.holder, it)));
+            found.extend(
+                newest
+                    .into_values()
+                    .filter(|it| it.observation.is_some())
+                    .cloned(),
+            );
+        }
+        found.iter_mut().for_each(|it| it.problems.clear());
+        found
+    }
+
     /// Counts the front-ends with a queue that have sent no report.
     pub fn unheard(&self, health: Vec<RegionHealth>) -> u64 {
         let regions = self.lock();

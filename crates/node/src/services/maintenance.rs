@@ -52,6 +52,8 @@ impl MaintenanceService for Maintenance {
             response.unheard_gates = context.diagnosis.unheard(health);
             response.findings = context.diagnosis.findings();
             response.findings.truncate(MAX_LISTED);
+            response.observers = context.diagnosis.observers();
+            response.observers.truncate(MAX_LISTED);
             Ok(response)
         };
         let there = |channel, request| async { Client::new(channel).diagnose(request).await };

@@ -211,11 +211,12 @@ impl Context {
         );
         let origin = is_operators.then(|| {
             let address = caller.address.map(|address| address.to_string());
-            Box::new(Origin {
+            let origin = Origin {
                 address: address.unwrap_or_default(),
                 unix_ms: unix_time_ms(),
                 comment: caller.comment.clone().unwrap_or_default(),
-            })
+            };
+            Box::new(origin.with_account(caller.account.as_deref()))
         });
         // A renewal may have a gate declared stopped, which the audit trail must date.
         let time = || Origin {
@@ -278,7 +279,7 @@ impl Context {
         status
     }
 
-    fn log_refused(&self, caller: Option<&Caller>, status: &Status) {
+    pub fn log_refused(&self, caller: Option<&Caller>, status: &Status) {
         self.permissions.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(others) = self.permissions.log.pass() {
             let name = caller.and_then(|caller| caller.name.as_deref());

@@ -1,7 +1,7 @@
 //! `preau status`: the state of every node, pool and region.
 
 use admin::cluster;
-use admin::diagnosis::{Finding, NO_CLUSTER, Node, Report, Status, Survey, diagnose};
+use admin::diagnosis::{Finding, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose};
 use admin::failure::Failure;
 use admin::output::pool_tables::{pools_table, regions_table};
 use admin::output::pools::Pool;
@@ -39,11 +39,13 @@ struct Diagnosed {
     findings: Vec<Finding>,
     /// The symptoms and the gates' problems among them, with their codes.
     reports: Vec<Report>,
+    observers: Vec<Observer>,
 }
 
 impl Diagnosed {
     fn text(&self) -> String {
-        text(&self.status, &self.findings)
+        let observers = self.observers.iter().map(|it| format!("\n\n{}", it.text()));
+        text(&self.status, &self.findings) + &String::from_iter(observers)
     }
 }
 
@@ -55,6 +57,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let diagnosed = Diagnosed {
         findings: outcome.findings(diagnose(&status)),
         reports: outcome.reports,
+        observers: outcome.observers,
         status,
     };
     output.show(&diagnosed, Diagnosed::text)

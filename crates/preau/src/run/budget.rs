@@ -4,11 +4,14 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use admin::cluster::Cluster;
+use admin::diagnosis::{Outcome, Survey};
+use admin::emergency::usual_capacity;
 use admin::failure::Failure;
 use admin::output::{note, thousands};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::{Pool, Region};
+use quota::limits::MAX_SLOTS;
 
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
 const SESSION: v1::SessionRules = v1::SessionRules {
@@ -40,7 +43,7 @@ pub async fn form(cluster: &Cluster, node: SocketAddr) -> Result<(), Failure> {
     wait(LEADER_WITHIN, leads).await
 }
 
-/// Creates the pool and its region if they are missing, and returns the pool's capacity.
+/// Creates the pool and its region if they are missing, and returns the pool's usual capacity.
 ///
 /// A pool that exists keeps what operators have set. Only a `capacity` that `is_new` replaces it.
 pub async fn load(
@@ -52,7 +55,7 @@ pub async fn load(
     let mut in_force = capacity;
     let decide = |found: Option<&v1::Pool>| {
         let mut changes = Vec::new();
-        match found.map(Pool::from) {
+        match found {
             None => {
                 let mut new = Pool::new(pool, capacity);
                 new.rules.session = Some(SESSION);
@@ -62,7 +65,7 @@ pub async fn load(
                 pool: pool.into(),
                 capacity,
             })),
-            Some(found) => in_force = found.capacity,
+            Some(found) => in_force = usual_capacity(found),
         }
         let regions = found.map_or(&[][..], |found| &found.regions);
         let from = regions
@@ -82,7 +85,10 @@ pub async fn load(
     cluster.change_pool(pool, decide).await?;
     if in_force != capacity {
         let (now, back) = (
-            thousands(in_force),
+            match in_force {
+                MAX_SLOTS => "no limit".into(),
+                slots => thousands(slots),
+            },
             format!("preau pool capacity {pool} {capacity}"),
         );
         note(&format!(
@@ -92,20 +98,25 @@ pub async fn load(
     Ok(in_force)
 }
 
-/// Waits until the gate has its lease, so that the first user finds the portal open.
-pub async fn wait_for_lease(cluster: &Cluster, pool: &str) -> Result<(), Failure> {
-    let filter = v1::ListLeasesRequest {
-        pool: pool.into(),
-        ..Default::default()
+/// Waits until the cluster has heard of the gate. The first user then finds the portal open, and
+/// the first `preau doctor` the gate.
+pub async fn wait_for_gate(cluster: &Cluster, pool: &str, observe: bool) -> Result<(), Failure> {
+    let mut survey = Survey::new(cluster.clone());
+    let is_heard = async || {
+        let (gates, outcome) = (survey.take().await?.gates, Outcome::of(cluster).await);
+        let reports = gates.iter().any(|it| it.pool == pool && !it.silent);
+        Ok(match observe {
+            true => !outcome.observers.is_empty(),
+            false => reports && outcome.unheard_gates == Some(0),
+        })
     };
-    let has_lease = async || Ok(!cluster.leases(&filter, |_| true).await?.leases.is_empty());
-    wait(LEASE_WITHIN, has_lease).await
+    wait(LEASE_WITHIN, is_heard).await
 }
 
 /// Waits until `holds`, or for `within`.
 async fn wait(
     within: Duration,
-    holds: impl AsyncFn() -> Result<bool, Failure>,
+    mut holds: impl AsyncFnMut() -> Result<bool, Failure>,
 ) -> Result<(), Failure> {
     let began = Instant::now();
     while !holds().await? && began.elapsed() < within {

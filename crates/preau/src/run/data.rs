@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::commands::backup::write_private;
 
 const LAST_START: &str = "last-start.json";
+const CONSOLE: &str = "console";
 
 /// The directory.
 #[derive(Debug)]
@@ -73,6 +74,15 @@ impl Data {
 
     pub fn save(&self, start: &LastStart) -> Result<(), Failure> {
         self.write(LAST_START, &json(start)?)
+    }
+
+    /// Returns the console's last address. Deleting its file gives the console a new secret.
+    pub fn console(&self) -> Option<String> {
+        text_file::read(self.0.join(CONSOLE), 4 << 10).ok()
+    }
+
+    pub fn save_console(&self, address: &str) -> Result<(), Failure> {
+        self.write(CONSOLE, address)
     }
 
     fn write(&self, name: &str, line: &str) -> Result<(), Failure> {

@@ -3,6 +3,7 @@
 //! `data.rs` keeps the directory, and `budget.rs` creates the cluster and its pool, and
 //! follows `--capacity`.
 
+mod banner;
 mod budget;
 mod data;
 
@@ -10,21 +11,23 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use accounts::Admins;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, thousands};
+use admin::output::pools::Pools;
+use admin::output::{Output, warn};
 use client::Options;
 use gate::Gate;
 use preau_console::Console;
 use quota::limits::MAX_SLOTS;
-use serde::Serialize;
 
 use crate::local::FIRST_PORT;
 use crate::log::{Log, LogFormat, parse_filter};
 use crate::serve::start_node;
 use crate::signals::{Signals, notify_ready};
 use crate::{gate as gate_command, server};
+use banner::Banner;
 use data::{Data, LastStart};
 
 /// Names of the pool, the region and the gate, unless the configuration has others.
@@ -41,14 +44,14 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// The first start creates the pool `ent` with the region `ecole`. A session there ends after 20
 /// idle minutes, after 40 minutes while others wait, and after 2 hours. Change that with any
-/// operator's command, such as `preau pool set`. The node listens on 127.0.0.1 without TLS, so
-/// every user of this machine can do so.
+/// operator's command, such as `preau pool set`. Without --restrict, every account of this machine
+/// can do so, also the one that runs the portal.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  preau run --upstream http://127.0.0.1:8000 --capacity 500
+  preau run --upstream http://127.0.0.1:8000 --capacity 500 --restrict
   preau run --upstream http://127.0.0.1:8000 --capacity 500 --listen 0.0.0.0:80 --data /srv/preau
-  preau run --config gate.toml --capacity 500 --output json")]
+  preau run --config gate.toml --capacity 500 --restrict staff --output json")]
 pub struct Args {
     /// URL of the portal; makes the gate its proxy.
     #[arg(long, value_name = "URL", required_unless_present = "config")]
@@ -57,6 +60,15 @@ pub struct Args {
     /// start before, so that a restart never undoes `preau pool capacity`.
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
     capacity: u64,
+    /// Let only you, root and the members of GROUP make changes. Other accounts can look, and the
+    /// audit trail names who acted. Needs Linux.
+    #[arg(long, env = "PREAU_RESTRICT", value_name = "GROUP")]
+    #[arg(num_args = 0..=1, default_missing_value = "")]
+    restrict: Option<String>,
+    /// Port of the console on 127.0.0.1 [default: that of the last start, at first 4500; any other
+    /// if it is taken].
+    #[arg(long, value_name = "PORT", value_parser = whole::<u16>(1..=65_535))]
+    console_port: Option<u16>,
     /// Address for users [default: 0.0.0.0:8080].
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
@@ -88,22 +100,9 @@ pub struct Args {
     log_format: LogFormat,
 }
 
-#[derive(Debug, Serialize)]
-struct Started {
-    /// Address for users.
-    listen: SocketAddr,
-    admin: SocketAddr,
-    /// Address of the console, with the secret that opens it.
-    console: String,
-    node: SocketAddr,
-    data: PathBuf,
-    pool: String,
-    region: String,
-    capacity: u64,
-}
-
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (mut config, options) = args.gate_config()?;
+    let admins = args.admins()?;
     let data = Data::open(args.data.as_deref())?;
     let last = data.last_start()?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, args.node_port(last.as_ref())?));
@@ -121,12 +120,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let mut node = node::Config::new(1, data.node_dir(), address);
     // The gate needs the open files, and the node has few callers.
     node.limits.connections = 256;
-    let node = start_node(node).await.map_err(|failure| {
+    let node = start_node(node, admins.clone()).await.map_err(|failure| {
         failure.hint("Each `preau run` on a machine needs its own --data and --port.")
     })?;
     let serve = async {
+        let started = start(
+            args,
+            (config, options),
+            (&data, last),
+            (address, admins),
+            output,
+        );
         let (gate, _console) = tokio::select! {
-            parts = start(args, (config, options), (&data, last), address, output) => parts?,
+            parts = started => parts?,
             _ = signals.next() => return Ok(()),
         };
         notify_ready();
@@ -145,7 +151,7 @@ async fn start(
     args: &Args,
     (config, options): (gate::Config, gate::Options),
     (data, last): (&Data, Option<LastStart>),
-    node: SocketAddr,
+    (node, admins): (SocketAddr, Option<Admins>),
     output: Output,
 ) -> Result<(Gate, Console), Failure> {
     let cluster = Cluster::new(&config.nodes, Options::default(), TIMEOUT)
@@ -158,13 +164,14 @@ async fn start(
         port: node.port(),
         capacity: args.capacity,
     })?;
-    let takes_lease = !config.observe;
-    let gate = gate_command::start(config, options).await?;
-    if takes_lease {
-        budget::wait_for_lease(&cluster, &pool).await?;
-    }
-    let console = Console::start(cluster.with_timeout(Duration::from_secs(5)), None, None).await?;
-    let started = Started {
+    let observe = config.observe;
+    let mut gate = gate_command::start(config, options).await?;
+    let warnings = gate.check_up().await;
+    budget::wait_for_gate(&cluster, &pool, observe).await?;
+    let live = Pools::from(cluster.pools(&pool, false).await?).pools.pop();
+    let live = live.ok_or_else(|| Failure::operation(format!("pool {pool:?} is gone")))?;
+    let console = start_console(cluster, args.console_port, admins.clone(), data).await?;
+    let banner = Banner {
         listen: gate.listen(),
         admin: gate.admin(),
         console: console.address().to_owned(),
@@ -173,12 +180,42 @@ async fn start(
         pool,
         region,
         capacity,
+        observe,
+        admins: admins.map(|it| it.to_string()),
+        warnings,
     };
-    output.show(&started, Started::text)?;
+    output.show(&banner, |it| it.text(&live))?;
+    banner.warnings.iter().for_each(|it| warn(it));
     Ok((gate, console))
 }
 
+/// Starts the console at the address that it had before.
+async fn start_console(
+    cluster: Cluster,
+    port: Option<u16>,
+    admins: Option<Admins>,
+    data: &Data,
+) -> Result<Console, Failure> {
+    let mut settings = preau_console::Settings::default();
+    (settings.port, settings.admins) = (port, admins);
+    settings.last_address = data.console();
+    let console = Console::start_with(cluster.with_timeout(Duration::from_secs(5)), settings).await;
+    let own_flag = |why: Failure| why.to_string().replacen("--port", "--console-port", 1);
+    let console = console.map_err(|why| Failure::operation(own_flag(why)))?;
+    data.save_console(console.address())?;
+    Ok(console)
+}
+
 impl Args {
+    fn admins(&self) -> Result<Option<Admins>, Failure> {
+        let group = self
+            .restrict
+            .clone()
+            .map(|it| Some(it).filter(|it| !it.is_empty()));
+        let admins = group.map(Admins::new).transpose();
+        admins.map_err(|why| Failure::usage(format!("--restrict: {why}")))
+    }
+
     /// Reads the gate's file, if there is one, and applies the flags and the default names.
     fn gate_config(&self) -> Result<(gate::Config, gate::Options), Failure> {
         let (mut config, options) = gate_command::read_config(self.config.as_deref())?;
@@ -206,25 +243,5 @@ impl Args {
             ))),
             (given, first) => Ok(given.or(first).unwrap_or(FIRST_PORT)),
         }
-    }
-}
-
-impl Started {
-    fn text(&self) -> String {
-        let nodes = match self.node.port() {
-            FIRST_PORT => String::new(),
-            _ => format!(" --nodes {}", self.node),
-        };
-        format!(
-            "Préau admits up to {} users at a time.\n  \
-             users     {}\n  \
-             console   {}  (keep it secret)\n  \
-             commands  preau status{nodes}\n  \
-             data      {}",
-            thousands(self.capacity),
-            self.listen,
-            self.console,
-            self.data.display()
-        )
     }
 }

@@ -139,7 +139,9 @@ fn run(test: &str, pages: &[&str]) {
     if std::env::var_os(INSIDE).is_some() {
         let mut site = Site::new();
         for page in pages {
-            for block in blocks(page) {
+            // The package's test runs those, on a machine with systemd.
+            let needs_package = |it: &Block| it.commands.starts_with("# as root\n");
+            for block in blocks(page).into_iter().filter(|it| !needs_package(it)) {
                 site.run(page, &block);
             }
         }

@@ -27,6 +27,21 @@ impl School {
         Self { process, started }
     }
 
+    /// Starts with one slot, on ports of its own.
+    fn anywhere(home: &Path, upstream: &str, more: &[&str]) -> Self {
+        let [node, console] = [(); 2].map(|()| free_address().replace("127.0.0.1:", ""));
+        let flags = [
+            "--upstream",
+            upstream,
+            "--capacity",
+            "1",
+            "--listen",
+            "127.0.0.1:0",
+        ];
+        let ports = ["--port", &node, "--console-port", &console];
+        Self::start(home, &[&flags[..], &ports, more].concat())
+    }
+
     fn run(&self, words: &str) -> Ran {
         let nodes = ["--nodes", self.started["node"].as_str().unwrap()];
         preau(&words.split(' ').chain(nodes).collect::<Vec<_>>())
@@ -47,7 +62,9 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     };
     let is_in = |user: &mut Browser| user.open(&gate, "/").ends_with(PAGE);
     let port = node.rsplit(':').next().unwrap();
-    let school = start(&["--capacity", "1", "--port", port]);
+    let console = free_address();
+    let console = console.rsplit(':').next().unwrap();
+    let school = start(&["--capacity", "1", "--port", port, "--console-port", console]);
     let [mut seated, mut first, mut second] = [(); 3].map(|()| Browser::default());
     eventually("the first user is in", || is_in(&mut seated));
     // The cookie comes back, which turns the borrowed slot into a session.
@@ -58,12 +75,13 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     assert!(!is_in(&mut second));
     let pool = school.run("pool show ent --output json").json();
     assert_eq!(pool["rules"]["idle_s"], 1_200, "{pool}");
-    let console = school.started["console"].as_str().unwrap();
-    let console = console.split('/').nth(2).unwrap();
+    let address = school.started["console"].clone();
+    let console = address.as_str().unwrap().split('/').nth(2).unwrap();
     assert!(Browser::default().open(console, "/").contains(" 200 OK"));
 
     drop(school);
     let school = start(&["--capacity", "1"]);
+    assert_eq!(school.started["console"], address);
     assert!(!is_in(&mut second) && !is_in(&mut first));
     assert!(is_in(&mut seated));
     school.run("pool capacity ent 2").ok();
@@ -73,14 +91,62 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     });
 
     // The same flag leaves the operator's capacity alone, and another one replaces it.
+    school.run("pool open ent --everyone").ok();
     drop(school);
     let school = start(&["--capacity", "1"]);
     assert_eq!(school.started["capacity"], 2);
+    school.run("pool reset ent").ok();
     drop(school);
     let mut school = start(&["--capacity", "1 000"]);
     assert_eq!(school.region()["nominal"], 1_000);
     assert!(school.run("status").ok().contains("led by node 1"));
     assert_eq!(school.process.terminate(), Some(0));
+}
+
+#[test]
+fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
+    let home = tempfile::tempdir().unwrap();
+    let file = home.path().join("gate.toml");
+    std::fs::write(&file, "observe = true\ntrial.capacity = 1").unwrap();
+    let school = School::anywhere(home.path(), &portal(), &["-c", file.to_str().unwrap()]);
+    assert_eq!(school.started["observe"], true);
+    let gate = school.started["listen"].as_str().unwrap();
+    for mut user in [(); 5].map(|()| Browser::default()) {
+        assert!((0..2).all(|_| user.open(gate, "/").ends_with(PAGE)));
+    }
+    eventually("the counts have come", || {
+        let counts = &school.run("status --output json").json()["observers"][0];
+        ["peak", "would_wait", "suggested_capacity"].map(|it| counts[it].clone()) == [5, 4, 6]
+    });
+    let paused = school.run("pool pause ent --reason travaux");
+    assert!(paused.err.contains("no effect"), "{}", paused.err);
+}
+
+#[test]
+fn a_dead_portal_is_named_at_the_start_and_until_it_runs_without_any_user() {
+    let (home, address) = (tempfile::tempdir().unwrap(), free_address());
+    let school = School::anywhere(home.path(), &format!("http://{address}"), &[]);
+    let warnings = school.started["warnings"].to_string();
+    assert!(
+        warnings.contains("can't connect to the portal"),
+        "{warnings}"
+    );
+    let fails = || school.run("status").ok().contains("the portal fails");
+    eventually("the diagnosis names the portal", fails);
+    let _portal = std::net::TcpListener::bind(address).unwrap();
+    eventually("the diagnosis forgets it", || !fails());
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_restricted_run_records_the_account_of_each_change() {
+    let home = tempfile::tempdir().unwrap();
+    let school = School::anywhere(home.path(), &portal(), &["--restrict"]);
+    school.run("pool capacity ent 2").ok();
+    let owner = school.started["admins"].as_str().unwrap().split(',').next();
+    let record = &school.run("audit --output json").json()["records"][0];
+    assert_eq!(record["caller"].as_str(), owner);
+    assert_eq!(record["address"], "127.0.0.1");
 }
 
 #[test]

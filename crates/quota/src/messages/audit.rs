@@ -94,7 +94,24 @@ pub enum Setting {
     },
 }
 
+impl Origin {
+    /// Adds the operator's account on the node's machine, which is in no access list.
+    pub fn with_account(mut self, account: Option<&str>) -> Self {
+        if let Some(account) = account {
+            self.address = format!("{account}@{}", self.address);
+        }
+        self
+    }
+}
+
 impl AuditRecord {
+    /// Returns the caller's name or [account](Origin::with_account), and the address.
+    pub fn who(&self) -> (&str, &str) {
+        let local = self.origin.address.rsplit_once('@');
+        let local = local.filter(|_| self.caller.is_empty());
+        local.unwrap_or((&self.caller, &self.origin.address))
+    }
+
     /// Refuses invalid values.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let change = |change: &Change| change.check(str::to_owned);

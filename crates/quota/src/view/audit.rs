@@ -52,7 +52,7 @@ impl AuditFilter<'_> {
         self.before.is_none_or(|before| record.number < before)
             && self.since_ms.is_none_or(|since| since <= unix_ms)
             && self.until_ms.is_none_or(|until| unix_ms <= until)
-            && self.caller.is_none_or(|caller| record.caller == caller)
+            && self.caller.is_none_or(|caller| record.who().0 == caller)
             && self.selects_place(record)
     }
 

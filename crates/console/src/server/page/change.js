@@ -2,7 +2,7 @@
 import { create, each, get, say, set } from './dom.js';
 import { modeOf, named, wholeName } from './map.js';
 import { call } from './server.js';
-import { t } from './texts/index.js';
+import { isOnePortal, t } from './texts/index.js';
 
 // The cluster keeps this many bytes of a reason.
 const MAX_REASON = 256;
@@ -158,9 +158,9 @@ function showEffects(effects, kind, { regions, over_by: overBy, mode, kept }, re
     const changed = regions.filter(({ before, after }) => before !== after);
     const more = changed.filter(({ before, after }) => after > before).length;
     lines = t.capacityEffect(more, changed.length - more, overBy);
-    showTable(table, changed);
+    showTable(table, isOnePortal ? [] : changed);
   }
-  each(list, lines, (line) => line, () => create('li'), say);
+  each(list, [...new Set(lines)], (line) => line, () => create('li'), say);
 }
 
 function showTable(table, changed) {

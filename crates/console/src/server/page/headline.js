@@ -14,7 +14,7 @@ export const LEVELS = {
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
-  stopped: 'note', over_capacity: 'note', fine: 'fine',
+  observing: 'note', stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
 const SIGNS = { bad: '✕', busy: '!', note: 'i', fine: '✓' };
 // A node that lacks this many entries or fewer is up to date: they are on their way.

@@ -4,8 +4,9 @@ import { create, each, get, say, set, style } from './dom.js';
 import { problemsOf, showGates, showNodes, showProblems } from './headline.js';
 import { showLines } from './lines.js';
 import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
+import { showPortal } from './portal.js';
 import { call, hasSecret } from './server.js';
-import { choose, language, names, setSpeed, t } from './texts/index.js';
+import { choose, isOnePortal, language, names, setOnePortal, setSpeed, t } from './texts/index.js';
 import { showWeek } from './week.js';
 
 const POLL_MS = 1_000;
@@ -43,6 +44,7 @@ function show() {
   const time = t.f.time(clock(picture.unix_ms));
   const { demo } = picture;
   setSpeed(demo?.speed ?? 1);
+  setOnePortal(pools().length === 1 && pools()[0].regions.length === 1);
   setRegionNames(picture.region_names);
   // The id is the name with random digits. `preau` is the name of clusters that were given none.
   const cluster = picture.cluster_id.replace(/-[^-]*$/, '');
@@ -53,6 +55,11 @@ function show() {
   const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
   const problems = problemsOf(picture);
+  // A lone observer makes a pause or a limit meaningless, so it comes first but for a fault.
+  const observing = picture.observers.map((it) => ({ ...it, kind: 'observing' }));
+  const observer = isOnePortal && picture.gates.every((it) => it.silent) ? observing[0] : undefined;
+  const faults = picture.reports.filter((it) => it.urgent).length;
+  problems.splice(observer ? faults : problems.length, 0, ...observing);
   // Without a front-end, nothing shows that users can get in.
   if (!problems.length && pools().every(({ leases }) => !leases)) {
     problems.push({ kind: pools().length ? 'no_gates' : 'no_budget' });
@@ -62,10 +69,15 @@ function show() {
   else showProblems(problems, picture.stale ? stale : '', pool?.name);
   set(document.body, 'class', isLost || picture.stale ? 'stale' : null);
   showNodes(picture.nodes);
-  showGates(picture.gates);
-  get('servers').hidden = !picture.nodes.length;
-  for (const part of ['country', 'place']) get(part).hidden = !pool;
+  // The headline says it if a lone portal's only node or gate fails.
+  const few = isOnePortal ? 1 : 0;
+  showGates(picture.gates.length > few ? picture.gates : []);
+  get('servers').hidden = picture.nodes.length <= few;
+  get('country').hidden = !pool || isOnePortal;
+  get('portal').hidden = !isOnePortal;
+  get('place').hidden = !pool || Boolean(observer);
   if (!pool) return;
+  if (isOnePortal) showPortal(pool, observer, problems.some((it) => it.kind === 'portal_fails'));
   showPools(pool);
   const region = pool.regions.find(({ name }) => name === shown.region);
   showMap(pool, region?.name ?? null, (name) => select(pool.name, name));
@@ -90,12 +102,12 @@ function showPlace(pool, region, clock) {
     region?.borrowed && t.borrowsText(region.borrowed),
     region?.lent && t.lendsText(region.lent),
     ...classModes(pool, region),
-    region && most && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s)),
+    (region || isOnePortal) && most && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s)),
     nextEvent(pool, region, clock),
   ].filter(Boolean).join(' '));
   // After a change, a button has another meaning and stays the same element, so that it keeps the keyboard's focus.
   const make = () => create('button', { type: 'button', click: ({ target }) => act(target.dataset.kind) });
-  each(get('actions'), actions(pool, region), (_, at) => at, make, (button, kind) => {
+  each(get('actions'), actions(pool, actedOn(pool)), (_, at) => at, make, (button, kind) => {
     set(button, 'data-kind', kind);
     say(button, t[kind]);
   });
@@ -115,7 +127,7 @@ function classModes(pool, region) {
   return all.map((own) => {
     const queues = regions.filter(({ name }) => !own.region || name === own.region).flatMap(({ queues }) => queues);
     const early = queues.filter((queue) => queue.class === own.class).reduce((sum, queue) => sum + queue.waiting, 0);
-    const where = own.region && !region ? named(own.region) : '';
+    const where = own.region && !region && !isOnePortal ? named(own.region) : '';
     return t.classMode(t.className(own.class), where, own.mode, early);
   });
 }
@@ -136,9 +148,16 @@ function nextEvent(pool, region, clock) {
   return t.next(t.f.time(clock(first * 1_000)), t.planned(mark, where));
 }
 
+// Returns the region that an action is for. A lone portal has no map to choose its region on, so
+// that one is meant while it has a mode or limit of its own.
+function actedOn({ regions, overrides }) {
+  const isSet = (region) => region.mode !== 'open' || overrides.some((it) => it.region);
+  return regions.find(isOnePortal ? isSet : ({ name }) => name === shown.region);
+}
+
 function act(kind) {
   const pool = shownPool();
-  const region = pool.regions.find(({ name }) => name === shown.region);
+  const region = isOnePortal && kind === 'capacity' ? undefined : actedOn(pool);
   openChange(kind, pool, region, (text) => {
     say(get('news'), text);
     poll();

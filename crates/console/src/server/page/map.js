@@ -35,14 +35,15 @@ export function setRegionNames(names) {
   realNames = new Map(Object.entries(names));
 }
 
-export const named = (region) => realNames.get(region) ?? region;
+export const named = (region) => t.portalName ?? realNames.get(region) ?? region;
 
 // Users of a class that is not open don't count as waiting.
 export const openQueues = (region) => region.queues.filter((queue) => !queue.shut);
 
-const waiting = (region) => openQueues(region).reduce((sum, queue) => sum + queue.waiting, 0);
+export const waiting = (region) =>
+  openQueues(region).reduce((sum, queue) => sum + queue.waiting, 0);
 
-const longestWait = (region) =>
+export const longestWait = (region) =>
   Math.max(0, ...openQueues(region).filter((queue) => queue.waiting > 0).map((queue) => queue.longest_wait_s));
 
 // The stricter mode of a region and its pool.
@@ -54,8 +55,8 @@ export function modeOf(pool, region) {
 // A place, with the class of users if only one is meant.
 export const ofClass = (where, users) => (users ? `${where} (${t.className(users)})` : where);
 
-export const wholeName = (pool) =>
-  (pool.regions.some(({ name }) => PLACES.has(name)) ? t.country : t.wholePool(pool.name));
+export const wholeName = (pool) => t.portalName
+  ?? (pool.regions.some(({ name }) => PLACES.has(name)) ? t.country : t.wholePool(pool.name));
 
 // Shows the regions of a pool. `choose` gets the name of a region, or null for the whole pool.
 export function showMap(pool, chosen, choose) {

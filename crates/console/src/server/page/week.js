@@ -2,7 +2,7 @@
 // What the calendar will do in the coming week, in each region's own time.
 import { create, each, get, say, set } from './dom.js';
 import { named } from './map.js';
-import { language, t } from './texts/index.js';
+import { isOnePortal, language, t } from './texts/index.js';
 
 /**
  * @typedef {{ time: string, action: string, class: ?string, capacity: ?number }} Change
@@ -19,7 +19,8 @@ export function showWeek(pool, region) {
   const weeks = (pool?.weeks ?? [])
     .map((week) => ({ ...week, regions: week.regions.filter((it) => !region || it === region) }))
     .filter(({ regions }) => regions.length);
-  set(get('week'), 'hidden', !weeks.length);
+  set(get('week'), 'hidden', !weeks.length && !isOnePortal);
+  say(get('no-hours'), weeks.length ? '' : t.noHours);
   say(get('week-title'), t.week);
   const make = () => create('table', {}, create('caption'), create('tbody'));
   each(get('weeks'), weeks, (/** @type {Week} */ week) => week.regions[0], make, showDays);

@@ -154,17 +154,18 @@ impl AppliedState {
 fn log_record(log_index: u64, record: &AuditRecord) {
     let AuditRecord {
         number,
-        caller,
         origin,
         event,
+        ..
     } = record;
+    let (caller, address) = record.who();
     tracing::info!(
         target: "audit",
         log_index,
         number,
         unix_ms = origin.unix_ms,
         caller,
-        address = origin.address,
+        address,
         comment = origin.comment,
         event = %serde_json::to_string(event).unwrap_or_default(),
         "recorded a change"

@@ -41,11 +41,18 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
             .checked
             .push(counted(status.gates.len() as u64, "gate"));
     }
+    for it in &outcome.observers {
+        let (region, gate) = (&it.region, &it.gate);
+        report.skipped(&format!(
+            "the limit of {region} ({gate} only observes; see preau status)"
+        ));
+    }
     match outcome.unheard_gates {
         None => report.skipped("whether users get in (no leader can tell)"),
         _ if !has_pools => {
             report.skipped("whether users get in (there is no budget; see preau apply)")
         }
+        _ if status.gates.is_empty() && !outcome.observers.is_empty() => {}
         _ if status.gates.is_empty() => report.skipped("gates (none holds a lease)"),
         Some(0) => {
             let checks = [

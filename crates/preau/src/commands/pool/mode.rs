@@ -1,12 +1,13 @@
 //! `preau pool open`, `pause`, `drain`, `freeze` and `close`: whether a pool, region or class admits users.
 
 use admin::cluster::{self, Names};
+use admin::diagnosis::Outcome;
 use admin::emergency;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
-use admin::output::Output;
 use admin::output::modes::{mode_name, mode_of, modes, place_text};
 use admin::output::time::zoned_text;
+use admin::output::{Output, warn};
 use api::v1;
 use quota::limits::MAX_REASON_BYTES;
 
@@ -81,6 +82,9 @@ pub async fn run(
     if let Some(until) = &args.until {
         until.print_reading("--until");
     }
+    if mode != v1::Mode::Open || limits.slots.is_some() {
+        warn_of_observers(&cluster, &args.name, region).await;
+    }
     let item = place_text(&args.name, region, class);
     let until = until_s.map_or(String::new(), |at| format!(" until {}", zoned_text(at)));
     output.show(&changed, |c| {
@@ -106,6 +110,17 @@ pub async fn run(
         }
         text
     })
+}
+
+async fn warn_of_observers(cluster: &cluster::Cluster, pool: &str, region: &str) {
+    let all = Outcome::of(cluster).await.observers.into_iter();
+    for it in all.filter(|it| it.pool == pool && (region.is_empty() || it.region == region)) {
+        warn(&format!(
+            "this has no effect at gate {:?}, which only observes and lets every user in; \
+             restart it without `observe = true`",
+            it.gate
+        ));
+    }
 }
 
 impl Args {

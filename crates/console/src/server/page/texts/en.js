@@ -27,7 +27,7 @@ export const texts = (f) => {
     pools: 'Pools',
     servers: 'Nodes',
     demo: (speed, scale) => `Demo: the morning of 6 April 2021, ${speed} times as fast, with ${f.number(scale)} times fewer pupils`,
-    noSecret: ['This address is incomplete', 'Open the address that the command preau console has printed, up to its last character.'],
+    noSecret: ['This address is incomplete', 'Open the address that Préau has printed, up to its last character.'],
     lost: ['The console has stopped answering', 'Run preau console again, and open the new address. Nodes and portals go on without it.'],
     stale: (time) => `This is the state of ${time}. It may have changed since.`,
 
@@ -84,6 +84,10 @@ export const texts = (f) => {
     portal_fails: symptom('the portal fails', 'Call its operators.'),
     gate_error: ofGates('a fault'),
     gate_warning: ofGates('something to check'),
+    observing: ({ region, gate, sessions: open }, named) => [
+      `${named(region)}: gate ${gate} only observes, and counts ${sessions(open)}`,
+      'It lets everyone in, even during a pause.',
+    ],
     no_budget: ['The nodes work, but have no budget', 'Load one with preau apply.'],
     no_gates: ['The nodes work, but no gate holds a lease', 'Start a gate before each portal.'],
     not_checked: ['The leader’s release can’t check the gates', 'Upgrade the nodes.'],
@@ -139,7 +143,7 @@ export const texts = (f) => {
     borrows: (n) => `borrows ${f.compact(n)}`,
     lent: 'Lent slots',
     lends: (n) => `lends ${f.compact(n)}`,
-    used: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} of ${f.number(capacity)} sessions` : `${sessions(used)}, no limit`),
+    used: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} of ${sessions(capacity)}` : `${sessions(used)}, no limit`),
 
     // The chosen region.
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,
@@ -229,6 +233,7 @@ export const texts = (f) => {
     whyAuditHint: 'The audit trail keeps it, with your name.',
     refused: {
       not_allowed: 'Your certificate doesn’t allow this change. Ask an admin.',
+      not_admin: 'Your account on this machine may only look. Ask to join Préau’s group.',
       over_capacity: 'The guaranteed shares or the reserves would exceed the capacity.',
       invalid: 'This change is not possible. Check the values, then try again.',
       failed: 'The nodes have not confirmed. Check the state on the page before you try again.',

@@ -31,7 +31,7 @@ export const texts = (f) => {
     pools: 'Pools',
     servers: 'Nœuds',
     demo: (speed, scale) => `Démonstration : la matinée du 6 avril 2021, ${speed} fois plus vite, avec ${f.number(scale)} fois moins d’élèves`,
-    noSecret: ['Cette adresse est incomplète', 'Ouvrez l’adresse que la commande preau console a affichée, jusqu’à son dernier caractère.'],
+    noSecret: ['Cette adresse est incomplète', 'Ouvrez l’adresse que Préau a affichée, jusqu’à son dernier caractère.'],
     lost: [
       'La console ne répond plus',
       'Relancez la commande preau console, puis ouvrez la nouvelle adresse. '
@@ -115,6 +115,10 @@ export const texts = (f) => {
     portal_fails: symptom('le portail est en panne', 'Appelez ses exploitants.'),
     gate_error: ofGates('une panne'),
     gate_warning: ofGates('un point à vérifier'),
+    observing: ({ region, gate, sessions: open }, named) => [
+      `${named(region)} : ${gate} ne fait qu’observer, et compte ${sessions(open)}`,
+      'Tout le monde y entre, même pendant une pause.',
+    ],
     no_budget: ['Les nœuds fonctionnent, mais n’ont pas de budget', 'Chargez-le avec preau apply.'],
     no_gates: [
       'Les nœuds fonctionnent, mais aucune salle d’attente n’a de bail',
@@ -186,7 +190,7 @@ export const texts = (f) => {
     borrows: (n) => `emprunte ${f.compact(n)}`,
     lent: 'Places prêtées',
     lends: (n) => `prête ${f.compact(n)}`,
-    used: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} sessions sur ${f.number(capacity)}` : `${sessions(used)}, sans limite`),
+    used: (used, capacity) => (f.hasLimit(capacity) ? `${sessions(used)} sur ${f.number(capacity)}` : `${sessions(used)}, sans limite`),
 
     // La région choisie.
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
@@ -282,6 +286,7 @@ export const texts = (f) => {
     whyAuditHint: 'Le journal des changements le garde, avec votre nom.',
     refused: {
       not_allowed: 'Votre certificat ne permet pas ce changement. Demandez à un administrateur.',
+      not_admin: 'Votre compte ne peut que consulter. Demandez à entrer dans le groupe de Préau.',
       over_capacity: 'Les parts garanties ou les réserves dépasseraient la capacité.',
       invalid: 'Ce changement est impossible. Vérifiez les valeurs, puis réessayez.',
       failed: 'Les nœuds n’ont pas confirmé. Vérifiez l’état affiché avant de réessayer.',

@@ -1,6 +1,7 @@
 // The page's language, and numbers and times in it.
 import * as en from './en.js';
 import * as fr from './fr.js';
+import * as portal from './portal.js';
 
 const LANGUAGES = { fr, en };
 const CHOSEN = 'preau-language';
@@ -14,6 +15,8 @@ export let t;
 export let language;
 // In the demo, time passes faster. Durations are shown in simulated time.
 let speed = 1;
+// Whether the cluster serves a single portal.
+export let isOnePortal = false;
 
 export const names = () => Object.entries(LANGUAGES).map(([tag, { name }]) => [tag, name]);
 
@@ -22,7 +25,14 @@ export function choose(tag) {
   language = wanted.find((tag) => Object.hasOwn(LANGUAGES, tag ?? ''));
   if (tag) localStorage.setItem(CHOSEN, tag);
   document.documentElement.lang = language;
-  t = LANGUAGES[language].texts(formats(LANGUAGES[language].locale));
+  const f = formats(LANGUAGES[language].locale);
+  t = { ...LANGUAGES[language].texts(f), ...(isOnePortal && portal[language](f)) };
+}
+
+export function setOnePortal(is) {
+  if (is === isOnePortal) return;
+  isOnePortal = is;
+  choose();
 }
 
 export function setSpeed(times) {

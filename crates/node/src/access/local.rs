@@ -1,0 +1,33 @@
+//! Lets the other accounts of this machine read, and change nothing.
+
+use api::status::Reason;
+use tonic::Status;
+use tonic::codegen::http;
+
+use super::identity::Identity;
+
+/// The calls of `preau status`, `doctor` and `export`. Any other one is for admins, also a new one.
+const READS: [&str; 8] = [
+    "/grpc.health.v1.Health/Check",
+    "/preau.v1.BudgetService/ListAccess",
+    "/preau.v1.BudgetService/ListHistory",
+    "/preau.v1.BudgetService/ListLeases",
+    "/preau.v1.BudgetService/ListPools",
+    "/preau.v1.ClusterService/Status",
+    "/preau.v1.MaintenanceService/Diagnose",
+    "/preau.v1.MaintenanceService/Probe",
+];
+
+/// Returns why the caller's account may not make a call.
+pub(crate) fn refuse_account<B>(request: &http::Request<B>) -> Option<Status> {
+    let account = request.extensions().get::<Identity>()?.account.as_ref()?;
+    if account.is_admin || READS.contains(&request.uri().path()) {
+        return None;
+    }
+    let what = format!(
+        "the account {:?} may only look at this node; use sudo, or join the group that \
+         `preau run` names at its start",
+        account.name
+    );
+    Some(Reason::NotAllowed.error(what).into())
+}

@@ -1,0 +1,76 @@
+//! What `preau run` prints once it serves.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use admin::output::counted;
+use admin::output::pools::Pool;
+use quota::limits::MAX_SLOTS;
+use serde::Serialize;
+
+use crate::local::FIRST_PORT;
+
+#[derive(Debug, Serialize)]
+pub struct Banner {
+    /// Address for users.
+    pub listen: SocketAddr,
+    pub admin: SocketAddr,
+    /// Address of the console, with the secret that opens it.
+    pub console: String,
+    pub node: SocketAddr,
+    pub data: PathBuf,
+    pub pool: String,
+    pub region: String,
+    /// The capacity outside emergencies.
+    pub capacity: u64,
+    pub observe: bool,
+    /// The accounts that may make changes; null for all.
+    pub admins: Option<String>,
+    /// What will keep users out.
+    pub warnings: Vec<String>,
+}
+
+impl Banner {
+    pub fn text(&self, pool: &Pool) -> String {
+        let nodes = match self.node.port() {
+            FIRST_PORT => String::new(),
+            _ => format!(" --nodes {}", self.node),
+        };
+        let mut headline = self.headline(pool);
+        if !pool.overrides.is_empty() {
+            let is_regional = pool.overrides.iter().any(|it| it.region.is_some());
+            let (name, all) = (&self.pool, if is_regional { " --all" } else { "" });
+            headline += &format!("\nTo end the emergency: preau pool reset {name}{all}{nodes}");
+        }
+        let anyone = "every account of this machine  (--restrict limits that)";
+        format!(
+            "{headline}\n  \
+             users     {}\n  \
+             console   {}  (keep it secret)\n  \
+             commands  preau status{nodes}\n  \
+             admins    {}\n  \
+             data      {}",
+            self.listen,
+            self.console,
+            self.admins.as_deref().unwrap_or(anyone),
+            self.data.display()
+        )
+    }
+
+    fn headline(&self, pool: &Pool) -> String {
+        if self.observe {
+            return "Préau only observes: it lets every user in, and suggests a capacity.".into();
+        }
+        let region = pool.regions.iter().find(|it| it.name == self.region);
+        let ceiling = region.and_then(|it| it.ceiling).unwrap_or(MAX_SLOTS);
+        let admits = match pool.capacity.min(ceiling) {
+            MAX_SLOTS => "Préau admits every user, without a limit".into(),
+            slots => format!("Préau admits up to {} at a time", counted(slots, "user")),
+        };
+        let mut modes = region.map(|it| it.mode).into_iter().chain([pool.mode]);
+        match modes.find(|mode| *mode != "open") {
+            Some(mode) => format!("{admits}, but the portal is {mode} now."),
+            None => admits + ".",
+        }
+    }
+}
