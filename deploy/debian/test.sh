@@ -88,13 +88,10 @@ for unit in preau-node preau-gate preau-run; do
     on_machine systemd-analyze security --no-pager --threshold=20 "$unit.service" | tail -n 1
 done
 
-step "one service protects a portal, and keeps its user through kill -9"
-echo 'FLAGS=--upstream http://127.0.0.1:8000 --capacity 1' >>"$machine/etc/preau/run.env"
-on_machine systemctl start preau-run
+step "a school follows its guide, and keeps its user through kill -9"
 nsenter --target "$(leader)" --net python3 "$(dirname "$0")/one_school.py" \
-    nsenter --target "$(leader)" --all systemctl kill --signal=KILL preau-run
-on_machine preau pool show ent | grep --quiet ecole
-on_machine systemctl stop preau-run
+    nsenter --target "$(leader)" --all
+on_machine systemctl disable --quiet --now preau-run
 
 step "a node without its settings says what is missing, and stays stopped"
 if on_machine systemctl start preau-node; then
@@ -151,11 +148,14 @@ done
 
 step "an upgrade restarts what runs, and keeps data and settings"
 on_machine systemctl stop preau-gate
+on_machine mv /etc/preau/restrict.env /root
 before=$(pid preau-node)
 dpkg-deb --raw-extract "$package" "$work/next"
 sed --in-place "s/^Version: .*/Version: 999.0/" "$work/next/DEBIAN/control"
 dpkg-deb -Znone --build "$work/next" "$work/next.deb" >/dev/null
 install_package "$work/next.deb"
+test ! -e "$machine/etc/preau/restrict.env"
+on_machine mv /root/restrict.env /etc/preau
 expect "the version" 999.0 "$(on_machine dpkg-query --show --showformat='${Version}' preau)"
 expect "preau-node after the upgrade" active "$(state preau-node)"
 expect "preau-gate after the upgrade" inactive "$(state preau-gate)"
@@ -170,7 +170,7 @@ on_machine apt-get remove --quiet --quiet --yes preau
 expect "preau-node after the removal" inactive "$(state preau-node)"
 test -n "$(ls "$machine/var/lib/preau")"
 test -s "$machine/etc/preau/node.toml"
-on_machine rm /etc/preau/keys
+on_machine rm /etc/preau/keys /etc/preau/school.toml
 on_machine apt-get purge --quiet --quiet --yes preau
 test ! -e "$machine/var/lib/preau"
 test ! -e "$machine/var/lib/preau-gate"
