@@ -37,6 +37,7 @@
 //! | --- | --- |
 //! | `commands` | what each command does, one file each; starts at [`State::apply`] |
 //! | `view`, `snapshot` | reads the state; writes it to bytes and restores it |
+//! | `draft` | the settings as a request would leave them, and each setting as a change |
 //! | `state` | the whole state with the access list and the audit trail, and what happens as time passes |
 //! | `budget` | pools and regions, sharing, reserves, modes, calendars, passes |
 //! | `leases`, `admission` | leases and their holders; queues, class priority, walk-in, token claims |
@@ -57,6 +58,7 @@ mod admission;
 mod budget;
 mod codec;
 mod commands;
+mod draft;
 mod forecast;
 mod index;
 mod leases;
@@ -70,9 +72,9 @@ pub use admission::queue::UserTotals;
 pub use budget::calendar::Scheduled;
 pub use budget::sharing::{RegionRequest, share};
 pub use codec::DecodeError;
-pub use commands::recover::LOST_CLUSTER;
 pub use forecast::{Forecast, Outlook};
 pub use index::{CallerId, LeaseId};
+pub use leases::LOST_CLUSTER;
 pub use messages::audit::{AuditEvent, AuditRecord, Setting};
 pub use messages::batch::{Batch, EncodeError, LogEntry};
 pub use messages::call::{Call, Origin, Proposal};

@@ -11,8 +11,9 @@ use smol_str::SmolStr;
 
 use crate::budget::reserves::Reserves;
 use crate::budget::sharing::guaranteed;
-use crate::commands::configure::draft::drafted;
+use crate::draft::drafted;
 use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
+use crate::leases::LOST_CLUSTER;
 use crate::leases::holders::HolderId;
 use crate::leases::lease::{Lease, Phase};
 use crate::limits::MAX_CLOSING_PER_HOLDER;
@@ -22,9 +23,6 @@ use crate::messages::settings::change::Change;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 use crate::state::audit::Author;
-
-/// Holder of the slots that front-ends may have from a cluster whose data is lost.
-pub const LOST_CLUSTER: &str = "lost-cluster";
 
 fn lost_cluster() -> HolderId {
     HolderId {

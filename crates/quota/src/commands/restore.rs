@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::commands::configure::draft::Draft;
+use crate::draft::Draft;
 use crate::messages::check::invalid;
 use crate::messages::command::Restore;
 use crate::messages::refusal::Refusal;

@@ -4,7 +4,7 @@
 use crate::budget::mode::{ModeStatus, Modes};
 use crate::budget::overrides::{Key, Override, Overrides, Value};
 use crate::budget::pool::Pool;
-use crate::commands::configure::settings::mode;
+use crate::draft::settings::mode;
 use crate::messages::audit::AuditEvent;
 use crate::messages::call::Origin;
 use crate::messages::check::{self, invalid};

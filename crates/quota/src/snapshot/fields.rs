@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::budget::overrides::{Key, Override};
 use crate::budget::region::Turn;
 use crate::codec::DecodeError;
-use crate::commands::configure::draft::drafted;
+use crate::draft::drafted;
 use crate::index::{LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_SLOTS;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::admission::sessions::WINDOW_S;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
-use crate::commands::recover::LOST_CLUSTER;
+use crate::leases::LOST_CLUSTER;
 use crate::leases::lease::{Lease, Phase};
 use crate::messages::settings::option::RegionOption;
 use crate::state::State;

@@ -1,6 +1,6 @@
 //! View of a pool's overrides.
 
-use crate::commands::configure::draft::drafted;
+use crate::draft::drafted;
 use crate::messages::settings::change::Change;
 use crate::state::State;
 

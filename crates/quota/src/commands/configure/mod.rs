@@ -1,17 +1,13 @@
 //! Changes the budget and the access list. A request first changes a [draft](Draft). The result is then checked as a
 //! whole.
 
-mod access;
-pub(crate) mod draft;
 mod members;
-mod overrides;
-pub(crate) mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
-use crate::commands::configure::draft::{Draft, PoolDraft, RegionDraft};
+use crate::draft::{Draft, PoolDraft, RegionDraft};
 use crate::index::{LeaseIndex, PoolIndex, RegionIndex};
 use crate::leases::lease::Phase;
 use crate::limits::{MAX_CHANGES, MAX_POOLS, MAX_REGIONS_PER_POOL};

@@ -1,5 +1,9 @@
 //! The budget as a request would leave it, built change by change.
 
+mod access;
+mod overrides;
+pub(crate) mod settings;
+
 use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
@@ -11,7 +15,7 @@ use crate::budget::passes;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
-use crate::commands::configure::access::AccessDraft;
+use crate::draft::access::AccessDraft;
 use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::budget::mode::Modes;
-use crate::commands::configure::draft::{Draft, PoolDraft, RegionDraft};
+use crate::draft::{Draft, PoolDraft, RegionDraft};
 use crate::messages::audit::AuditEvent;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::AccessEntry;

@@ -1,7 +1,7 @@
 //! How the changes of a request begin and end overrides.
 
 use crate::budget::overrides::{Key, Override, Value};
-use crate::commands::configure::draft::{Draft, PoolDraft};
+use crate::draft::{Draft, PoolDraft};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, SetPool, Term};
 use crate::messages::settings::rules::Mode;
