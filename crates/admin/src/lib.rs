@@ -6,13 +6,13 @@
 
 #![allow(missing_docs, reason = "only the `preau` command uses this crate")]
 
-pub mod class_options;
 pub mod cluster;
-pub mod days;
 pub mod diagnosis;
 pub mod emergency;
-pub mod failure;
 pub mod flag_values;
 pub mod output;
-pub mod toml_file;
 pub mod week;
+
+pub use budget_file::class_options;
+pub use calendar::days;
+pub use terminal::{failure, toml_file};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use api::v1;
+use calendar::{DEFAULT_ZONE, Rule, zone};
 use jiff::{Timestamp, ToSpan};
-use node::calendar::{DEFAULT_ZONE, Rule, zone};
 use quota::{Action, CalendarEntry};
 use serde::Serialize;
 

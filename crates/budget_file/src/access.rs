@@ -1,9 +1,9 @@
 //! The access list in a budget file: who has which role, and where.
 
-use admin::toml_file::TomlTable;
 use api::v1;
 use api::v1::{AccessEntry, Role};
 use quota::limits::{MAX_ACCESS_PLACES, MAX_CALLER_BYTES, MAX_NAME_BYTES};
+use terminal::toml_file::TomlTable;
 
 use super::values::{Values, text};
 

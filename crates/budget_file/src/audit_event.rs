@@ -1,12 +1,12 @@
 //! The event of an audit record, in words and as values.
 
-use admin::output::calendar::{action_text, local_time, when_text};
-use admin::output::modes::mode_name;
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;
 use api::v1::{long_change, members_changed};
 use serde::Serialize;
+use terminal::calendar::{action_text, local_time, when_text};
+use terminal::modes::mode_name;
 
 use crate::access::{self, role_name};
 use crate::values::{Field, Value, Values, differences, number, text, value_text};

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use admin::failure::Failure;
-use admin::output::note;
-use admin::toml_file::{self, TomlTable};
 use api::v1::AccessEntry;
 use api::v1::change::Change;
 use quota::limits::{MAX_ACCESS, MAX_POOLS};
+use terminal::failure::Failure;
+use terminal::note;
+use terminal::toml_file::{self, TomlTable};
 
 use super::access;
 use super::pool::Pool;

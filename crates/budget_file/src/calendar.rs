@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use admin::toml_file::TomlTable;
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
+use calendar::{DEFAULT_ZONE, zone};
 use input::date;
-use node::calendar::{DEFAULT_ZONE, zone};
 use prost::Message as _;
 use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SLOTS};
+use terminal::toml_file::TomlTable;
 
 use super::dates::Limits;
 use super::region::{Region, ZONE_EXPECTED, zone_name};
@@ -253,7 +253,7 @@ pub fn parse_minute(text: &str) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use admin::output::calendar::{days_text, local_time};
+    use terminal::calendar::{days_text, local_time};
 
     #[test]
     fn days_and_dates_are_parsed_as_they_are_printed() {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use admin::output::modes::{mode_name, mode_of, place_text};
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use api::v1::change::Change;
 use jiff::Timestamp;
 use quota::{Mode, State, Term};
+use terminal::modes::{mode_name, mode_of, place_text};
 
 use super::budget::Budget;
 use super::pool::Pool;

@@ -1,13 +1,13 @@
 //! The dates of a weekly calendar entry in a budget file.
 
-use admin::days::{day_text, today};
-use admin::toml_file::TomlTable;
 use api::v1;
+use calendar::days::{day_text, today};
+use calendar::{date_of, day_of};
 use input::date;
 use jiff::tz::TimeZone;
-use node::calendar::{date_of, day_of};
 use quota::limits::MAX_EXCEPTIONS;
 use quota::{Dates, Day};
+use terminal::toml_file::TomlTable;
 
 use super::school::{Schools, coverage};
 use crate::holidays::DaysOff;

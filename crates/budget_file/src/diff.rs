@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use admin::failure::Failure;
-use admin::output::thousands;
 use api::v1;
 use api::v1::change::Change;
 use quota::limits::MAX_CHANGES;
 use serde::Serialize;
+use terminal::failure::Failure;
+use terminal::thousands;
 
 use super::access;
 use super::budget::{Budget, in_order};

@@ -1,17 +1,17 @@
 //! Writes a cluster's budget as a file in which `preau apply` finds nothing to change.
 
-use admin::class_options::OPTIONS;
-use admin::days::day_text;
-use admin::output::calendar::days_text;
-use admin::output::pools::reclaim_name;
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
+use calendar::days::day_text;
 use jiff::Timestamp;
+use terminal::calendar::days_text;
 use toml::Value;
 
 use super::access::role_name;
 use super::pool::Pool;
 use super::region::Region;
+use crate::class_options::OPTIONS;
+use crate::rules::reclaim_name;
 
 /// Returns the text of the file. It leaves out what has its default.
 pub fn text(pools: &[v1::Pool], access: &[v1::AccessEntry]) -> String {

@@ -27,7 +27,7 @@ impl Budget {
         apply(&mut state, vec![Command::Configure(configure)])?;
         if let Some(at_s) = at_s {
             let now_s = Timestamp::now().as_second();
-            let entries = node::calendar::planned_entries(&state, now_s, at_s);
+            let entries = calendar::planned_entries(&state, now_s, at_s);
             let entries = entries.into_iter().map(Command::RunCalendarEntry);
             apply(&mut state, entries.collect())?;
         }

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use admin::output::calendar::{action_text, when_text};
-use admin::toml_file::TomlTable;
 use api::v1;
 use api::v1::change::Change;
 use jiff::Timestamp;
 use quota::limits::{
     DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, DRIFT_PPM, MAX_REGIONS_PER_POOL, MAX_SLOTS, TTL_MS,
 };
+use terminal::calendar::{action_text, when_text};
+use terminal::toml_file::TomlTable;
 
 use super::region::Region;
 use super::school::{School, Schools};

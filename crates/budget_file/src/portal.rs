@@ -1,8 +1,8 @@
 //! How a region's portal is judged, in budget files and flags.
 
-use admin::toml_file::TomlTable;
 use quota::PortalSettings;
 use quota::limits::{DEFAULT_SLOW_MS, MAX_SLOTS, SLOW_MS};
+use terminal::toml_file::TomlTable;
 
 use super::values::{Values, number, text};
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use admin::toml_file::TomlTable;
 use api::v1;
 use api::v1::change::Change;
 use quota::limits::{MAX_MIN_GATES, MAX_RESERVES, MAX_SLOTS, MAX_WEIGHT};
 use quota::{PortalSettings, RegionOption};
+use terminal::toml_file::TomlTable;
 
 use super::portal;
 use super::values::{Value, Values, number};
@@ -232,10 +232,10 @@ pub fn option_values(option: Option<v1::RegionOption>) -> Values {
 
 /// Returns the name if it is that of a time zone.
 pub fn zone_name(name: &str) -> Option<String> {
-    if node::calendar::zone(name).is_some() {
+    if calendar::zone(name).is_some() {
         return Some(name.to_owned());
     }
     // `Indian/Réunion` has no accent in the database.
-    let zone = node::calendar::zone(&input::name::plain(name))?;
+    let zone = calendar::zone(&input::name::plain(name))?;
     zone.iana_name().map(str::to_owned)
 }

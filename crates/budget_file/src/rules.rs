@@ -1,15 +1,14 @@
 //! The rules for a pool's queue and sessions, in budget files and flags.
 
-use admin::class_options;
-use admin::output::pools::reclaim_name;
-use admin::toml_file::TomlTable;
 use api::v1;
 use input::name::plain;
 use quota::limits::{
     DEFAULT_PRIORITY_AFTER_S, MAX_CLASSES, PRIORITY_AFTER_S, RECLAIM_AFTER_S, SESSION_S,
 };
+use terminal::toml_file::TomlTable;
 
 use super::values::{Values, number, text};
+use crate::class_options;
 
 /// Largest `priority_after_s`.
 pub const MAX_PRIORITY_AFTER_S: u32 = *PRIORITY_AFTER_S.end();
@@ -125,6 +124,14 @@ pub fn check_reclaim(rules: &v1::Rules) -> Option<&'static str> {
     let limit = rules.session.and_then(|session| session.when_waiting_s);
     (rules.reclaim() == v1::Reclaim::Shorten && limit.is_none())
         .then_some("wait, or a session.when_waiting_s that sessions are shortened to")
+}
+
+/// Returns the name that budget files and flags have for a way to reclaim slots.
+pub fn reclaim_name(reclaim: v1::Reclaim) -> &'static str {
+    match reclaim {
+        v1::Reclaim::Shorten => "shorten",
+        v1::Reclaim::Wait | v1::Reclaim::Unspecified => "wait",
+    }
 }
 
 /// Returns the rules' fields.

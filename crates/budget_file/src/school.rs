@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use admin::days::{WARNING_DAYS, day_text, today};
-use admin::toml_file::TomlTable;
+use calendar::days::{WARNING_DAYS, day_text, today};
 use input::echo;
 use quota::Day;
+use terminal::toml_file::TomlTable;
 
 use crate::holidays::{DaysOff, Holidays, MAX_FILE_BYTES, periods};
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use admin::cluster::Names;
 use input::name::{find, key, respell, suggestion};
 
 use super::budget::Budget;
 use super::pool::Pool;
+use crate::names::Names;
 
 impl Budget {
     /// Gives pools and regions the names that they have in the cluster. Returns a note for each.

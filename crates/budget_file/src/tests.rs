@@ -1,6 +1,6 @@
 //! Tests of whole budget files, right and wrong.
 
-use admin::output::calendar::{action_text, when_text};
+use terminal::calendar::{action_text, when_text};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Warnings about calendar entries that give a region the hours of another time zone.
 
-use node::calendar::DEFAULT_ZONE;
+use calendar::DEFAULT_ZONE;
 
 use super::region::Region;
 use crate::holidays::place_key;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::thousands;
+use terminal::thousands;
 
 /// The value of a field.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]

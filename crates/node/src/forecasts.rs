@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use calendar::{next_capacities, next_modes};
 use quota::Forecast;
 use tokio::time::{Instant, sleep};
 
-use crate::calendar::{next_capacities, next_modes};
 use crate::raft::{Replica, blocking};
 use crate::wall_clock::unix_time_s;
 

@@ -6,7 +6,6 @@
 
 mod access;
 pub mod calendar;
-mod config;
 mod connections;
 mod diagnosis;
 mod forecasts;
@@ -21,8 +20,12 @@ mod server;
 mod services;
 mod wall_clock;
 
-pub use config::{Config, ConfigError, DEFAULT_PEER_NAME, Limits, NewCluster, RaftConfig, Tls};
+use node_config as config;
+
 pub use metrics::descriptions as metric_descriptions;
 pub use node::{Machine, Node, StartError, check};
+pub use node_config::{
+    Config, ConfigError, DEFAULT_PEER_NAME, Limits, NewCluster, RaftConfig, Tls,
+};
 pub use raft::{Applied, Continued, LastNodeError, Stored, continue_alone};
 pub use tls::TlsError;

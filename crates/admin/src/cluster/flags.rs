@@ -91,7 +91,7 @@ impl Args {
 
     /// Returns the flags for a command that runs beside a node. Without flags of its own, it calls that node, with the
     /// node's certificate.
-    pub fn beside(&self, node: &node::Config) -> Self {
+    pub fn beside(&self, node: &node_config::Config) -> Self {
         let mut args = self.clone();
         if args.nodes.join(",") == DEFAULT_NODES {
             let address = node.advertise.clone();

@@ -8,8 +8,8 @@ mod names;
 mod reads;
 mod services;
 
+pub use budget_file::Names;
 pub use changes::Changed;
 pub use connection::{Cluster, host_port};
 pub use flags::{Args, DEFAULT_NODES};
-pub use names::Names;
 pub use services::{budget, cluster, lease, maintenance, request_id};

@@ -1,8 +1,5 @@
 //! Everything that commands print: tables for people, JSON for programs.
 
-pub mod calendar;
-pub mod modes;
-mod numbers;
 pub mod overrides;
 pub mod pool_tables;
 pub mod pools;
@@ -17,8 +14,8 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 
-pub use numbers::{bytes, counted, thousands};
 pub use table::{colours_allowed, row, table};
+pub use terminal::{bytes, calendar, counted, modes, note, thousands, warn};
 
 /// Output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
@@ -46,17 +43,6 @@ impl Output {
 /// Returns `data` as one line of JSON.
 pub fn json<T: Serialize>(data: &T) -> Result<String, Failure> {
     serde_json::to_string(data).map_err(|e| Failure::operation(format!("can't write JSON: {e}")))
-}
-
-/// Tells the operator on stderr how their input was read.
-pub fn note(text: &str) {
-    // A closed stderr is no reason to stop.
-    let _ = writeln!(std::io::stderr(), "note: {}", input::echo::message(text));
-}
-
-/// Tells the operator on stderr of something that they will want to mend.
-pub fn warn(text: &str) {
-    let _ = writeln!(std::io::stderr(), "warning: {}", input::echo::message(text));
 }
 
 /// Prints text to stdout, with one line break at its end.

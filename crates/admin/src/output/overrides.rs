@@ -5,8 +5,8 @@ use api::v1::change::Change;
 use serde::Serialize;
 
 use super::modes::mode_name;
-use super::numbers::thousands;
 use super::table::table;
+use super::thousands;
 use super::time::zoned_text;
 
 /// A setting that an operator overrides until `preau pool reset`.

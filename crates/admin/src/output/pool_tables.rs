@@ -5,10 +5,10 @@ use std::iter::once;
 use comfy_table::Table;
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
 
-use super::numbers::{counted, thousands};
 use super::overrides::overrides_text;
 use super::pools::{ClassMode, OverCapacity, Pool, Region, Rules};
 use super::table::table;
+use super::{counted, thousands};
 use crate::class_options::{OPTIONS, Values};
 
 /// Explains the columns of [`pools_table`] in `--help`.

@@ -1,6 +1,7 @@
 //! Pools and regions as the cluster reports them. The field names here are those of the JSON output.
 
 use api::v1;
+pub use budget_file::rules::reclaim_name;
 use quota::limits::DEFAULT_SLOW_MS;
 use serde::{Serialize, Serializer};
 
@@ -231,14 +232,6 @@ impl From<v1::ClassMode> for ClassMode {
             class: own.class,
             reason: own.reason,
         }
-    }
-}
-
-/// Returns the name that budget files and flags have for a way to reclaim slots.
-pub fn reclaim_name(reclaim: v1::Reclaim) -> &'static str {
-    match reclaim {
-        v1::Reclaim::Shorten => "shorten",
-        v1::Reclaim::Wait | v1::Reclaim::Unspecified => "wait",
     }
 }
 

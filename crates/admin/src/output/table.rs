@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 
 use comfy_table::{Attribute, Cell, CellAlignment, ContentArrangement, Table, presets};
 
-use super::numbers::thousands;
+use super::thousands;
 
 /// Whether colours are on: the environment variable `NO_COLOR` turns them off.
 pub fn colours_allowed() -> bool {

@@ -16,10 +16,10 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use admin::days::{day_text, today};
+use calendar::days::{day_text, today};
+use calendar::{date_of, day_of};
 use input::{echo, name};
 use jiff::civil::Date;
-use node::calendar::{date_of, day_of};
 use quota::Day;
 
 use mentions::Mentions;

@@ -1,8 +1,8 @@
 //! The days on which an event that repeats begins.
 
-use admin::days::today;
+use calendar::date_of;
+use calendar::days::today;
 use jiff::civil::{Date, DateTime};
-use node::calendar::date_of;
 use rrule::{Frequency, RRuleSet};
 
 /// Years before and after this one in which events repeat.

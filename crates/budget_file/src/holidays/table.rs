@@ -1,11 +1,11 @@
 //! The two published tables, also as spreadsheets save them.
 
+use calendar::date_of;
 use csv::{ReaderBuilder, StringRecord, Trim};
 use input::{date, echo, name};
 use jiff::SignedDuration;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
-use node::calendar::date_of;
 use quota::Day;
 
 use super::mentions::Mentions;

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use calendar::due_entries;
 use quota::{Command, State};
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::entries::due_entries;
 use super::overrides::due_ends;
 use super::rewind::Rewind;
 use crate::raft::{Replica, RequestError};

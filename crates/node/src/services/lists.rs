@@ -6,7 +6,6 @@ use quota::{AccessEntry, AuditFilter, LeaseId, Refusal, State};
 
 use super::context::regions;
 use super::paging::{Position, page_size};
-use crate::calendar;
 use crate::forecasts::Forecasts;
 use crate::wall_clock::unix_time_s;
 
@@ -54,7 +53,12 @@ pub(super) fn list_pools(
             calendar: state
                 .calendar(&name)
                 .iter()
-                .map(|entry| calendar::entry_status(entry, now_s))
+                .map(|entry| v1::CalendarStatus {
+                    entry: Some(entry.scheduled.entry.clone().into()),
+                    last_unix_s: entry.scheduled.last_s,
+                    next_unix_s: calendar::next_time(entry, now_s),
+                    zone: calendar::zone_name(entry).into(),
+                })
                 .collect(),
             passes: state.passes(&name).iter().map(Into::into).collect(),
             overrides: state.overrides(&name).into_iter().map(Into::into).collect(),

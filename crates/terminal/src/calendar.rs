@@ -2,12 +2,12 @@
 
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
+use calendar::days::day_text;
+use calendar::{DEFAULT_ZONE, zone};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use node::calendar::{DEFAULT_ZONE, zone};
 
 use super::numbers::{counted, thousands};
-use crate::days::day_text;
 
 /// Days of the week, as budget files write them.
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];

@@ -2,8 +2,9 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use node::calendar::{date_of, day_of};
 use quota::Day;
+
+use crate::recurrence::{date_of, day_of};
 
 /// Operators are warned this many days before the known holidays end.
 pub const WARNING_DAYS: Day = 30;

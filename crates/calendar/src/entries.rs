@@ -1,6 +1,5 @@
 //! Calendar entries in the state: which are due, and when each takes effect.
 
-use api::v1;
 use quota::{Action, CalendarEntry, Change, EntryView, RunCalendarEntry, State};
 
 use super::recurrence::{DEFAULT_ZONE, Rule};
@@ -9,7 +8,7 @@ use super::recurrence::{DEFAULT_ZONE, Rule};
 const SETTLED_S: i64 = 8 * 24 * 60 * 60;
 
 /// Returns the entries that are due, in the order of their times, and when the next one will be.
-pub(super) fn due_entries(state: &State, now_s: i64) -> (Vec<RunCalendarEntry>, Option<i64>) {
+pub fn due_entries(state: &State, now_s: i64) -> (Vec<RunCalendarEntry>, Option<i64>) {
     let (mut due, mut next) = (Vec::new(), None::<i64>);
     for entry in state.calendars() {
         let Some(rule) = rule(&entry) else {
@@ -51,7 +50,7 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
 
 /// Returns the capacities that a pool's calendar will set next, each with the seconds until then, in the order of the times. The
 /// leader may be about to set the first one.
-pub(crate) fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
+pub fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
     let mut overrides = state.overrides(pool).into_iter();
     if overrides.any(|it| matches!(it.usual, Change::SetCapacity { .. })) {
         return Vec::new();
@@ -96,20 +95,14 @@ fn run(entry: &EntryView<'_>, occurrence_s: i64) -> RunCalendarEntry {
     }
 }
 
-/// Returns an entry with its last and its next occurrence.
-pub(crate) fn entry_status(entry: &EntryView<'_>, now_s: i64) -> v1::CalendarStatus {
-    let after_s = entry.scheduled.after_s().max(now_s);
-    v1::CalendarStatus {
-        entry: Some(entry.scheduled.entry.clone().into()),
-        last_unix_s: entry.scheduled.last_s,
-        next_unix_s: rule(entry).and_then(|rule| rule.next(after_s)),
-        zone: zone_name(entry).into(),
-    }
+/// Returns an entry's next occurrence.
+pub fn next_time(entry: &EntryView<'_>, now_s: i64) -> Option<i64> {
+    rule(entry)?.next(entry.scheduled.after_s().max(now_s))
 }
 
 /// Returns the openings, closures and pauses that a pool's calendar will apply next, each with the
 /// seconds until then, in the order of the times. The leader may be about to apply the first ones.
-pub(crate) fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
+pub fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
     let overrides = state.overrides(pool);
     upcoming(state, pool, now_s, |entry| {
         let is_overridden = overrides.iter().any(|it| {
@@ -122,7 +115,7 @@ pub(crate) fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, Cal
 }
 
 /// Returns the name of the entry's time zone: its own, its region's, or the default.
-fn zone_name<'a>(entry: &EntryView<'a>) -> &'a str {
+pub fn zone_name<'a>(entry: &EntryView<'a>) -> &'a str {
     let own = entry.scheduled.entry.when.zone();
     own.or(entry.zone).unwrap_or(DEFAULT_ZONE)
 }
@@ -303,8 +296,12 @@ mod tests {
         let statuses: Vec<_> = state
             .calendar("ent")
             .iter()
-            .map(|entry| entry_status(entry, NOW))
-            .map(|status| (status.zone, status.next_unix_s.map(|at| at - NOW)))
+            .map(|it| {
+                (
+                    zone_name(it).to_owned(),
+                    next_time(it, NOW).map(|at| at - NOW),
+                )
+            })
             .collect();
         let day = 86_400;
         assert_eq!(

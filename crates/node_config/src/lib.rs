@@ -12,7 +12,8 @@ use quota::limits::{MAX_COMMANDS, MAX_RESTORE_PART_BYTES};
 use tls::ServerName;
 
 pub use new_cluster::NewCluster;
-pub(crate) use new_cluster::{MAX_MEMBERS, check_cluster_name};
+#[doc(hidden)]
+pub use new_cluster::{MAX_MEMBERS, check_cluster_name};
 
 /// A node's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,13 +111,14 @@ impl Config {
 }
 
 /// Checks that `address` is `host:port`.
-pub(crate) fn check_address(field: &str, address: &str) -> Result<(), ConfigError> {
+#[doc(hidden)]
+pub fn check_address(field: &str, address: &str) -> Result<(), ConfigError> {
     /// Longer than any host name with a port.
     const MAX_BYTES: usize = 260;
     const EXPECTED: &str = "host:port, such as 10.0.0.1:4501";
     let shown = || format!("{:?}", address.chars().take(MAX_BYTES).collect::<String>());
     let parsed = (address.len() <= MAX_BYTES)
-        .then(|| address.parse::<tonic::codegen::http::uri::Authority>().ok())
+        .then(|| address.parse::<http::uri::Authority>().ok())
         .flatten()
         .filter(|authority| !authority.host().is_empty() && !address.contains('@'));
     match parsed.and_then(|authority| authority.port_u16()) {
@@ -161,7 +163,8 @@ impl Tls {
     }
 
     /// Returns `peer_name` as TLS needs it.
-    pub(crate) fn peer_name(&self) -> Result<ServerName<'static>, ConfigError> {
+    #[doc(hidden)]
+    pub fn peer_name(&self) -> Result<ServerName<'static>, ConfigError> {
         match ServerName::try_from(self.peer_name.clone()) {
             Ok(name @ ServerName::DnsName(_)) => Ok(name),
             _ => {
@@ -307,11 +310,8 @@ pub struct ConfigError {
     pub expected: String,
 }
 
-pub(crate) fn invalid(
-    field: &str,
-    value: impl ToString,
-    expected: impl Into<String>,
-) -> ConfigError {
+#[doc(hidden)]
+pub fn invalid(field: &str, value: impl ToString, expected: impl Into<String>) -> ConfigError {
     ConfigError {
         field: field.into(),
         value: value.to_string(),

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use api::status::{Reason, Row, TABLE};
 use tonic::{Code, Status};
+use tonic_types::StatusExt as _;
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -104,7 +105,7 @@ impl std::fmt::Display for Failure {
 
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
-        let reason = client::reason(&status);
+        let reason = status.get_details_error_info().map(|info| info.reason);
         let row = TABLE.iter().find(|row| Some(row.name) == reason.as_deref());
         let mut message = message(&status);
         if let Some(reason) = &reason {

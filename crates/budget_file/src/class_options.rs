@@ -7,8 +7,7 @@ use api::v1;
 use api::v1::ClassPriority;
 use input::{name, number};
 use quota::limits::{MAX_NAME_BYTES, MAX_WEIGHT};
-
-use crate::toml_file::TomlTable;
+use terminal::toml_file::TomlTable;
 
 /// Every option, in the order in which operators see them.
 pub const OPTIONS: &[ClassOption] = &[
