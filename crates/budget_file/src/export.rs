@@ -61,13 +61,9 @@ impl File {
 
     fn pool(&mut self, pool: &Pool) {
         let (rules, usual) = (&pool.rules, Pool::new("", 0));
-        let promised = pool
-            .regions
-            .iter()
-            .map(|it| it.terms.nominal + it.reserves());
         self.table("pool", &pool.name);
         self.number("capacity", Some(pool.capacity));
-        self.unless("lowered", promised.sum::<u64>() > pool.capacity, false);
+        self.unless("lowered", pool.lowering().is_some(), false);
         self.number("ttl_ms", Some(pool.ttl_ms).filter(|&it| it != usual.ttl_ms));
         self.unless("drift_ppm", pool.drift_ppm, usual.drift_ppm);
         let is_own = |it: &u32| Some(*it) != usual.rules.priority_after_s;

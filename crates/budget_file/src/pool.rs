@@ -73,6 +73,21 @@ impl Pool {
         Ok(pool)
     }
 
+    /// Returns the sum of all nominals and reserves.
+    pub(crate) fn promised(&self) -> u64 {
+        self.regions
+            .iter()
+            .map(|it| it.terms.nominal + it.reserves())
+            .sum()
+    }
+
+    /// If the capacity is below that sum, returns the only change that can set it.
+    pub(crate) fn lowering(&self) -> Option<Change> {
+        let (pool, capacity) = (self.name.clone(), self.capacity);
+        (capacity < self.promised())
+            .then_some(Change::SetCapacity(v1::SetCapacity { pool, capacity }))
+    }
+
     /// Checks that all nominals and reserves fit into the capacity.
     fn check_capacity(&self, table: &TomlTable<'_>) -> Result<(), String> {
         let nominals: u64 = self.regions.iter().map(|region| region.terms.nominal).sum();
@@ -108,7 +123,11 @@ impl Pool {
     pub fn changes(&self, from: Option<&Self>) -> Vec<Change> {
         let mut changes = Vec::new();
         let size = |pool: &Self| (pool.capacity, pool.ttl_ms, pool.drift_ppm);
-        if from.map(size) != Some(size(self)) {
+        let has_same_leases =
+            |it: &&Self| (it.ttl_ms, it.drift_ppm) == (self.ttl_ms, self.drift_ppm);
+        if let Some((from, lower)) = from.filter(has_same_leases).zip(self.lowering()) {
+            changes.extend((from.capacity != self.capacity).then_some(lower));
+        } else if from.map(size) != Some(size(self)) {
             changes.push(Change::SetPool(v1::SetPool {
                 name: self.name.clone(),
                 capacity: self.capacity,

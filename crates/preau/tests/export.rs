@@ -88,6 +88,27 @@ fn every_key_comes_back_also_in_an_emergency() {
 }
 
 #[test]
+fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_at_once() {
+    let cluster = Cluster::of(1);
+    let apply = |file: &str| cluster.run_with(&["apply", "-f", "-"], file);
+    apply("[[pool]]\nname = 'ent'\ncapacity = 50\nregion = [{ name = 'a', nominal = 50 }]").ok();
+    cluster.run(&["pool", "capacity", "ent", "30"]).ok();
+    let file = check_round_trip(&cluster).replace("capacity = 30", "capacity = 20")
+        + "[[pool.calendar]]\nname = 'x'\ndays = 'mon-sun'\ntime = '1:00'\n"
+        + "action = 'close'\nreason = 'x'";
+    apply(&file).ok();
+    let pool = cluster
+        .run(&["pool", "show", "ent", "--output", "json"])
+        .json();
+    assert!(pool["mode"] == "closed" && pool["capacity"] == 20, "{pool}");
+
+    cluster.run(&["pool", "open", "ent", "--everyone"]).ok();
+    let file = cluster.run(&["export"]).ok();
+    cluster.run(&["pool", "reset", "ent"]).ok();
+    assert!(apply(&file).err.contains("has no limit with this file"));
+}
+
+#[test]
 fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
     let (cluster, name) = (Cluster::of(1), "a\u{202e}b\u{200f}c");
     cluster.run(&["pool", "set", name, "--capacity", "1"]).ok();

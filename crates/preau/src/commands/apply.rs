@@ -4,9 +4,10 @@ use admin::cluster::{self, Changed, Cluster, Names};
 use admin::failure::Failure;
 use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
-use admin::output::{Output, note, print_line, thousands};
+use admin::output::{Output, note, print_line, thousands, warn};
 use budget_file::diff::Diff;
 use budget_file::{Budget, CatchUp, Pool};
+use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
 /// Change pools, regions and roles to match a file.
@@ -155,6 +156,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             .iter()
             .map(Pool::from)
             .find(|it| it.name == pool.name);
+        if pool.capacity == MAX_SLOTS && before.as_ref().is_some_and(|it| it.capacity < MAX_SLOTS) {
+            warn(&format!(
+                "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \
+                 back. Was it exported during --everyone?",
+                pool.name
+            ));
+        }
         if before.is_some_and(|it| sessions_end(&it)) && !sessions_end(pool) {
             eprintln!(
                 "warning: the sessions of pool {:?} no longer end with this file, so silent users \

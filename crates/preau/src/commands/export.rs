@@ -2,7 +2,8 @@
 
 use admin::cluster;
 use admin::failure::Failure;
-use admin::output::{Output, note};
+use admin::output::overrides::Override;
+use admin::output::{Output, note, warn};
 use budget_file::diff::Diff;
 use budget_file::{Budget, export};
 use serde::Serialize;
@@ -33,11 +34,15 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let (now, access) = (cluster.pools("", false).await?, cluster.access().await?);
     let budget = export::text(&now.pools, &access);
-    let overridden = now.pools.iter().filter(|pool| !pool.overrides.is_empty());
+    let is_limit = |it| Override::of(it).is_some_and(|it| it.setting != "mode");
+    let overridden = now
+        .pools
+        .iter()
+        .filter(|pool| pool.overrides.iter().any(is_limit));
     for name in overridden.filter_map(|pool| Some(&pool.status.as_ref()?.name)) {
-        note(&format!(
+        warn(&format!(
             "pool {name:?} has overrides, and the file has their limits instead of the usual ones; \
-             see them with: preau pool show {name}"
+             export again after: preau pool reset {name}"
         ));
     }
     // A program can store what no file can say, such as two names that differ only by case.
