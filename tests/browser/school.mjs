@@ -70,6 +70,7 @@ async function check(name) {
 async function act(action, label, reason) {
   await press(action);
   await page.getByLabel(label).fill(reason);
+  for (const minutes of await page.getByLabel('Durée').all()) await minutes.fill('20');
   await page.getByText('Calcul de').waitFor({ state: 'detached' });
   await look(action.split(' ')[0], 320);
   await press(action, page.getByRole('dialog'));
@@ -95,6 +96,7 @@ try {
 
   await act('Mettre en pause', 'Message', 'Travaux\u202e');
   await says('#headline', 'Le portail est en pause');
+  await says('#place-text', /Retour à la normale à .*, dans (1\d|20)\sminutes/);
   await check('paused');
   const [{ caller }] = JSON.parse(command('audit --output json')).records;
   expect(caller === observer.admins.split(',')[0], `paused by "${caller}"`);

@@ -106,7 +106,8 @@ impl Health {
                 since.remove(code);
                 continue;
             };
-            if since.entry(code).or_insert_with(Instant::now).elapsed() >= LASTS {
+            let has_lasted = since.entry(code).or_insert_with(Instant::now).elapsed() >= LASTS;
+            if has_lasted || code.starts_with("certificate_") {
                 problems.push(problem(level, code, &text));
             }
         }

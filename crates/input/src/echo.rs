@@ -33,8 +33,8 @@ pub fn in_order(text: &str) -> Cow<'_, str> {
     text.chars().map(escape).collect()
 }
 
-/// Unicode's bidirectional controls, and its separators of lines and paragraphs.
-fn reorders(c: char) -> bool {
+/// Whether a character is a bidirectional control, or Unicode's separator of lines or paragraphs.
+pub fn reorders(c: char) -> bool {
     matches!(u32::from(c), 0x61c | 0x200e | 0x200f | 0x2028..=0x202e | 0x2066..=0x2069)
 }
 

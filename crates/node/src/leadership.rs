@@ -58,7 +58,7 @@ async fn record(replica: &Replica, call: Call) -> bool {
             true
         }
         Err(error) => {
-            tracing::warn!(%error, "failed to record the new leader, will retry");
+            tracing::info!(%error, "failed to record the new leader, will retry");
             false
         }
     }

@@ -310,6 +310,9 @@ impl Problem {
                     all if all.is_empty() => {
                         format!("Pool {pool} is {mode}; {}.", users_wait(*waiting))
                     }
+                    one if regions.len() == 1 => {
+                        format!("In {pool}, {one} is {mode}; {}.", users_wait(*waiting))
+                    }
                     some => format!(
                         "In {pool}, these are {mode}: {some}; {}.",
                         users_wait(*waiting)

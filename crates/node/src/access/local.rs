@@ -25,7 +25,7 @@ pub(crate) fn refuse_account<B>(request: &http::Request<B>) -> Option<Status> {
         return None;
     }
     let what = format!(
-        "the account {:?} may only look at this node; use sudo, or join the group that \
+        "the account {:?} may only look at this node; use sudo, or one of the admins that \
          `preau run` names at its start",
         account.name
     );

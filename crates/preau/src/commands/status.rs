@@ -3,6 +3,7 @@
 use admin::cluster;
 use admin::diagnosis::{Finding, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose};
 use admin::failure::Failure;
+use admin::output::overrides::overrides_text;
 use admin::output::pool_tables::{pools_table, regions_table};
 use admin::output::pools::Pool;
 use admin::output::{Output, bytes, table, thousands};
@@ -139,6 +140,14 @@ fn text(status: &Status, findings: &[Finding]) -> String {
             }
         }
         text += &format!("\n\n{pools}\n\n{regions}");
+        for pool in &budget.pools {
+            let mut timed = pool.overrides.clone();
+            timed.retain(|it| it.until_unix_s.is_some());
+            if !timed.is_empty() {
+                let (name, table) = (&pool.name, overrides_text(&timed));
+                text += &format!("\n\nIn pool {name:?}, these end by themselves:\n{table}");
+            }
+        }
         let classes = budget.pools.iter().flat_map(Pool::class_modes);
         let classes: Vec<String> = classes.collect();
         if !classes.is_empty() {

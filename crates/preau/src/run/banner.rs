@@ -31,16 +31,16 @@ pub struct Banner {
 }
 
 impl Banner {
-    pub fn text(&self, pool: &Pool) -> String {
+    /// `is_regional` says whether the region has an override of its own.
+    pub fn text(&self, pool: &Pool, is_regional: bool) -> String {
         let nodes = match self.node.port() {
             FIRST_PORT => String::new(),
             _ => format!(" --nodes {}", self.node),
         };
         let mut headline = self.headline(pool);
-        if !pool.overrides.is_empty() {
-            let is_regional = pool.overrides.iter().any(|it| it.region.is_some());
+        if !pool.overrides.is_empty() && !self.observe {
             let (name, all) = (&self.pool, if is_regional { " --all" } else { "" });
-            headline += &format!("\nTo end the emergency: preau pool reset {name}{all}{nodes}");
+            headline += &format!("\nTo go back to normal: preau pool reset {name}{all}{nodes}");
         }
         let anyone = "every account of this machine  (--restrict limits that)";
         format!(

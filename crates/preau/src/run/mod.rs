@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use accounts::Admins;
 use admin::cluster::Cluster;
+use admin::emergency::of_regions;
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::pools::Pools;
@@ -168,7 +169,9 @@ async fn start(
     let mut gate = gate_command::start(config, options).await?;
     let warnings = gate.check_up().await;
     budget::wait_for_gate(&cluster, &pool, observe).await?;
-    let live = Pools::from(cluster.pools(&pool, false).await?).pools.pop();
+    let read = cluster.pools(&pool, false).await?;
+    let is_regional = read.pools.iter().any(|it| !of_regions(it).is_empty());
+    let live = Pools::from(read).pools.pop();
     let live = live.ok_or_else(|| Failure::operation(format!("pool {pool:?} is gone")))?;
     let console = start_console(cluster, args.console_port, admins.clone(), data).await?;
     let banner = Banner {
@@ -184,7 +187,7 @@ async fn start(
         admins: admins.map(|it| it.to_string()),
         warnings,
     };
-    output.show(&banner, |it| it.text(&live))?;
+    output.show(&banner, |it| it.text(&live, is_regional))?;
     banner.warnings.iter().for_each(|it| warn(it));
     Ok((gate, console))
 }

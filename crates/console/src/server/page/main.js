@@ -103,7 +103,7 @@ function showPlace(pool, region, clock) {
     region?.lent && t.lendsText(region.lent),
     ...classModes(pool, region),
     (region || isOnePortal) && most && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s)),
-    nextEvent(pool, region, clock),
+    overrideEnds(pool, region, clock) || (!isOnePortal && nextEvent(pool, region, clock)),
   ].filter(Boolean).join(' '));
   // After a change, a button has another meaning and stays the same element, so that it keeps the keyboard's focus.
   const make = () => create('button', { type: 'button', click: ({ target }) => act(target.dataset.kind) });
@@ -130,6 +130,15 @@ function classModes(pool, region) {
     const where = own.region && !region && !isOnePortal ? named(own.region) : '';
     return t.classMode(t.className(own.class), where, own.mode, early);
   });
+}
+
+// When a pause or limit of the shown place ends by itself.
+function overrideEnds({ overrides }, region, clock) {
+  const own = overrides.filter((it) => isOnePortal || !it.region || it.region === region?.name);
+  const ends = own.flatMap((it) => it.until_unix_s ?? []);
+  if (!ends.length || ends.length < own.length) return '';
+  const end = Math.max(...ends) * 1_000;
+  return t.overrideEnds(t.f.time(clock(end)), (end - picture.unix_ms) / 1_000);
 }
 
 // The next entry of the calendar, if it is today or tonight.

@@ -176,6 +176,7 @@ export const texts = (f) => {
     weekActions: {
       open: 'opens', close: 'closes', pause: 'pauses', resume: 'resumes', capacity: 'capacity',
     },
+    overrideEnds: (time, seconds) => `Back to normal at ${time}, in ${f.long(seconds)}.`,
     byCalendar: 'calendar',
     next: (time, what) => `At ${time}, ${what}.`,
 
@@ -233,7 +234,7 @@ export const texts = (f) => {
     whyAuditHint: 'The audit trail keeps it, with your name.',
     refused: {
       not_allowed: 'Your certificate doesn’t allow this change. Ask an admin.',
-      not_admin: 'Your account on this machine may only look. Ask to join Préau’s group.',
+      not_admin: 'Your account on this machine may only look. Ask an admin.',
       over_capacity: 'The guaranteed shares or the reserves would exceed the capacity.',
       invalid: 'This change is not possible. Check the values, then try again.',
       failed: 'The nodes have not confirmed. Check the state on the page before you try again.',

@@ -225,6 +225,7 @@ export const texts = (f) => {
       open: 'ouverture', close: 'fermeture', pause: 'pause', resume: 'reprise',
       capacity: 'capacité',
     },
+    overrideEnds: (time, seconds) => `Retour à la normale à ${time}, dans ${f.long(seconds)}.`,
     byCalendar: 'calendrier',
     next: (time, what) => `À ${time}, ${what}.`,
 
@@ -286,7 +287,7 @@ export const texts = (f) => {
     whyAuditHint: 'Le journal des changements le garde, avec votre nom.',
     refused: {
       not_allowed: 'Votre certificat ne permet pas ce changement. Demandez à un administrateur.',
-      not_admin: 'Votre compte ne peut que consulter. Demandez à entrer dans le groupe de Préau.',
+      not_admin: 'Votre compte ne peut que consulter. Demandez à un administrateur.',
       over_capacity: 'Les parts garanties ou les réserves dépasseraient la capacité.',
       invalid: 'Ce changement est impossible. Vérifiez les valeurs, puis réessayez.',
       failed: 'Les nœuds n’ont pas confirmé. Vérifiez l’état affiché avant de réessayer.',
