@@ -58,13 +58,44 @@ machine=${!#}
 exec cp "${@:1:$#-1}" "${0%/bin/scp}/${machine%%.example:*}/etc/"
 "#;
 
+/// Stands for `systemctl VERB [--now] preau-node`, because the machines have no systemd. Like
+/// systemd, it returns once the node has ended, or serves.
+const SYSTEMCTL: &str = r#"#!/bin/bash
+pid=/etc/preau/node.pid log=/etc/preau/node.log
+runs() { [ -e $pid ] && kill -0 "$(<$pid)" 2>/dev/null; }
+pause() { ((SECONDS < 120)) || fail; sleep 0.1; }
+fail() { cat $log >&2; exit 1; }
+stop() {
+    runs && kill "$(<$pid)"
+    while runs; do pause; done
+    rm -f $pid
+}
+start() {
+    runs && return
+    : >$log
+    preau serve --config /etc/preau/node.toml >>$log 2>&1 </dev/null &
+    echo $! >$pid
+    until grep -q 'node is serving' $log; do runs || fail; pause; done
+}
+case "$*" in
+    'start preau-node' | 'enable --now preau-node') start ;;
+    'stop preau-node' | 'disable --now preau-node') stop ;;
+    'restart preau-node') stop; start ;;
+    *) echo "no stand-in for: systemctl $*" >&2; exit 1 ;;
+esac
+"#;
+
+/// Stands for `runuser -u preau -- COMMAND…`, because the machines have only one account.
+const RUNUSER: &str = r#"#!/bin/bash
+exec "${@:4}"
+"#;
+
 /// Machine of the blocks that name none.
 const OPERATOR: &str = "operator";
 
 /// Programs that run until Ctrl-C, each with what it prints once it is ready. All of them listen by then.
 const SERVERS: &[(&str, &str)] = &[
     ("preau run", "Préau admits"),
-    ("preau serve", "node is serving"),
     ("preau gate --config", ""),
     ("preau console", "http://127.0.0.1:"),
     ("python3 -m http.server", ""),
@@ -240,12 +271,14 @@ impl Site {
         let root = dir.path().display();
         std::fs::create_dir(dir.path().join("bin")).unwrap();
         std::fs::write(dir.path().join("bin/scp"), SCP).unwrap();
+        std::fs::write(dir.path().join("bin/systemctl"), SYSTEMCTL).unwrap();
+        std::fs::write(dir.path().join("bin/runuser"), RUNUSER).unwrap();
         // A copy of /etc, so that no mount point has to be created on the host. Some files are for root alone.
         let setup = format!(
             "mount --make-rprivate / && ip link set lo up
              for n in 11 12 13 14 21; do ip address add 10.0.0.$n/24 dev lo; done
              cp -a /etc {root}/etc 2>/dev/null; mkdir -p {root}/etc/preau {root}/lib/preau
-             mount --bind {root}/etc /etc && mount --bind {root}/lib /var/lib && chmod +x {root}/bin/scp"
+             mount --bind {root}/etc /etc && mount --bind {root}/lib /var/lib && chmod +x {root}/bin/*"
         );
         let status = Command::new("sh").args(["-c", &setup]).status().unwrap();
         assert!(status.success(), "{setup}");
