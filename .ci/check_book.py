@@ -10,6 +10,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BOOK = ROOT / "docs" / "src"
+ROOT_PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")]
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)|(?:src|srcset|href)=\"([^\"]+)\"")
 FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]*`")
@@ -45,7 +46,7 @@ def main():
     pages = {page.resolve() for page in BOOK.rglob("*.md")} - {summary.resolve()}
     wrong = [f"{page.relative_to(ROOT)}: not in SUMMARY.md" for page in sorted(pages - listed)]
     checked = 0
-    for page in [ROOT / "README.md", summary, *sorted(pages)]:
+    for page in [*ROOT_PAGES, summary, *sorted(pages)]:
         for target in links(page):
             checked += 1
             path, _, anchor = target.partition("#")
