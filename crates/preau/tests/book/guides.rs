@@ -99,7 +99,7 @@ const SERVERS: &[(&str, &str)] = &[
     ("preau gate --config", ""),
     ("preau console", "http://127.0.0.1:"),
     ("python3 -m http.server", ""),
-    ("cargo run -- dev", "127.0.0.1:"),
+    ("cargo run --all-features -- dev", "127.0.0.1:"),
 ];
 
 /// Nodes record figures at the end of each minute, and the guides may be there earlier.
