@@ -1,5 +1,5 @@
 # Texts of the waiting page. Sentences are short, words are plain.
-# $service is the portal's name, as the operator gave it.
+# $service is the portal's name, as the operator gave it: “the portal”. It never opens a sentence.
 
 language-name = English
 # Separator between thousands.
@@ -61,7 +61,7 @@ ending-what = Save what you are doing on { $service } now.
 ending-then = When it is over you can join the queue again. If there is room, you will get in at once.
 
 reason = Message from the team: { $reason }
-fewer = { $service } is taking in fewer people than usual at the moment, so the wait is longer.
+fewer = At the moment, { $service } is taking in fewer people than usual, so the wait is longer.
 
 place =
     { $ahead ->

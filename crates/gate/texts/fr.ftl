@@ -1,5 +1,6 @@
 # Textes de la page d’attente. Les phrases sont courtes, les mots simples, et on vouvoie.
 # $service est le nom du portail, donné par l’exploitant. Aucune phrase ne suppose son genre.
+# Il peut commencer par « le » : il n’ouvre aucune phrase, et ne suit ni « à » ni « de ».
 # Toutes les espaces insécables sont des U+00A0, car les vieux téléphones n’affichent pas l’espace fine.
 
 language-name = Français
@@ -62,7 +63,8 @@ ending-what = Enregistrez dès maintenant ce que vous faites sur { $service }.
 ending-then = Quand elle sera terminée, vous pourrez reprendre la file. S’il reste de la place, vous entrerez tout de suite.
 
 reason = Message de l’équipe : { $reason }
-fewer = { $service } accueille moins de monde que d’habitude en ce moment : l’attente est plus longue.
+fewer =
+    En ce moment, { $service } accueille moins de monde que d’habitude : l’attente est plus longue.
 
 place =
     { $ahead ->
@@ -128,7 +130,7 @@ kept-elsewhere = Votre envoi n’est pas encore arrivé, mais il n’est pas per
 kept-elsewhere-turn = C’est votre tour. Rechargez cette page avec le bouton de votre navigateur, et acceptez de renvoyer les données.
 kept-without-script = Sans JavaScript, cette page ne peut pas le faire seule. Attendez votre tour dans un autre onglet, puis rechargez celui-ci et acceptez de renvoyer les données.
 kept-queue = Attendre dans un nouvel onglet
-delivered = Votre envoi a été transmis à { $service }. Inutile de le refaire.
+delivered = Votre envoi a été transmis. Inutile de le refaire.
 unfinished = Si un travail est ouvert dans un autre onglet, terminez-le d’abord : il peut encore être enregistré, mais plus une fois que vous aurez repris la file.
 unsaved = Gardez cette page ouverte : vos dernières modifications ne sont peut-être pas enregistrées.
 outage-title = Le site ne répond pas

@@ -62,6 +62,8 @@ pub enum PageError {
 #[derive(Debug)]
 pub struct Page {
     service: String,
+    /// The same as a title.
+    heading: String,
     zone: TimeZone,
     links: Vec<Link>,
     logo: Option<String>,
@@ -162,6 +164,7 @@ impl Page {
             zone: zone.map_err(|_| PageError::Zone(config.zone.clone()))?,
             texts: Texts::new(config.texts.as_deref())?,
             service: config.service.clone(),
+            heading: heading(&config.service),
             links: config.links.clone(),
             logo: logo.transpose()?,
             assets: Assets::new(config.colour),
@@ -242,7 +245,7 @@ impl Page {
                 .as_deref()
                 .map(|text| (text, self.assets.work_js.as_str())),
             logo: self.logo.as_deref(),
-            service: &self.service,
+            service: &self.heading,
             state: state.name(),
             is_in: state.is_in(),
             ask_in_s: status.ask_in_s.map(|ask| match status.left_s {
@@ -377,4 +380,18 @@ fn here(state: State, to: &str, parameters: &[(&str, &str)]) -> String {
         _ => "/preau/enter?",
     };
     address(start, to, parameters)
+}
+
+/// Returns a portal's name as a title: `L’ENT` for `l’ENT`.
+///
+/// Only a plain word before others gets a capital. Brands keep their spelling: `eLyco`, `e-lyco`.
+fn heading(service: &str) -> String {
+    match service.split_once([' ', '\u{a0}', '\'', '’']) {
+        Some((word, _)) if word.chars().all(char::is_lowercase) => {
+            let mut letters = service.chars();
+            let first = letters.next().into_iter().flat_map(char::to_uppercase);
+            first.chain(letters).collect()
+        }
+        _ => service.to_owned(),
+    }
 }

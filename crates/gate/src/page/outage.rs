@@ -57,7 +57,7 @@ impl Page {
             js: &self.assets.outage_js,
             every_s: idle_s.map_or(MAX_PAUSE_S, |it| (it / 3).clamp(1, MAX_PAUSE_S)),
             logo: self.logo.as_deref(),
-            service: &self.service,
+            service: &self.heading,
             title: text("outage-title"),
             what: text("outage-what"),
             then: text(then),

@@ -357,6 +357,47 @@ fn page_has_the_portals_logo_and_colour() {
     );
 }
 
+#[test]
+fn the_heading_has_a_capital_unless_it_is_a_brand() {
+    for (service, heading) in [
+        ("l’ENT", "L’ENT"),
+        ("the portal", "The portal"),
+        ("école directe", "École directe"),
+        ("eLyco", "eLyco"),
+        ("e-lyco Nantes", "e-lyco Nantes"),
+        ("itslearning", "itslearning"),
+    ] {
+        let config = PageConfig {
+            service: service.into(),
+            ..config()
+        };
+        let page = Page::new(&config, 120).unwrap();
+        for language in page.languages() {
+            let html = page.html(&UserStatus::new(State::Waiting), language, TO);
+            assert!(html.contains(&format!("<p>{heading}</p>")), "{html}");
+            assert!(html.contains(&format!(" {service} ")), "{html}");
+        }
+    }
+}
+
+#[test]
+fn every_text_suits_a_name_that_begins_with_an_article() {
+    for file in [
+        include_str!("../../texts/fr.ftl"),
+        include_str!("../../texts/en.ftl"),
+    ] {
+        for (at, _) in file.match_indices("{ $service }") {
+            let word = file[..at].split_whitespace().next_back().unwrap();
+            let line = file[at..].lines().next().unwrap();
+            assert!(
+                !word.ends_with(['=', ']', '.', '?', '!']),
+                "opens a sentence: {line}"
+            );
+            assert!(!["à", "de"].contains(&word), "{word} {line}");
+        }
+    }
+}
+
 /// Text that tries to break out of its place in the page.
 fn hostile() -> impl Strategy<Value = String> {
     let parts = prop::sample::select(vec![
