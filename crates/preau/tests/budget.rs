@@ -581,6 +581,7 @@ fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
     });
     assert_eq!(shown("capacity"), 50);
     assert_eq!(shown("regions")[1]["ceiling"], 800);
+    assert_eq!(run("audit --since 1h"), run("audit"), "the end has a time");
 }
 
 #[test]

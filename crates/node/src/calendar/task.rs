@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use calendar::due_entries;
-use quota::{Command, State};
+use quota::{Call, Command, Origin, State};
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::overrides::due_ends;
 use super::rewind::Rewind;
 use crate::raft::{Replica, RequestError};
-use crate::wall_clock::unix_time_s;
+use crate::wall_clock::{unix_time_ms, unix_time_s};
 
 /// How often the leader looks at its clock.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -63,7 +63,13 @@ pub(crate) async fn apply_calendars(replica: Replica) {
         // After the entries, which may have changed the usual values.
         let (ends, next_end) = replica.with_state(|state| due_ends(state, now_s));
         if let Some(ends) = ends.filter(|_| done) {
-            match replica.propose(Command::Configure(ends)).await {
+            let mut call = Call::from(Command::Configure(ends));
+            // Reports and the console select audit records by their time.
+            call.origin = Some(Box::new(Origin {
+                unix_ms: unix_time_ms(),
+                ..Origin::default()
+            }));
+            match replica.propose(call).await {
                 Ok(Ok(_)) => tracing::info!("ended overrides whose time is up"),
                 Ok(Err(refusal)) => tracing::warn!(%refusal, "end of overrides refused"),
                 Err(_) => done = false,
