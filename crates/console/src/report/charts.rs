@@ -11,25 +11,28 @@ use crate::words::Language;
 
 /// Class, width and height of each drawing of a chart. Shrunk to a telephone, the wide one would
 /// have letters of 5 px.
-const SIZES: [(&str, u32, u32); 2] = [("for-wide", 960, 300), ("for-narrow", 400, 260)];
+const SIZES: [(&str, u32, u32); 2] = [("for-wide", 800, 250), ("for-narrow", 400, 260)];
 /// Least distance between two times on the axis, in pixels.
 const TICK_PX: u32 = 100;
 /// Events that are closer than this share a label, in pixels.
 const MARK_PX: i32 = 44;
+/// A capacity above this many times the most sessions would flatten their line, and isn't drawn.
+const MAX_HEADROOM: u64 = 10;
 const DAY_S: i64 = 86_400;
 
 /// A line of a chart.
+#[derive(Clone, Copy)]
 struct Line {
     name: &'static str,
     colour: RGBColor,
     value: fn(&Minute) -> Option<f64>,
 }
 
-/// The charts as HTML: a legend and SVG images.
+/// The charts as HTML: a legend and SVG images. A chart with nothing to show is `None`.
 pub struct Charts {
-    pub sessions: String,
-    pub waiting: String,
-    pub waits: String,
+    pub sessions: Option<String>,
+    pub waiting: Option<String>,
+    pub waits: Option<String>,
 }
 
 impl Charts {
@@ -38,36 +41,46 @@ impl Charts {
         events: &[Event],
         language: Language,
     ) -> Result<Self, Box<dyn std::error::Error>> {
+        let minutes = &figures.minutes;
         let draw = |unit: &str, lines: &[Line]| {
+            let shows = |line: &Line| {
+                let mut values = minutes.iter().filter_map(line.value);
+                values.clone().count() > 1 && values.any(|value| value > 0.0)
+            };
+            let lines: &Vec<Line> = &lines.iter().copied().filter(shows).collect();
+            if lines.is_empty() {
+                return Ok(None);
+            }
             let mut html = legend(lines);
             let names: Vec<&str> = lines.iter().map(|line| line.name).collect();
             let label = language.labelled(language.pick("Graphique", "Chart"), &names.join(", "));
             for (class, width, height) in SIZES {
                 let image = svg(width, height, |area| {
-                    chart(&figures.minutes, events, lines, unit, language, area)
+                    chart(minutes, events, lines, unit, language, area)
                 })?;
                 let tag = format!(r#"<svg class="{class}" role="img" aria-label="{label}""#);
                 html += &image.replacen("<svg", &tag, 1);
             }
-            Ok::<_, Box<dyn std::error::Error>>(html)
+            Ok::<_, Box<dyn std::error::Error>>(Some(html))
         };
         let line = |french, english, colour: usize, value| Line {
             name: language.pick(french, english),
             colour: COLOURS[colour],
             value,
         };
+        let mut sessions = vec![line("sessions ouvertes", "open sessions", 2, |m| {
+            Some(m.in_use as f64)
+        })];
+        let most = minutes.iter().map(|m| m.in_use).max().unwrap_or(0);
+        let mut limits = minutes.iter().filter_map(Minute::limit);
+        if limits.any(|slots| (1..=most.saturating_mul(MAX_HEADROOM)).contains(&slots)) {
+            sessions.insert(
+                0,
+                line("capacité", "capacity", 6, |m| Some(m.limit()? as f64)),
+            );
+        }
         Ok(Self {
-            sessions: draw(
-                "sessions",
-                &[
-                    line("capacité", "capacity", 6, |m| {
-                        m.limit().map(|slots| slots as f64)
-                    }),
-                    line("sessions ouvertes", "open sessions", 2, |m| {
-                        Some(m.in_use as f64)
-                    }),
-                ],
-            )?,
+            sessions: draw("sessions", &sessions)?,
             waiting: draw(
                 language.pick("personnes", "people"),
                 &[line("personnes en attente", "people waiting", 4, |m| {
@@ -78,15 +91,22 @@ impl Charts {
                 "minutes",
                 &[
                     line("attente annoncée", "announced wait", 0, |m| {
-                        Some(m.told_s? / 60.0)
+                        wait(m, m.told_s)
                     }),
-                    line("attente réelle", "real wait", 4, |m| {
-                        Some(m.waited_s? / 60.0)
-                    }),
+                    line("attente réelle", "real wait", 4, |m| wait(m, m.waited_s)),
                 ],
             )?,
         })
     }
+}
+
+/// Returns a wait in minutes. Without a queue it is 0, where a gap would say "unknown".
+fn wait(minute: &Minute, seconds: Option<f64>) -> Option<f64> {
+    Some(if minute.waiting == 0 {
+        0.0
+    } else {
+        seconds? / 60.0
+    })
 }
 
 /// Returns the legend. Inside the image, it would cover the lines.
@@ -123,11 +143,11 @@ fn chart(
     let (Some(first), Some(last)) = (minutes.first(), minutes.last()) else {
         return Ok(());
     };
-    let (from, to) = (first.unix_s, last.unix_s.max(first.unix_s + 60));
+    let (from, to) = (first.unix_s, last.unix_s);
     let values = minutes
         .iter()
         .flat_map(|minute| lines.iter().filter_map(|line| (line.value)(minute)));
-    let most = 1.1 * values.fold(5.0, f64::max);
+    let most = 1.1 * values.fold(1.0, f64::max);
     let zone = TimeZone::system();
     let offset_s = zone.to_offset(Timestamp::from_second(from)?).seconds();
     let most_ticks = area.dim_in_pixel().0 / TICK_PX;
@@ -147,8 +167,8 @@ fn chart(
     chart
         .configure_mesh()
         .x_label_formatter(&time)
-        // `most` is above 5, so these steps are whole numbers.
-        .y_labels(6)
+        // With more labels, the steps would be fractions.
+        .y_labels((most as usize + 1).min(6))
         .y_label_formatter(&|value| language.number(value.round() as u64))
         .label_style((FONT, 15))
         .light_line_style(TRANSPARENT)

@@ -68,15 +68,18 @@ impl Minute {
 
 impl Figures {
     /// Sums up the minutes of one pool, which are sorted by time.
+    ///
+    /// A minute before `from_s` is the [`baseline`](super::baseline()): only its counters are read.
     pub fn new(pool: &str, (from_s, until_s): (i64, i64), recorded: &[v1::PoolMinute]) -> Self {
         let mut users = Groups::default();
-        for pair in recorded.windows(2) {
-            users.add(&pair[0], &pair[1]);
+        let (earlier, recorded) =
+            recorded.split_at(recorded.partition_point(|m| m.unix_s < from_s));
+        let baseline = earlier.last().or(recorded.first());
+        let steps: Vec<_> = baseline.into_iter().chain(recorded).zip(recorded).collect();
+        for (before, now) in &steps {
+            users.add(before, now);
         }
-        if let Some(first) = recorded.first() {
-            users.add(first, first);
-        }
-        let waits = waits(recorded);
+        let waits = waits(&steps);
         let minutes: Vec<Minute> = recorded
             .iter()
             .map(|minute| {
@@ -211,36 +214,40 @@ fn group<'a>(groups: &'a mut BTreeMap<String, Users>, name: &str) -> &'a mut Use
 ///
 /// Users who arrived by a minute are all in once the oldest user who still waits arrived later. The minutes therefore tell how long
 /// users waited, although no node remembers any of them.
-fn waits(recorded: &[v1::PoolMinute]) -> BTreeMap<i64, (Option<f64>, Option<f64>)> {
-    let mut queues_over_time: BTreeMap<(&str, &str), Vec<(i64, &v1::ClassMinute)>> =
-        BTreeMap::new();
-    for minute in recorded {
+fn waits(
+    steps: &[(&v1::PoolMinute, &v1::PoolMinute)],
+) -> BTreeMap<i64, (Option<f64>, Option<f64>)> {
+    let arrived = |c: &v1::ClassMinute| c.admitted + c.abandoned + c.waiting;
+    let mut queues_over_time: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (before, minute) in steps {
+        let before: BTreeMap<_, _> = queues(before)
+            .map(|(region, class)| ((region, &class.class), arrived(class)))
+            .collect();
         for (region, class) in queues(minute) {
-            let queue = queues_over_time.entry((region, &class.class)).or_default();
-            queue.push((minute.unix_s, class));
+            let key = (region, &class.class);
+            let arrivals = arrived(class).saturating_sub(before.get(&key).copied().unwrap_or(0));
+            let queue = queues_over_time.entry(key).or_default();
+            queue.push((minute.unix_s, class, arrivals as f64));
         }
     }
     let mut sums: BTreeMap<i64, Sums> = BTreeMap::new();
     for queue in queues_over_time.values() {
-        for (at, pair) in queue.windows(2).enumerate() {
-            let ((_, before), (arrived_s, now)) = (pair[0], pair[1]);
+        for (at, &(arrived_s, now, arrivals)) in queue.iter().enumerate() {
             if now.waiting == 0 {
                 continue;
             }
-            let arrived = |c: &v1::ClassMinute| c.admitted + c.abandoned + c.waiting;
-            let arrivals = arrived(now).saturating_sub(arrived(before)) as f64;
             let sums = sums.entry(arrived_s).or_default();
             if let Some(told_s) = now.wait_p50_s {
                 sums.told += arrivals;
                 sums.told_s += arrivals * told_s as f64;
             }
-            let mut later = queue[at + 1..].iter();
-            let all_in = later.find(|(time, class)| {
+            let mut later = queue[at..].iter();
+            let all_in = later.find(|(time, class, _)| {
                 let waited_s = i64::try_from(class.longest_wait_s).unwrap_or(i64::MAX);
                 class.waiting == 0 || time.saturating_sub(waited_s) > arrived_s
             });
             match all_in {
-                Some((time, _)) => {
+                Some((time, ..)) => {
                     sums.waited += arrivals;
                     sums.waited_s += arrivals * (time - arrived_s) as f64;
                 }

@@ -1,5 +1,6 @@
 //! A morning as the ministry and the press want to read it, as one HTML page.
 
+mod baseline;
 mod charts;
 mod events;
 mod figures;
@@ -7,6 +8,7 @@ mod page;
 #[cfg(test)]
 mod tests;
 
-pub use events::events;
+pub use baseline::baseline;
+pub use events::{events, local_events};
 pub use figures::Figures;
 pub use page::html;

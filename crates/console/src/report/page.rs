@@ -6,19 +6,15 @@ use jiff::tz::TimeZone;
 
 use super::charts::{Charts, clock};
 use super::events::Event;
-use super::figures::{Figures, Users};
-use crate::words::{Language, region_name};
+use super::figures::{Figures, Minute, Users};
+use crate::words::{Language, capitalized, region_name, zone_name};
 
 /// Values for the template.
 #[derive(Template)]
 #[template(path = "report.html")]
 struct Page<'a> {
     language: Language,
-    /// The day, the first and the last minute.
-    day: String,
-    from: String,
-    until: String,
-    /// Name of the time zone of all times; may be empty.
+    /// Name of the time zone of all times.
     zone: String,
     figures: &'a Figures,
     charts: Charts,
@@ -40,8 +36,21 @@ impl Page<'_> {
         self.language.minutes(*seconds)
     }
 
+    /// The first and the last day. A period that ends at midnight has no part of the next day.
+    fn days(&self) -> [String; 2] {
+        [self.figures.from_unix_s, self.figures.until_unix_s - 1].map(|at| day(at, self.language))
+    }
+
+    /// Formats a time, with its day if the report has several.
     fn clock(&self, unix_s: &i64) -> String {
-        time(*unix_s, self.figures.from_unix_s, self.language)
+        let [first, last] = self.days();
+        match Timestamp::from_second(*unix_s) {
+            Ok(at) if first != last => TimeZone::system()
+                .to_datetime(at)
+                .strftime("%H:%M (%d/%m)")
+                .to_string(),
+            _ => clock(*unix_s),
+        }
     }
 
     /// Picks the words that agree with a number.
@@ -53,17 +62,71 @@ impl Page<'_> {
         }
     }
 
+    fn title(&self) -> String {
+        let what = match self.figures.regions.len() {
+            0 | 1 => self.t("Accès au portail", "Access to the portal"),
+            _ => self.t("Accès aux portails scolaires", "Access to school portals"),
+        };
+        let [first, last] = self.days().map(|day| day.replacen(' ', "\u{a0}", 1));
+        match (self.language, first == last) {
+            (Language::Fr, true) => format!("{what}, le {first}"),
+            (Language::En, true) => format!("{what} on {first}"),
+            (Language::Fr, false) => format!("{what}, du {first} au {last}"),
+            (Language::En, false) => format!("{what} from {first} to {last}"),
+        }
+    }
+
+    /// The name of a lone region, unless it is the one that `preau run` gives every school.
+    fn place(&self) -> Option<&str> {
+        match self.figures.regions.as_slice() {
+            [region] if region.name != "ecole" => Some(region_name(&region.name)),
+            _ => None,
+        }
+    }
+
+    /// The first minute with the most sessions, if there were any.
+    fn peak(&self) -> Option<&Minute> {
+        let minutes = self.figures.minutes.iter().rev();
+        minutes
+            .filter(|minute| minute.in_use > 0)
+            .max_by_key(|minute| minute.in_use)
+    }
+
+    /// The times of the first and the last record, if they leave out an end of the period.
+    fn measured(&self) -> Option<(String, String)> {
+        let figures = self.figures;
+        let (first, last) = (
+            figures.minutes.first()?.unix_s,
+            figures.minutes.last()?.unix_s,
+        );
+        let is_short = first - figures.from_unix_s > 60 || figures.until_unix_s - last > 60;
+        is_short.then(|| (self.clock(&first), self.clock(&last)))
+    }
+
+    /// The minutes that lack a record between the first and the last one.
+    fn gaps(&self) -> u64 {
+        let pairs = self.figures.minutes.windows(2);
+        pairs
+            .map(|pair| (pair[1].unix_s.abs_diff(pair[0].unix_s) / 60).saturating_sub(1))
+            .sum()
+    }
+
     /// The tables of users: their heading, what a row stands for, and the rows.
-    fn tables(&self) -> [(&str, &str, Vec<Users>); 2] {
+    fn tables(&self) -> Vec<(&str, &str, Vec<Users>)> {
         let named = |users: &Users, name: &str| Users {
             name: name.to_owned(),
             ..users.clone()
         };
         let regions = self.figures.regions.iter();
         let regions = regions.map(|users| named(users, region_name(&users.name)));
+        // Beside other classes, "everyone" would read as their sum.
         let classes = self.figures.classes.iter();
-        let classes = classes.map(|users| named(users, self.language.class(&users.name)));
-        [
+        let (rest, classes): (Vec<_>, Vec<_>) = classes.partition(|users| users.name == "everyone");
+        let rest = rest
+            .iter()
+            .map(|users| named(users, self.t("Autres publics", "Everyone else")));
+        let class = |users: &Users| named(users, &capitalized(self.language.class(&users.name)));
+        let mut tables: Vec<(_, _, Vec<Users>)> = vec![
             (
                 self.t("Par région", "By region"),
                 self.t("Région", "Region"),
@@ -72,9 +135,12 @@ impl Page<'_> {
             (
                 self.t("Par public", "By audience"),
                 self.t("Public", "Audience"),
-                classes.collect(),
+                classes.into_iter().map(class).chain(rest).collect(),
             ),
-        ]
+        ];
+        // A single row repeats the figures at the top.
+        tables.retain(|(_, _, rows)| rows.len() > 1);
+        tables
     }
 }
 
@@ -86,28 +152,22 @@ pub fn html(
 ) -> Result<String, String> {
     let failed = |error: &dyn std::fmt::Display| format!("can't make the report: {error}");
     let charts = Charts::new(figures, events.unwrap_or_default(), language);
+    let from = Timestamp::from_second(figures.from_unix_s).map_err(|e| failed(&e))?;
     let page = Page {
         language,
-        day: day(figures.from_unix_s, language),
-        from: clock(figures.from_unix_s),
-        until: time(figures.until_unix_s, figures.from_unix_s, language),
-        zone: TimeZone::system()
-            .iana_name()
-            .unwrap_or_default()
-            .to_owned(),
+        zone: zone_name(&TimeZone::system(), from, language),
         figures,
         charts: charts.map_err(|e| failed(&e))?,
         events,
     };
-    page.render().map_err(|e| failed(&e))
+    let html = page.render().map_err(|e| failed(&e))?;
+    Ok(html.replace(sets_direction, ""))
 }
 
-/// Formats a time, with its day unless that is the report's first day.
-fn time(unix_s: i64, from_unix_s: i64, language: Language) -> String {
-    match day(unix_s, language) {
-        same if same == day(from_unix_s, language) => clock(unix_s),
-        other => format!("{} ({other})", clock(unix_s)),
-    }
+/// Whether a character reorders the text around it. With one, a comment could fake its row.
+fn sets_direction(c: char) -> bool {
+    matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
+        || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Formats a day in the time zone of this machine: `6 avril 2027`, or `6 April 2027`.

@@ -8,7 +8,7 @@ use api::v1::change::Change;
 use api::v1::{long_change, members_changed};
 
 use super::settings::{changed_settings, role};
-use super::{Language, region_name};
+use super::{Language, capitalized, region_name};
 
 /// A sentence counts the regions instead of naming more than this many.
 const MAX_NAMED_REGIONS: usize = 3;
@@ -51,17 +51,30 @@ impl Description {
         self.message == comment
     }
 
+    /// Replaces the details of the change by a few words.
+    pub fn shorten(&mut self, what: &str) {
+        what.clone_into(&mut self.what);
+    }
+
     /// Returns the event with its place: `Normandie : mise en pause`.
     pub fn sentence(&self) -> String {
+        self.sentence_at(self.place())
+    }
+
+    /// Returns the event in a pool with one region, which needs no name: `Mise en pause`.
+    pub fn local_sentence(&self) -> String {
+        let class = self.class.as_deref().filter(|class| !class.is_empty());
+        self.sentence_at(class.map(|class| capitalized(self.language.class(class))))
+    }
+
+    fn sentence_at(&self, place: Option<String>) -> String {
         let language = self.language;
         let mut what = self.what.clone();
         if !self.message.is_empty() {
             what += &format!(", {}", language.quoted(&self.message));
         }
-        let Some(place) = self.place() else {
-            let mut letters = what.chars();
-            let first = letters.next().into_iter().flat_map(char::to_uppercase);
-            return first.chain(letters).collect();
+        let Some(place) = place else {
+            return capitalized(&what);
         };
         // Settings have colons of their own.
         match self.what.contains(": ") {

@@ -48,12 +48,20 @@ impl Language {
         }
     }
 
-    /// Returns the name of a class. Only the default class has a name that no operator chose.
+    /// Returns the name of a class. Those of the book and the sample budgets have a French one.
     pub fn class(self, name: &str) -> &str {
-        match name {
-            "everyone" => self.pick("tout le monde", name),
+        let french = match name {
+            "everyone" => "tout le monde",
+            "teachers" => "enseignants",
+            "pupils" => "élèves",
+            "exam" | "exams" => "candidats aux examens",
+            "candidates" => "candidats",
+            "ecoles" => "écoles",
+            "colleges" => "collèges",
+            "lycees" => "lycées",
             name => name,
-        }
+        };
+        self.pick(french, name)
     }
 
     /// Formats milliseconds in the largest unit that is exact: `90 s`, `10 min`.
@@ -74,4 +82,11 @@ impl Language {
     pub fn minutes(self, seconds: u64) -> String {
         format!("{}\u{a0}min", self.number(seconds.div_ceil(60)))
     }
+}
+
+/// Returns the text with a capital as its first letter.
+pub fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(letters).collect()
 }

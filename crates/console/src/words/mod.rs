@@ -8,7 +8,9 @@ mod regions;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod zones;
 
 pub use events::Description;
-pub use language::Language;
+pub use language::{Language, capitalized};
 pub use regions::{region_name, region_names};
+pub use zones::zone_name;

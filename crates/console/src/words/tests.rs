@@ -280,3 +280,17 @@ fn durations_are_exact() {
         "0 s|1,500 ms|90 s|10 min|2 h"
     );
 }
+
+#[test]
+fn time_zones_have_no_technical_name() {
+    for (zone, expected) in [
+        ("Etc/UTC", ["temps universel", "UTC"]),
+        ("Europe/Paris", ["heure de Paris", "Paris time"]),
+        ("Indian/Reunion", ["heure de La Réunion", "Réunion time"]),
+        ("Asia/Kolkata", ["UTC+05:30"; 2]),
+    ] {
+        let zone = jiff::tz::TimeZone::get(zone).unwrap();
+        let name = |language| super::zone_name(&zone, jiff::Timestamp::UNIX_EPOCH, language);
+        assert_eq!([Language::Fr, Language::En].map(name), expected);
+    }
+}

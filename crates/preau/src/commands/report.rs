@@ -8,7 +8,7 @@ use admin::flag_values::{TypedTime, parse_time};
 use admin::output::Output;
 use api::v1;
 use preau_console::Language;
-use preau_console::report::{Figures, events, html};
+use preau_console::report::{Figures, baseline, events, html, local_events};
 
 /// Write a report on a morning: who got in, who waited how long, and what happened.
 ///
@@ -54,7 +54,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(pool) => cluster.pool_name(pool, true).await?,
         None => only_pool(&cluster).await?,
     };
-    let minutes = cluster
+    let mut minutes = cluster
         .history(&pool, args.from.unix_s(), args.to.unix_s())
         .await?;
     if minutes.is_empty() {
@@ -63,7 +63,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         )));
     }
     let trail = cluster.audit(v1::ListAuditRequest {
-        since_unix_ms: args.from.unix_ms(),
+        // The figures cover the whole of the first minute.
+        since_unix_ms: args.from.unix_ms() / 60_000 * 60_000,
         until_unix_ms: args.to.unix_ms(),
         ..v1::ListAuditRequest::default()
     });
@@ -74,8 +75,18 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             None
         }
     };
-    let events = trail.map(|trail| events(&trail, &pool, args.language));
+    let history = async |from_s, until_s| cluster.history(&pool, from_s, until_s).await;
+    let records = trail.as_deref().unwrap_or_default();
+    if let Some(before) = baseline(&minutes[0], args.from.unix_s(), records, history).await? {
+        minutes.insert(0, before);
+    }
     let figures = Figures::new(&pool, (args.from.unix_s(), args.to.unix_s()), &minutes);
+    // The figures leave out regions without users.
+    let has_one_region = minutes.iter().all(|minute| minute.regions.len() <= 1);
+    let events = trail.map(|trail| match has_one_region {
+        true => local_events(&trail, &pool, args.language),
+        false => events(&trail, &pool, args.language),
+    });
     if let Some(path) = &args.file {
         let page = html(&figures, events.as_deref(), args.language).map_err(Failure::operation)?;
         std::fs::write(path, page)
