@@ -85,6 +85,17 @@ async function faultsOfTexts() {
   ];
 }
 
+// Returns the headlines of the demo for a wait of 120 s in each of its pools. It runs in the page.
+async function headlinesOfDemo() {
+  const { problemsOf, showProblems } = await import('/headline.js');
+  (await import('/texts/index.js')).setSpeed(60);
+  return [['portal', 'here'], ['ent', 'corse']].map(([pool, region]) => {
+    const full = { kind: 'full', pool, regions: [{ region, waiting: 1, longest_wait_s: 120 }] };
+    showProblems(problemsOf({ reports: [], problems: [full], demo: { speed: 60 } }), '', 'ent');
+    return document.querySelector('h1').textContent.replace(/\s/g, ' ');
+  });
+}
+
 async function kill() {
   console.log('kill');
   await lines.next();
@@ -97,6 +108,10 @@ async function operate(browser) {
   step('without the secret, the page shows nothing');
   complaints.push(...await lost.evaluate(faultsOfTexts));
   step('every problem and mode has words in both languages');
+  const [portal, country] = await lost.evaluate(headlinesOfDemo);
+  expect(portal === 'ENT Démo : complet. 1 personne attend, depuis 2 minutes', portal);
+  expect(country.endsWith('depuis 2 heures'), country);
+  step('the demo speeds up the waits of the country, and not those of its portal');
 
   const page = await open(browser, { locale: 'fr-FR' });
   await says(page, 'h1', /^Normandie\s: complet. 30 personnes attendent/);

@@ -22,6 +22,7 @@ const API_PORT: u16 = 8_090;
 /// The demo listens on loopback only, and guards nothing.
 pub const API_SECRET: &str = "demo-secret-that-guards-nothing-at-all";
 /// The portal has so few sessions that you have to wait, and they are so short that you get in.
+/// The console's `headline.js` knows the pool by its name.
 const BUDGET: &str = r#"
 [[pool]]
 name = "portal"
@@ -68,7 +69,8 @@ impl Portal {
         config.keys = Some(keys.path().to_owned());
         config.admin = (Ipv4Addr::LOCALHOST, 0).into();
         config.upstream = Some(format!("http://{address}"));
-        config.page.service = "Portail de démonstration".into();
+        // A proper name, because it stands in French and English sentences.
+        config.page.service = "ENT Démo".into();
         let mut gates = Vec::new();
         for (nth, port) in (1..).zip(PORTS) {
             config.name = Some(format!("gate-{nth}"));

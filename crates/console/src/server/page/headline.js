@@ -22,14 +22,24 @@ const FEW_ENTRIES = 1_000;
 // The server lists silent gates first.
 const SHOWN_GATES = 100;
 const ANNOUNCE_MS = 60_000;
+// The portal of `preau dev`. Real browsers wait there, so its time is not sped up.
+export const DEMO_PORTAL = { pool: 'portal', region: 'here', name: 'ENT Démo' };
 
 let announced = { text: '', kinds: '', at: 0 };
 
 // Returns the symptoms, and then all known causes.
-export function problemsOf({ reports, problems }) {
+export function problemsOf({ reports, problems, demo }) {
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: !it.gates.length && LEVELS[it.code] ? it.code : kind }));
-  return [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
+  const all = [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
+  return all.map((it) => (demo && it.pool === DEMO_PORTAL.pool ? atDemoPortal(it, demo) : it));
+}
+
+function atDemoPortal(problem, { speed }) {
+  // The texts multiply every wait by the demo's speed.
+  const real = (region) => ({ ...region, longest_wait_s: region.longest_wait_s / speed });
+  const regions = problem.kind === 'full' ? problem.regions.map(real) : problem.regions;
+  return { ...problem, regions, place: DEMO_PORTAL.name };
 }
 
 // Shows problems, the first one large. `extra` is more advice for it. Regions of another pool than `shown` need its name.
@@ -37,8 +47,9 @@ export function showProblems(problems, extra = '', shown = '') {
   const all = problems.length ? problems : [{ kind: 'fine' }];
   const worded = all.map((problem) => {
     const words = t[problem.kind];
-    const [title, advice] = typeof words === 'function' ? words(problem, named) : words;
-    const isElsewhere = problem.regions?.length && problem.pool !== shown;
+    const name = (region) => problem.place ?? named(region);
+    const [title, advice] = typeof words === 'function' ? words(problem, name) : words;
+    const isElsewhere = !problem.place && problem.regions?.length && problem.pool !== shown;
     const placed = isElsewhere ? t.inPool(problem.pool, title) : title;
     const texts = { title: inOrder(placed), advice: inOrder(advice) };
     return { ...texts, command: inOrder(problem.command), level: LEVELS[problem.kind] };
