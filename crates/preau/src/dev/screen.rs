@@ -34,7 +34,11 @@ impl Screen {
     /// Shows the figures as they are now.
     pub fn draw(&self, summary: &Summary) -> Result<(), Failure> {
         match self {
-            Self::Table => redraw(&summary.table()),
+            Self::Table => {
+                let size = crossterm::terminal::size();
+                let (columns, rows) = size.unwrap_or((u16::MAX, u16::MAX));
+                redraw(&summary.screen(columns.into(), rows.into()))
+            }
             Self::Lines => {
                 // Progress is not worth an error.
                 let _ = writeln!(std::io::stderr(), "{}", summary.line());
