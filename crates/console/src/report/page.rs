@@ -161,13 +161,8 @@ pub fn html(
         events,
     };
     let html = page.render().map_err(|e| failed(&e))?;
-    Ok(html.replace(sets_direction, ""))
-}
-
-/// Whether a character reorders the text around it. With one, a comment could fake its row.
-fn sets_direction(c: char) -> bool {
-    matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
-        || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    // With such a character, a comment could fake its row.
+    Ok(html.replace(input::echo::reorders, ""))
 }
 
 /// Formats a day in the time zone of this machine: `6 avril 2027`, or `6 April 2027`.

@@ -44,9 +44,12 @@ struct Words {
 
 impl Serialize for Words {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(2))?;
+        let mut map = serializer.serialize_map(Some(3))?;
         map.serialize_entry("fr", &self.fr.sentence())?;
         map.serialize_entry("en", &self.en.sentence())?;
+        // For the page of a lone portal, which names no region.
+        let (fr, en) = (self.fr.local_sentence(), self.en.local_sentence());
+        map.serialize_entry("local", &serde_json::json!({ "fr": fr, "en": en }))?;
         map.end()
     }
 }

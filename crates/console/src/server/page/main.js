@@ -1,7 +1,7 @@
 // Polls the server and shows what it says.
 import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
-import { problemsOf, showGates, showNodes, showProblems } from './headline.js';
+import { DEMO_PORTAL, problemsOf, showGates, showNodes, showProblems } from './headline.js';
 import { showLines } from './lines.js';
 import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
 import { showPortal } from './portal.js';
@@ -24,6 +24,7 @@ let isLost = false;
 const pools = () => picture?.budget?.pools ?? [];
 const shownPool = () => pools().find(({ name }) => name === shown.pool)
   ?? pools().reduce((largest, pool) => (largest && largest.capacity >= pool.capacity ? largest : pool), null);
+const isDemoPortal = (pool) => Boolean(picture.demo) && pool === DEMO_PORTAL.pool;
 
 // Returns the function that turns a server's time into the shown one. In the demo, that is the simulated time in Paris.
 function clockOf(demo) {
@@ -44,8 +45,11 @@ function show() {
   const time = t.f.time(clock(picture.unix_ms));
   const { demo } = picture;
   setSpeed(demo?.speed ?? 1);
-  setOnePortal(pools().length === 1 && pools()[0].regions.length === 1);
-  setRegionNames(picture.region_names);
+  const isAlone = pools().length === 1 && pools()[0].regions.length === 1;
+  setOnePortal(isAlone);
+  setRegionNames({
+    ...picture.region_names, ...(demo && { [DEMO_PORTAL.region]: DEMO_PORTAL.name }),
+  });
   // The id is the name with random digits. `preau` is the name of clusters that were given none.
   const cluster = picture.cluster_id.replace(/-[^-]*$/, '');
   say(get('cluster'), cluster === 'preau' ? 'Préau' : `Préau ${cluster}`);
@@ -69,28 +73,37 @@ function show() {
   else showProblems(problems, picture.stale ? stale : '', pool?.name);
   set(document.body, 'class', isLost || picture.stale ? 'stale' : null);
   showNodes(picture.nodes);
+  const labels = pools().map((it) => (isDemoPortal(it.name) ? DEMO_PORTAL.name : wholeName(it)));
   // The headline says it if a lone portal's only node or gate fails.
-  const few = isOnePortal ? 1 : 0;
+  const few = isAlone ? 1 : 0;
   showGates(picture.gates.length > few ? picture.gates : []);
   get('servers').hidden = picture.nodes.length <= few;
-  get('country').hidden = !pool || isOnePortal;
+  // The demo's headline is about the country, even on the page of its portal.
+  setOnePortal(isAlone || isDemoPortal(pool?.name));
+  get('country').hidden = !pool || isAlone;
+  get('land').hidden = isOnePortal;
   get('portal').hidden = !isOnePortal;
   get('place').hidden = !pool || Boolean(observer);
   if (!pool) return;
+  showPools(pool, demo ? labels : pools().map(({ name }) => name));
+  const poolClock = isDemoPortal(pool.name) ? clockOf(null) : clock;
+  setSpeed(poolClock.speed);
   if (isOnePortal) showPortal(pool, observer, problems.some((it) => it.kind === 'portal_fails'));
-  showPools(pool);
   const region = pool.regions.find(({ name }) => name === shown.region);
   showMap(pool, region?.name ?? null, (name) => select(pool.name, name));
-  showPlace(pool, region, clock);
+  showPlace(pool, region, poolClock);
   showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
 }
 
-function showPools(chosen) {
+function showPools(chosen, labels) {
   say(get('country-title'), t.regions);
   set(get('pools'), 'aria-label', t.pools);
   get('pools').hidden = pools().length < 2;
-  const make = ({ name }) => create('button', { type: 'button', click: () => select(name, null) }, name);
-  each(get('pools'), pools(), ({ name }) => name, make, (button, { name }) => set(button, 'aria-pressed', String(name === chosen.name)));
+  const make = ({ name }) => create('button', { type: 'button', click: () => select(name, null) });
+  each(get('pools'), pools(), ({ name }) => name, make, (button, pool, at) => {
+    set(button, 'aria-pressed', String(pool.name === chosen.name));
+    say(button, labels[at]);
+  });
 }
 
 function showPlace(pool, region, clock) {
@@ -116,7 +129,11 @@ function showPlace(pool, region, clock) {
   if (!lines) return;
   const marks = picture.marks.filter((mark) => !mark.pool || (mark.pool === pool.name
     && (!region || !mark.regions.length || mark.regions.includes(region.name))));
-  showLines(lines, marks, Boolean(region), clock);
+  // A lone node becomes the leader each time that it starts.
+  const isStart = (mark) => mark.kind === 'leader' && picture.nodes.length === 1;
+  const words = (mark) => (isStart(mark) ? { [language]: t.started } : mark.words.local);
+  const worded = isOnePortal ? marks.map((mark) => ({ ...mark, words: words(mark) })) : marks;
+  showLines(lines, worded, Boolean(region), clock);
 }
 
 // The classes that can't enter, and how many of their users are there already.

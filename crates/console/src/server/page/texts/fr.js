@@ -12,8 +12,13 @@ export const texts = (f) => {
   const some = (names) => (names.length > 4 ? f.list([...names.slice(0, 3), `${names.length - 3} autres`]) : f.list(names));
   const modes = { paused: 'en pause', closed: 'fermée', draining: 'en cours de fermeture', frozen: 'figée', open: 'ouverte' };
   const pools = { paused: 'en pause', closed: 'fermé', draining: 'en cours de fermeture', frozen: 'figé', open: 'ouvert' };
-  // Seule la classe par défaut a un nom que personne n’a choisi.
-  const className = (name) => (name === 'everyone' ? 'tout le monde' : name);
+  // Les mêmes noms que dans `words/language.rs`.
+  const classes = new Map(Object.entries({
+    everyone: 'tout le monde', teachers: 'enseignants', pupils: 'élèves', candidates: 'candidats',
+    exam: 'candidats aux examens', exams: 'candidats aux examens',
+    ecoles: 'écoles', colleges: 'collèges', lycees: 'lycées',
+  }));
+  const className = (name) => classes.get(name) ?? name;
   const cause = 'Si aucune autre ligne n’en donne la cause, lisez le journal des salles d’attente.';
   const symptom = (what, advice = cause) => ({ region }, named) => [
     `${named(region)} : ${what}`, advice,

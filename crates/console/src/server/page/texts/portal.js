@@ -34,6 +34,7 @@ export const fr = (/** @type {Formats} */ f) => ({
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Attention, le portail reste ${MODES.fr[mode]}.`,
   notANumber: 'Écrivez un nombre entier, par exemple 500.',
+  started: 'Démarrage de Préau',
   noHours: 'Aucun horaire : le portail ne ferme jamais de lui-même.',
   cards: {
     title: 'En ce moment',
@@ -84,6 +85,7 @@ export const en = (/** @type {Formats} */ f) => ({
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Beware: the portal is still ${MODES.en[mode]}.`,
   notANumber: 'Write a whole number, such as 500.',
+  started: 'Préau started',
   noHours: 'No opening hours: the portal never closes by itself.',
   cards: {
     title: 'Right now',
