@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use quota::limits::DEFAULT_TTL_MS;
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
@@ -78,7 +79,7 @@ impl Run {
     pub fn resumed(mut self) -> Self {
         let now = Moment::now(Duration::ZERO);
         let is_same_clock = self.saved.clock == now.clock;
-        let passed = match is_same_clock {
+        let mut passed = match is_same_clock {
             true => now.own.saturating_sub(self.saved.own),
             false => now.wall.saturating_sub(self.saved.wall),
         };
@@ -87,6 +88,9 @@ impl Run {
             .filter(|lease| is_same_clock && now.own < lease.deadline);
         if self.lease.is_none() {
             self.queue.slots = 0;
+            // The cluster may have been down as well, as with `preau run`. A clock that is a night
+            // ahead of it would double every session's limits for the whole next day.
+            passed = passed.min(Duration::from_millis(DEFAULT_TTL_MS));
         }
         self.saved = Moment {
             cluster: self.saved.cluster + passed,
@@ -308,9 +312,11 @@ mod tests {
         let mut elsewhere = saved;
         elsewhere.saved.clock = "another".into();
         elsewhere.saved.wall -= Duration::from_secs(50);
-        let resumed = elsewhere.resumed();
+        let resumed = elsewhere.clone().resumed();
         assert_eq!(resumed.lease, None);
         assert!(resumed.saved.cluster >= Duration::from_secs(150));
+        elsewhere.saved.wall -= Duration::from_secs(86_400);
+        assert_eq!(elsewhere.resumed().saved.cluster.as_secs(), 100 + 25 * 60);
     }
 
     #[test]

@@ -104,6 +104,31 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
 }
 
 #[test]
+fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
+    let (home, upstream) = (tempfile::tempdir().unwrap(), portal());
+    let school = School::anywhere(home.path(), &upstream, &[]);
+    school.run("pool pause ent --reason travaux").ok();
+    drop(school);
+    std::thread::sleep(std::time::Duration::from_secs(20));
+    let flags = [
+        "--upstream",
+        &upstream,
+        "--capacity",
+        "1",
+        "--listen",
+        "127.0.0.1:0",
+    ];
+    let school = School::start(home.path(), &flags);
+    Browser::default().open(school.started["listen"].as_str().unwrap(), "/");
+    std::thread::sleep(std::time::Duration::from_secs(10));
+    let region = school.region();
+    assert!(
+        region["queues"][0]["longest_wait_s"].as_u64() > Some(0),
+        "{region}"
+    );
+}
+
+#[test]
 fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("gate.toml");

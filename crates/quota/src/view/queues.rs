@@ -107,13 +107,16 @@ impl State {
     }
 
     fn queue_view(&self, pool: &Pool, region: &Region, forecast: &Forecast) -> QueueView {
+        // After cluster time stood still, front-ends are ahead of it, which would hide all waits.
+        let next_s = self.now.second().saturating_add(1);
+        let ahead_s = region.queue.newest_complete_s().saturating_sub(next_s);
         let classes = (0..).zip(region.queue.classes.iter().zip(region.queue.terms()));
         let classes = classes.filter_map(|(class, (queue, terms))| {
             Some(ClassView {
                 class,
                 is_shut: terms.is_shut,
                 waiting: queue.users,
-                oldest_s: queue.oldest()?.max(terms.opened_s),
+                oldest_s: queue.oldest()?.saturating_sub(ahead_s).max(terms.opened_s),
                 rate: forecast.rate(&region.name, class),
                 wait: forecast.wait_now(&region.name, class, self.now.second()),
             })
