@@ -1,4 +1,7 @@
 //! The event of an audit record, in words and as values.
+//!
+//! Each event has a line in the terms of budget files, which `preau audit` prints, and a title for
+//! the readers of the console and the report.
 
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
@@ -9,16 +12,21 @@ use terminal::calendar::{action_text, local_time, when_text};
 use terminal::modes::mode_name;
 
 use crate::access::{self, role_name};
+use crate::class_options::Words;
 use crate::values::{Field, Value, Values, differences, number, text, value_text};
 use crate::{portal, rules};
+
+const POOL_REMOVED: Words = ("pool supprimé", "pool removed");
+const REGION_REMOVED: Words = ("région retirée", "region removed");
+const CALENDAR_CHANGED: Words = ("calendrier modifié", "calendar changed");
 
 /// A change, and the pool or region that it concerns.
 #[derive(Debug, Default, Serialize)]
 pub struct Event {
     /// Unset for roles and members.
-    pool: Option<String>,
+    pub pool: Option<String>,
     /// Unset if the event is about the whole pool.
-    region: Option<String>,
+    pub region: Option<String>,
     /// One line for people.
     pub what: String,
     /// The values that have changed.
@@ -26,6 +34,9 @@ pub struct Event {
     /// Whether the event is about a caller's role, and so may name a person.
     #[serde(skip)]
     pub is_about_access: bool,
+    /// In French and English, without the place. Empty if the changed settings say all.
+    #[serde(skip)]
+    pub title: (String, String),
 }
 
 impl Event {
@@ -41,19 +52,39 @@ impl Event {
                 event
             }
             Some(Recorded::HolderRemoved(removed)) => {
-                let stopped = if removed.stopped {
-                    ", as it had stopped"
-                } else {
-                    ""
+                let (stopped, fr, en) = match removed.stopped {
+                    true => (", as it had stopped", "aussitôt", "at once"),
+                    false => ("", "à la fin du bail", "when the lease ends"),
                 };
                 let what = format!("holder {:?} removed{stopped}", removed.holder);
                 Self::about(&removed.pool, &removed.region, &what)
+                    .titled(("retrait de la salle d’attente", "removal of gate"))
+                    .named(&removed.holder)
+                    .titled((", places libérées ", ", slots freed "))
+                    .titled((fr, en))
             }
-            Some(Recorded::MembersChanged(change)) => Self {
-                what: members_text(change.change),
-                ..Self::default()
-            },
+            Some(Recorded::MembersChanged(it)) => {
+                it.change.map_or_else(Self::unknown, Self::members)
+            }
             None => Self::unknown(),
+        }
+    }
+
+    /// Adds words to the title.
+    fn titled(mut self, (french, english): (&str, &str)) -> Self {
+        self.title.0 += french;
+        self.title.1 += english;
+        self
+    }
+
+    fn named(self, name: &str) -> Self {
+        self.titled((&format!(" «\u{a0}{name}\u{a0}»"), &format!(" “{name}”")))
+    }
+
+    fn of_cluster(what: impl Into<String>) -> Self {
+        Self {
+            what: what.into(),
+            ..Self::default()
         }
     }
 
@@ -79,25 +110,29 @@ impl Event {
         }
     }
 
-    fn about_pass(set: &v1::SetPass, what: &str) -> Self {
+    fn about_pass(set: &v1::SetPass, what: &str, title: Words) -> Self {
         let v1::Pass { name, region, .. } = set.pass.clone().unwrap_or_default();
-        Self::about(&set.pool, &region, &format!("pass {name:?} {what}"))
+        let event = Self::about(&set.pool, &region, &format!("pass {name:?} {what}"));
+        event.titled(title).named(&name)
     }
 
-    fn about_access(name: &str, what: &str) -> Self {
-        Self {
-            what: format!("access {name:?}: {what}"),
-            is_about_access: true,
-            ..Self::default()
-        }
+    fn about_access(name: &str, role: v1::Role, what: &str) -> Self {
+        let mut event = Self::of_cluster(format!("access {name:?}: {what}"));
+        event.is_about_access = true;
+        let event = event.titled(("droits de", "rights of")).named(name);
+        event.titled(("\u{a0}: ", ": ")).titled(match role {
+            v1::Role::Unspecified => ("aucun", "none"),
+            v1::Role::Viewer => ("lecture seule", "viewer"),
+            v1::Role::FrontEnd => ("salle d’attente", "front-end"),
+            v1::Role::Operator => ("opérateur", "operator"),
+            v1::Role::Admin => ("administrateur", "admin"),
+        })
     }
 
     /// Stands for an event of a newer version.
     fn unknown() -> Self {
-        Self {
-            what: "a change that this version of preau does not know".into(),
-            ..Self::default()
-        }
+        let what = "a change that this version of preau does not know";
+        Self::of_cluster(what).titled(("changement inconnu de cette version de Préau", what))
     }
 
     fn changed(before: Option<v1::Change>, after: Option<v1::Change>) -> Self {
@@ -110,32 +145,41 @@ impl Event {
             values(&after),
         );
         let what = what(before.is_none(), &after, &fields);
+        let about = |pool, region| Self::about(pool, region, &what);
+        let if_new = |title| if before.is_none() { title } else { ("", "") };
         let event = match &after {
-            Change::SetPool(v1::SetPool { name: pool, .. })
-            | Change::RemovePool(v1::RemovePool { name: pool })
-            | Change::RecoverPool(v1::RecoverPool { name: pool })
-            | Change::SetRules(v1::SetRules { pool, .. })
-            | Change::SetTerm(v1::SetTerm { pool, .. })
-            | Change::SetCapacity(v1::SetCapacity { pool, .. })
-            | Change::SetCalendar(v1::SetCalendar { pool, .. }) => Self::about(pool, "", &what),
-            Change::SetRegion(v1::SetRegion { pool, name, .. })
-            | Change::RemoveRegion(v1::RemoveRegion { pool, name }) => {
-                Self::about(pool, name, &what)
+            Change::SetPool(it) => {
+                about(&it.name, "").titled(if_new(("pool créé", "pool created")))
             }
-            Change::SetMode(set) => Self::about_class(&set.pool, &set.region, &set.class, &what),
+            Change::RemovePool(it) => about(&it.name, "").titled(POOL_REMOVED),
+            Change::RecoverPool(it) => about(&it.name, "").titled((
+                "reprise après la perte des données",
+                "recovery after data loss",
+            )),
+            Change::SetTerm(it) => about(&it.pool, "").titled(("dérogation", "override")),
+            Change::SetCalendar(it) => about(&it.pool, "").titled(CALENDAR_CHANGED),
+            Change::SetRules(v1::SetRules { pool, .. })
+            | Change::SetCapacity(v1::SetCapacity { pool, .. }) => about(pool, ""),
+            Change::SetRegion(it) => {
+                about(&it.pool, &it.name).titled(if_new(("région ajoutée", "region added")))
+            }
+            Change::RemoveRegion(it) => about(&it.pool, &it.name).titled(REGION_REMOVED),
+            Change::SetMode(set) => Self::about_class(&set.pool, &set.region, &set.class, &what)
+                .titled(mode_title(set.mode(), &fields)),
             Change::SetZone(v1::SetZone { pool, region, .. })
             | Change::SetOption(v1::SetOption { pool, region, .. })
             | Change::SetPortal(v1::SetPortal { pool, region, .. })
-            | Change::SetReserve(v1::SetReserve { pool, region, .. }) => {
-                Self::about(pool, region, &what)
+            | Change::SetReserve(v1::SetReserve { pool, region, .. }) => about(pool, region),
+            Change::SetPass(set) => Self::about_pass(set, &what, ("laissez-passer", "pass")),
+            Change::RemovePass(it) => {
+                let title = ("retrait du laissez-passer", "removal of pass");
+                match &before {
+                    Some(Change::SetPass(set)) => Self::about_pass(set, &what, title),
+                    _ => about(&it.pool, "").titled(title).named(&it.name),
+                }
             }
-            Change::SetPass(set) => Self::about_pass(set, &what),
-            Change::RemovePass(remove) => match &before {
-                Some(Change::SetPass(set)) => Self::about_pass(set, &what),
-                _ => Self::about(&remove.pool, "", &what),
-            },
-            Change::SetAccess(v1::AccessEntry { name, .. })
-            | Change::RemoveAccess(v1::RemoveAccess { name }) => Self::about_access(name, &what),
+            Change::SetAccess(it) => Self::about_access(&it.name, it.role(), &what),
+            Change::RemoveAccess(it) => Self::about_access(&it.name, v1::Role::Unspecified, &what),
         };
         Self { fields, ..event }
     }
@@ -143,19 +187,77 @@ impl Event {
     fn long_change(setting: Option<long_change::Setting>) -> Self {
         use long_change::Setting;
         match setting {
-            Some(Setting::Pool(pool)) => Self::about(&pool, "", "removed"),
-            Some(Setting::Rules(pool)) => Self::about(&pool, "", "rules changed"),
-            Some(Setting::Calendar(pool)) => Self::about(&pool, "", "calendar changed"),
-            Some(Setting::Region(region)) => Self::about(&region.pool, &region.name, "removed"),
+            // Of a pool or region, only the removal is too long for a record.
+            Some(Setting::Pool(pool)) => Self::about(&pool, "", "removed").titled(POOL_REMOVED),
+            Some(Setting::Region(it)) => {
+                Self::about(&it.pool, &it.name, "removed").titled(REGION_REMOVED)
+            }
+            Some(Setting::Rules(pool)) => Self::about(&pool, "", "rules changed")
+                .titled(("règles d’attente modifiées", "queue rules changed")),
+            Some(Setting::Calendar(pool)) => {
+                Self::about(&pool, "", CALENDAR_CHANGED.1).titled(CALENDAR_CHANGED)
+            }
             Some(Setting::Access(caller)) => {
                 let what = match caller.role() {
                     v1::Role::Unspecified => "removed".into(),
                     role => format!("role {}, many pools or regions", role_name(role)),
                 };
-                Self::about_access(&caller.name, &what)
+                Self::about_access(&caller.name, caller.role(), &what)
             }
             None => Self::unknown(),
         }
+    }
+
+    fn members(change: members_changed::Change) -> Self {
+        use members_changed::Change;
+        let node = |id: u64, french: &str, what: &str| {
+            let title = (
+                format!("le nœud {id} {french}"),
+                format!("node {id} {what}"),
+            );
+            Self {
+                title,
+                ..Self::of_cluster(format!("node {id}: {what}"))
+            }
+        };
+        let handed = |french: &str, to: &str| {
+            let what = format!("leadership handed to {to}");
+            Self::of_cluster(&what).titled((french, &what))
+        };
+        match change {
+            Change::Added(it) => node(
+                it.node_id,
+                "est ajouté",
+                &format!("added, at {}", it.address),
+            ),
+            Change::Promoted(id) => node(id, "obtient le droit de vote", "promoted to a voter"),
+            Change::Removed(id) => node(id, "est retiré", "removed"),
+            Change::NewLeader(id) => node(id, "devient le principal", "became the leader"),
+            Change::LeadershipOffered(0) => {
+                handed("le nœud principal passe la main", "another node")
+            }
+            Change::LeadershipOffered(id) => handed(
+                &format!("le nœud {id} est invité à devenir le principal"),
+                &format!("node {id}"),
+            ),
+        }
+    }
+}
+
+fn mode_title(mode: v1::Mode, fields: &[Field]) -> Words {
+    match mode {
+        _ if fields.iter().all(|it| it.field != "mode") => ("nouveau message", "new message"),
+        v1::Mode::Open | v1::Mode::Unspecified => ("ouverture", "opened"),
+        v1::Mode::Paused => ("mise en pause", "paused"),
+        v1::Mode::Draining => (
+            "fermeture, les sessions se terminent",
+            "closing as sessions end",
+        ),
+        v1::Mode::Frozen => ("partage figé", "sharing frozen"),
+        v1::Mode::Closed => (
+            "fermeture jusqu’à la prochaine ouverture",
+            "closed until the next opening",
+        ),
     }
 }
 
@@ -241,21 +343,6 @@ fn values(change: &Change) -> Values {
         | Change::RemoveRegion(_)
         | Change::RemoveAccess(_)
         | Change::RecoverPool(_) => Vec::new(),
-    }
-}
-
-fn members_text(change: Option<members_changed::Change>) -> String {
-    use members_changed::Change;
-    match change {
-        Some(Change::Added(member)) => {
-            format!("node {}: added, at {}", member.node_id, member.address)
-        }
-        Some(Change::Promoted(node_id)) => format!("node {node_id}: promoted to a voter"),
-        Some(Change::Removed(node_id)) => format!("node {node_id}: removed"),
-        Some(Change::LeadershipOffered(0)) => "leadership handed to another node".into(),
-        Some(Change::LeadershipOffered(node_id)) => format!("leadership handed to node {node_id}"),
-        Some(Change::NewLeader(node_id)) => format!("node {node_id}: became the leader"),
-        None => Event::unknown().what,
     }
 }
 

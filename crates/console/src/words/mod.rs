@@ -1,6 +1,4 @@
 //! French and English words that the console and the report share: audit events and région names.
-//!
-//! `preau audit` has its own wording, with the field names of budget files.
 
 mod events;
 mod language;

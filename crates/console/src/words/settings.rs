@@ -19,6 +19,9 @@ pub fn changed_settings(
 ) -> Vec<String> {
     let old = before.map_or_else(Vec::new, |before| settings(before, language));
     let new = settings(after, language);
+    if new.is_empty() {
+        return Vec::new();
+    }
     let find = |among: &[(String, String)], label: &str| {
         let found = among.iter().find(|(other, _)| other == label);
         found.map(|(_, value)| value.clone())
@@ -38,18 +41,6 @@ pub fn changed_settings(
     let gone = old.iter().filter(|(label, _)| find(&new, label).is_none());
     let gone = gone.map(|(label, _)| language.labelled(label, language.pick("retirée", "removed")));
     changed.chain(gone).collect()
-}
-
-/// Returns a caller's role in words.
-pub fn role(role: v1::Role, language: Language) -> &'static str {
-    let (french, english) = match role {
-        v1::Role::Unspecified => ("aucun", "none"),
-        v1::Role::Viewer => ("lecture seule", "viewer"),
-        v1::Role::FrontEnd => ("salle d’attente", "front-end"),
-        v1::Role::Operator => ("opérateur", "operator"),
-        v1::Role::Admin => ("administrateur", "admin"),
-    };
-    language.pick(french, english)
 }
 
 /// Returns the label and value of each setting.
