@@ -184,14 +184,7 @@ fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions
         std::fs::write(files.path().join(name), text).unwrap();
     }
     let path = files.path().join("b.toml");
-    let apply = [
-        "apply",
-        "--timeout-ms",
-        "60000",
-        "-f",
-        path.to_str().unwrap(),
-    ];
-    cluster.run(&apply).ok();
+    cluster.run(&["apply", "-f", path.to_str().unwrap()]).ok();
     let file = check_round_trip(&cluster);
     for kept in ["2099-05-07".into(), format!("{}-05-08", year + 1)] {
         assert_eq!(file.matches(&kept).count(), 180 * 16, "{kept}");

@@ -11,7 +11,7 @@
 //! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
 //! | | fences of gates; long calendars, whose records leave the audit trail first |
 
-use crate::limits::MAX_CALENDAR;
+use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
 use crate::messages::operation::Operation;
 use crate::messages::settings::calendar::{CalendarEntry, When};
@@ -67,11 +67,13 @@ impl Operation {
 
 impl Change {
     fn version(&self) -> u8 {
+        // No upgrade helps a calendar that is longer still.
+        let long = MAX_CALENDAR + 1..=MAX_CALENDAR_ENTRIES;
         let is_dated = |entry: &CalendarEntry| matches!(entry.when, When::Dated { .. });
         match self {
             Self::SetOption { option, .. } => option.version(),
             Self::SetTerm { .. } => 2,
-            Self::SetCalendar { entries, .. } if entries.len() > MAX_CALENDAR => 3,
+            Self::SetCalendar { entries, .. } if long.contains(&entries.len()) => 3,
             Self::SetCalendar { entries, .. } if entries.iter().any(is_dated) => 2,
             _ => FIRST_VERSION,
         }
