@@ -61,7 +61,10 @@ _, observe, enforce, limits, hours = blocks
 portal = http.server.ThreadingHTTPServer(("127.0.0.1", 8000), Portal)
 threading.Thread(target=portal.serve_forever, daemon=True).start()
 
+# The machine has no network, and so no time server. This stands for a synchronised clock.
+run("printf '#!/bin/sh\\necho yes' >/usr/bin/timedatectl")
 console = run(observe)
+assert console.strip() not in run("journalctl --unit=preau-run")
 users = [browser() for _ in range(5)]
 assert all(status(user) == 204 for user in users * 2)
 wait("a capacity is suggested", lambda: "Suggested capacity: 6," in run("preau status"))

@@ -89,6 +89,8 @@ for unit in preau-node preau-gate preau-run; do
 done
 
 step "a school follows its guide, and keeps its user through kill -9"
+# Otherwise doctor would find a disk that is still busy with the installation.
+sync --file-system "$machine"
 nsenter --target "$(leader)" --net python3 "$(dirname "$0")/one_school.py" \
     nsenter --target "$(leader)" --all
 on_machine systemctl disable --quiet --now preau-run

@@ -1,5 +1,6 @@
 //! What `preau run` prints once it serves.
 
+use std::io::{IsTerminal as _, stdout};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -8,6 +9,7 @@ use admin::output::pools::Pool;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
+use super::data::CONSOLE;
 use crate::local::FIRST_PORT;
 
 #[derive(Debug, Serialize)]
@@ -42,16 +44,21 @@ impl Banner {
             let (name, all) = (&self.pool, if is_regional { " --all" } else { "" });
             headline += &format!("\nTo go back to normal: preau pool reset {name}{all}{nodes}");
         }
+        // A service's output is a log. Unrestricted, the secret opens nothing that commands don't.
+        let is_log = std::env::var_os("JOURNAL_STREAM").is_some() && !stdout().is_terminal();
+        let console = match is_log && self.admins.is_some() {
+            true => format!("see {}", self.data.join(CONSOLE).display()),
+            false => format!("{}  (keep it secret)", self.console),
+        };
         let anyone = "every account of this machine  (--restrict limits that)";
         format!(
             "{headline}\n  \
              users     {}\n  \
-             console   {}  (keep it secret)\n  \
+             console   {console}\n  \
              commands  preau status{nodes}\n  \
              admins    {}\n  \
              data      {}",
             self.listen,
-            self.console,
             self.admins.as_deref().unwrap_or(anyone),
             self.data.display()
         )

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::commands::backup::write_private;
 
 const LAST_START: &str = "last-start.json";
-const CONSOLE: &str = "console";
+pub const CONSOLE: &str = "console";
 
 /// The directory.
 #[derive(Debug)]

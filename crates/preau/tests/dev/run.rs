@@ -104,6 +104,7 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
 }
 
 #[test]
+#[ignore = "long: waits while the process is down"]
 fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
     let (home, upstream) = (tempfile::tempdir().unwrap(), portal());
     let school = School::anywhere(home.path(), &upstream, &[]);

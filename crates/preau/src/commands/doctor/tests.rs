@@ -87,7 +87,7 @@ fn each_fault_gives_one_finding_with_a_command_that_exists() {
         }),
         ("has not reported", |s| s.gates.push(gate("gate-1"))),
         ("Pool ent is paused", |s| s.budget = pool(Paused, Open)),
-        ("paused: corse", |s| s.budget = pool(Closed, Paused)),
+        ("corse is paused", |s| s.budget = pool(Closed, Paused)),
         ("hold 198 slots", |s| {
             let lease = v1::StuckLease {
                 pool: "ent".into(),
