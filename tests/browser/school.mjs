@@ -53,7 +53,7 @@ async function look(name, width) {
   const faults = [...errors, ...await violations(page)];
   expect(!faults.length, `${name}: ${faults.join('\n')}`);
   const text = await page.locator('body').innerText();
-  expect(!/undefined|NaN|\u202e|ecole|r[ée]gion|emprunte|borrows/iu.test(text), text);
+  expect(!/undefined|\bNaN|\u202e|ecole|r[ée]gion|emprunte|borrows/iu.test(text), text);
   const used = await page.locator('html').evaluate((it) => it.scrollWidth);
   expect(used <= width, `${name} is ${used} px wide`);
   const path = process.env.SCREENSHOTS && join(process.env.SCREENSHOTS, `school-${name}.png`);

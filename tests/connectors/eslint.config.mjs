@@ -5,5 +5,8 @@ export default [
   js.configs.recommended,
   { languageOptions: { globals: globals.nodeBuiltin } },
   { files: ["**/*.js"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
-  { files: ["console/*.js"], languageOptions: { sourceType: "module", globals: globals.browser } },
+  {
+    files: ["console/**/*.js"],
+    languageOptions: { sourceType: "module", globals: globals.browser },
+  },
 ];

@@ -173,7 +173,13 @@ fn who(record: &v1::AuditRecord, language: Language) -> String {
                 language.quoted(&run.entry)
             )
         }
-        // A cluster without TLS doesn't know its callers, and the end of a timed pause has none.
+        // The end of a timed pause comes from no address.
+        Some(Recorded::SettingChanged(_))
+            if record.caller.is_empty() && record.address.is_empty() =>
+        {
+            t("fin prévue", "planned end").into()
+        }
+        // A cluster without TLS doesn't know its callers.
         _ if record.caller.is_empty() => t("un opérateur", "an operator").into(),
         _ => record.caller.clone(),
     }

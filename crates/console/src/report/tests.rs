@@ -139,11 +139,14 @@ fn a_change_without_a_caller_is_not_called_automatic() {
             change: Some(capacity),
         }),
     };
-    let trail = [v1::AuditRecord {
+    let mut trail = [v1::AuditRecord {
+        address: "127.0.0.1".into(),
         event: Some(v1::audit_record::Event::SettingChanged(changed)),
         ..v1::AuditRecord::default()
     }];
     assert_eq!(events(&trail, "ent", Language::En)[0].who, "an operator");
+    trail[0].address.clear();
+    assert_eq!(events(&trail, "ent", Language::En)[0].who, "planned end");
 }
 
 #[test]
@@ -163,6 +166,7 @@ fn record(unix_s: u64, before: Option<Change>, after: Change) -> v1::AuditRecord
     };
     v1::AuditRecord {
         unix_ms: unix_s * 1_000,
+        address: "127.0.0.1".into(),
         event: Some(v1::audit_record::Event::SettingChanged(changed)),
         ..Default::default()
     }

@@ -215,6 +215,7 @@ mod tests {
             "words": {
                 "fr": "Corse et La Réunion\u{a0}: mise en pause",
                 "en": "Corse and La Réunion: paused",
+                "local": { "fr": "Mise en pause", "en": "Paused" },
             },
         }]);
         assert_eq!(serde_json::to_value(marks).unwrap(), expected);

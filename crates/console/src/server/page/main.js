@@ -53,8 +53,9 @@ function show() {
   // The id is the name with random digits. `preau` is the name of clusters that were given none.
   const cluster = picture.cluster_id.replace(/-[^-]*$/, '');
   say(get('cluster'), cluster === 'preau' ? 'Préau' : `Préau ${cluster}`);
-  say(get('clock'), time);
-  get('demo').hidden = !demo;
+  const isSpedUp = demo && !isDemoPortal(shown.pool);
+  say(get('clock'), isSpedUp ? time : t.f.time(picture.unix_ms));
+  get('demo').hidden = !isSpedUp;
   say(get('demo'), demo ? t.demo(demo.speed, demo.scale) : '');
   const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
@@ -76,7 +77,8 @@ function show() {
   const labels = pools().map((it) => (isDemoPortal(it.name) ? DEMO_PORTAL.name : wholeName(it)));
   // The headline says it if a lone portal's only node or gate fails.
   const few = isAlone ? 1 : 0;
-  showGates(picture.gates.length > few ? picture.gates : []);
+  const gates = picture.gates.filter((it) => !demo || it.pool === pool?.name);
+  showGates(gates.length > few ? gates : []);
   get('servers').hidden = picture.nodes.length <= few;
   // The demo's headline is about the country, even on the page of its portal.
   setOnePortal(isAlone || isDemoPortal(pool?.name));

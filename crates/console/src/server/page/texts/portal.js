@@ -22,7 +22,7 @@ export const fr = (/** @type {Formats} */ f) => ({
   slow_portals: ['Le portail est lent', 'Moins de personnes entrent tant que les pages tardent.'],
   portal_fails: ['Le portail est en panne', 'Démarrez-le, ou corrigez son adresse (upstream).'],
   stopped: (/** @type {Stopped} */ { mode, reason }) => [
-    `Le portail est ${MODES.fr[mode]}`, reason && `Message affiché : « ${reason} »`,
+    `Le portail est ${MODES.fr[mode]}`, reason && `Message affiché\xa0: «\xa0${reason}\xa0»`,
   ],
   over_capacity: ['Le portail dépasse sa capacité', 'Les sessions en trop ne sont pas coupées.'],
   overridden: ['Des limites d’urgence s’appliquent', 'Ensuite, revenez à la normale.'],
@@ -43,7 +43,7 @@ export const fr = (/** @type {Formats} */ f) => ({
       f.hasLimit(most) ? `pour ${f.count(most, 'place', 'places')}` : 'sans limite',
     ],
     waiting: (/** @type {number} */ users, /** @type {number} */ seconds) => [
-      'En attente', f.number(users), `depuis ${f.long(seconds)} au plus`, 'busy',
+      'En attente', f.number(users), `le premier depuis ${f.long(seconds)}`, 'busy',
     ],
     noQueue: ['En attente', '0', 'personne n’attend'],
     observed: (/** @type {Observer} */ it) => [
@@ -94,7 +94,7 @@ export const en = (/** @type {Formats} */ f) => ({
       f.hasLimit(most) ? `of ${f.count(most, 'slot', 'slots')}` : 'no limit',
     ],
     waiting: (/** @type {number} */ users, /** @type {number} */ seconds) => [
-      'Waiting', f.number(users), `for up to ${f.long(seconds)}`, 'busy',
+      'Waiting', f.number(users), `the first has waited ${f.long(seconds)}`, 'busy',
     ],
     noQueue: ['Waiting', '0', 'nobody waits'],
     observed: (/** @type {Observer} */ it) => [
