@@ -4,14 +4,14 @@ use quota::Wait;
 
 use super::{PassForm, State, UserStatus};
 
-const REASON: &str = "Travaux sur le réseau jusqu’à 9 h 15. Merci de votre patience !";
+const REASON: &str = "Travaux sur le réseau. Merci de votre patience !";
 
 pub fn statuses() -> Vec<(&'static str, UserStatus)> {
     let now = std::time::UNIX_EPOCH
         .elapsed()
         .unwrap_or_default()
         .as_secs();
-    let today = i64::try_from(now).ok();
+    let today = i64::try_from(now / 900 * 900 + 1_800).ok();
     let polls = |state, ask_in_s| UserStatus {
         ask_in_s: Some(ask_in_s),
         ..UserStatus::new(state)
