@@ -42,7 +42,7 @@ impl File {
     }
 
     fn set(&mut self, key: &str, value: impl Into<Value>) {
-        // As JSON: TOML's own printer prefers single quotes, in which nothing can be escaped.
+        // JSON's strings can escape anything. TOML's own printer may choose single quotes.
         let value = serde_json::json!(value.into());
         self.0 += &format!("{key} = {value}\n");
     }

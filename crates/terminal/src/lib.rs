@@ -1,4 +1,4 @@
-//! What commands read and print, with or without a cluster. `admin` re-exports all of it.
+//! Input and output of commands, with or without a cluster. `admin` re-exports all of it.
 
 #![allow(missing_docs, reason = "only the `preau` command uses this crate")]
 

@@ -196,14 +196,16 @@ impl Pool {
                     _ => counted(slots, "slot"),
                 };
                 return Some(format!(
-                    "region {:?} may use {slots} whatever its portal's health: an operator has fixed them",
+                    "region {:?} may use {slots} whatever its portal's health: an operator has \
+                     fixed them",
                     region.name
                 ));
             }
             let limit = portal.limit?;
             let slow = thousands((100 * portal.slow).div_ceil(portal.answers.max(1)));
             Some(format!(
-                "the portal of region {:?} limits it to {}, {} guaranteed: {slow} % of its answers are slow",
+                "the portal of region {:?} limits it to {}, {} guaranteed: {slow} % of its \
+                 answers are slow",
                 region.name,
                 counted(limit, "slot"),
                 thousands(region.nominal),

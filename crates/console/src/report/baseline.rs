@@ -36,7 +36,7 @@ pub async fn baseline<E>(
             ..v1::PoolMinute::default()
         }));
     }
-    // If the cluster ran on without records, an old one would add the users of all that time.
+    // If the cluster ran on without records, an old one would add the users of the whole gap.
     let was_down = earlier.any(|record| {
         matches!(&record.event, Some(Event::MembersChanged(members))
             if matches!(members.change, Some(Change::NewLeader(_))))

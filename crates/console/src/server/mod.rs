@@ -40,7 +40,7 @@ pub struct Settings {
     pub demo: Option<Demo>,
     /// An earlier [`Console::address`] to serve again, so that bookmarks keep working.
     pub last_address: Option<String>,
-    /// The accounts whose browsers may make changes; `None` for all that have the address.
+    /// The accounts whose browsers may make changes; `None` for every account.
     pub admins: Option<Admins>,
 }
 

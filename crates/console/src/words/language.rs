@@ -48,7 +48,7 @@ impl Language {
         }
     }
 
-    /// Returns the name of a class. Those of the book and the sample budgets have a French one.
+    /// Returns the name of a class. The book's usual classes have French names.
     pub fn class(self, name: &str) -> &str {
         let french = match name {
             "everyone" => "tout le monde",

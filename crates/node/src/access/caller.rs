@@ -47,7 +47,7 @@ impl Caller {
         let comment = metadata.get_bin(COMMENT);
         let comment = comment.and_then(|comment| comment.to_bytes().ok());
         let account = identity.account.as_ref().map(|account| {
-            // The console runs in the node's process, and says whom it acts for.
+            // The console runs in the node's process, and names the browser's account.
             let stated = value(NAME).filter(|it| account.is_owner && accounts::is_name(it));
             stated.unwrap_or(&account.name).into()
         });

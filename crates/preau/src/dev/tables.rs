@@ -97,7 +97,7 @@ impl Summary {
         self.assumed.clock(self.seconds * self.speed as f64)
     }
 
-    /// The regions in at most `room` rows. The last row sums up those that don't fit.
+    /// The regions in at most `room` rows. The last row sums up the other regions.
     fn regions_table(&self, columns: usize, room: usize) -> String {
         const HEADINGS: [&str; 9] = [
             "REGION",

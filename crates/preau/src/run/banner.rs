@@ -1,4 +1,4 @@
-//! What `preau run` prints once it serves.
+//! The lines that `preau run` prints once it serves.
 
 use std::io::{IsTerminal as _, stdout};
 use std::net::SocketAddr;
@@ -28,7 +28,7 @@ pub struct Banner {
     pub observe: bool,
     /// The accounts that may make changes; null for all.
     pub admins: Option<String>,
-    /// What will keep users out.
+    /// Faults that will keep users out.
     pub warnings: Vec<String>,
 }
 

@@ -52,7 +52,8 @@ pub fn table_of_limits() -> String {
         "Slots of a pool, region or lease" MAX_SLOTS;
         "Weight of a region or class (at least 1)" MAX_WEIGHT;
         "Classes of a pool" MAX_CLASSES;
-        "Entries of a pool's calendar; `for_each_region` makes one for each region" MAX_CALENDAR_ENTRIES;
+        "Entries of a pool's calendar; `for_each_region` makes one for each region"
+            MAX_CALENDAR_ENTRIES;
         "The same before cluster version 3" MAX_CALENDAR;
         "Periods off of one calendar entry, holidays included" MAX_EXCEPTIONS;
         "Passes of a pool, including ended ones" MAX_PASSES;

@@ -278,7 +278,8 @@ impl Site {
             "mount --make-rprivate / && ip link set lo up
              for n in 11 12 13 14 21; do ip address add 10.0.0.$n/24 dev lo; done
              cp -a /etc {root}/etc 2>/dev/null; mkdir -p {root}/etc/preau {root}/lib/preau
-             mount --bind {root}/etc /etc && mount --bind {root}/lib /var/lib && chmod +x {root}/bin/*"
+             mount --bind {root}/etc /etc && mount --bind {root}/lib /var/lib &&
+             chmod +x {root}/bin/*"
         );
         let status = Command::new("sh").args(["-c", &setup]).status().unwrap();
         assert!(status.success(), "{setup}");

@@ -177,7 +177,7 @@ function nextEvent(pool, region, clock) {
 }
 
 // Returns the region that an action is for. A lone portal has no map to choose its region on, so
-// that one is meant while it has a mode or limit of its own.
+// actions go to the region while it has a mode or limit of its own.
 function actedOn({ regions, overrides }) {
   const isSet = (region) => region.mode !== 'open' || overrides.some((it) => it.region);
   return regions.find(isOnePortal ? isSet : ({ name }) => name === shown.region);

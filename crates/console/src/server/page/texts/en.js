@@ -27,7 +27,10 @@ export const texts = (f) => {
     pools: 'Pools',
     servers: 'Nodes',
     demo: (speed, scale) => `Demo: the morning of 6 April 2021, ${speed} times as fast, with ${f.number(scale)} times fewer pupils`,
-    noSecret: ['This address is incomplete', 'Open the address that Préau has printed, up to its last character.'],
+    noSecret: [
+      'This address is incomplete',
+      'Open the address that Préau has printed, up to its last character.',
+    ],
     lost: ['The console has stopped answering', 'Run preau console again, and open the new address. Nodes and portals go on without it.'],
     stale: (time) => `This is the state of ${time}. It may have changed since.`,
 
@@ -143,7 +146,8 @@ export const texts = (f) => {
     borrows: (n) => `borrows ${f.compact(n)}`,
     lent: 'Lent slots',
     lends: (n) => `lends ${f.compact(n)}`,
-    used: (used, capacity) => (f.hasLimit(capacity) ? `${f.number(used)} of ${sessions(capacity)}` : `${sessions(used)}, no limit`),
+    used: (used, capacity) => (f.hasLimit(capacity)
+      ? `${f.number(used)} of ${sessions(capacity)}` : `${sessions(used)}, no limit`),
 
     // The chosen region.
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,

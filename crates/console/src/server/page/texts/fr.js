@@ -36,7 +36,10 @@ export const texts = (f) => {
     pools: 'Pools',
     servers: 'Nœuds',
     demo: (speed, scale) => `Démonstration : la matinée du 6 avril 2021, ${speed} fois plus vite, avec ${f.number(scale)} fois moins d’élèves`,
-    noSecret: ['Cette adresse est incomplète', 'Ouvrez l’adresse que Préau a affichée, jusqu’à son dernier caractère.'],
+    noSecret: [
+      'Cette adresse est incomplète',
+      'Ouvrez l’adresse que Préau a affichée, jusqu’à son dernier caractère.',
+    ],
     lost: [
       'La console ne répond plus',
       'Relancez la commande preau console, puis ouvrez la nouvelle adresse. '
@@ -195,7 +198,8 @@ export const texts = (f) => {
     borrows: (n) => `emprunte ${f.compact(n)}`,
     lent: 'Places prêtées',
     lends: (n) => `prête ${f.compact(n)}`,
-    used: (used, capacity) => (f.hasLimit(capacity) ? `${sessions(used)} sur ${f.number(capacity)}` : `${sessions(used)}, sans limite`),
+    used: (used, capacity) => (f.hasLimit(capacity)
+      ? `${sessions(used)} sur ${f.number(capacity)}` : `${sessions(used)}, sans limite`),
 
     // La région choisie.
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
