@@ -122,7 +122,7 @@ impl Translator<'_> {
     }
 
     fn said(&self, status: &UserStatus) -> String {
-        let reason = status.reason.replace(input::echo::reorders, "");
+        let reason = status.reason.replace(input::echo::reorders, "\u{fffd}");
         let reason = Some(reason.trim()).filter(|reason| !reason.is_empty());
         let reason = reason.map(|reason| self.text("reason", &[("reason", reason.into())]));
         let fewer = (status.fewer && status.state.is_queued()).then(|| self.text("fewer", &[]));

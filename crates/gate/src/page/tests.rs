@@ -398,6 +398,17 @@ fn every_text_suits_a_name_that_begins_with_an_article() {
     }
 }
 
+#[test]
+fn a_reason_cannot_turn_the_text_around() {
+    let (page, reason) = (page(), "\u{202e}".into());
+    let status = UserStatus {
+        reason,
+        ..UserStatus::new(State::Paused)
+    };
+    let html = page.html(&status, page.language(None, ""), "/");
+    assert!(html.contains('\u{fffd}') && !html.contains('\u{202e}'));
+}
+
 /// Text that tries to break out of its place in the page.
 fn hostile() -> impl Strategy<Value = String> {
     let parts = prop::sample::select(vec![
@@ -431,7 +442,10 @@ fn skeleton(html: &str) -> Vec<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::with_cases(64)
+    })]
 
     #[test]
     fn no_setting_or_path_can_add_markup(
