@@ -103,6 +103,11 @@ try {
   await act('Revenir à la normale', 'Pourquoi', 'Réparé');
   await says('#headline', 'Le portail est complet');
 
+  command('pool open ent --everyone');
+  await says('#cards', 'sans limite');
+  await act('Revenir à la normale', 'Pourquoi', 'Fini');
+  await says('#cards', 'pour 2 places');
+
   portal.close().closeAllConnections();
   await says('#cards', 'En panne');
   await check('down');

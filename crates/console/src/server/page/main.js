@@ -179,7 +179,9 @@ function nextEvent(pool, region, clock) {
 // Returns the region that an action is for. A lone portal has no map to choose its region on, so
 // actions go to the region while it has a mode or limit of its own.
 function actedOn({ regions, overrides }) {
-  const isSet = (region) => region.mode !== 'open' || overrides.some((it) => it.region);
+  // `--everyone` overrides the region too, but only a reset of the pool ends it.
+  const isRegional = overrides.length > 0 && overrides.every((it) => it.region);
+  const isSet = (region) => region.mode !== 'open' || isRegional;
   return regions.find(isOnePortal ? isSet : ({ name }) => name === shown.region);
 }
 
