@@ -164,6 +164,7 @@ impl Gate {
             let sweep = stop.clone().run_until_cancelled_owned(upstream.sweep());
             tasks.spawn("the task for the portal's connections", sweep.map(|_| ()));
         }
+        let probe = upstream.as_ref().map(Probe::new);
         let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
         let endpoints = Endpoints::new(&room, config.limits.body_bytes, proxy);
         let limits = server_limits(&config);
@@ -202,7 +203,7 @@ impl Gate {
             node_tls: node_tls.clone(),
             https: https.clone(),
         };
-        let (expiry, probe) = (health.expiry(), Probe::new(&config));
+        let expiry = health.expiry();
         let reports = health.report(nodes.clone());
         let reports = stop.clone().run_until_cancelled_owned(reports);
         tasks.spawn("the reports of problems", reports.map(|_| ()));

@@ -57,6 +57,11 @@ impl Pool {
         }
     }
 
+    /// Returns the connector and the portal's address, for a connection outside the pool.
+    pub fn target(&self) -> (Connector, Uri) {
+        (self.connector.clone(), self.address.clone())
+    }
+
     /// Opens a new connection. If there are too many, it waits for one to close.
     pub async fn open(&self) -> Result<Connection, BoxError> {
         if self.permits.available_permits() == 0 {

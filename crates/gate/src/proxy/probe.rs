@@ -7,9 +7,8 @@ use axum::http::Uri;
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 
-use super::connector::{Connector, connector};
-use super::upstream::Failure;
-use crate::config::Config;
+use super::connector::Connector;
+use super::upstream::{Failure, Upstream};
 use crate::waiting_room::WaitingRoom;
 
 /// Pause between two connections. Some portals log each one that sends no request.
@@ -26,11 +25,10 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// Returns a probe if the gate is the portal's proxy.
-    pub fn new(config: &Config) -> Option<Self> {
-        let address = config.upstream.as_ref()?.parse().ok()?;
-        let connector = connector("upstream", &address).ok()?;
-        Some(Self { connector, address })
+    /// Returns a probe that connects as the proxy does.
+    pub fn new(upstream: &Upstream) -> Self {
+        let (connector, address) = upstream.pool.target();
+        Self { connector, address }
     }
 
     /// Returns why the portal accepts no connection.

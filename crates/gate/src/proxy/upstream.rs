@@ -35,7 +35,7 @@ const JUST_USED: Duration = Duration::from_millis(500);
 
 /// The portal behind the gate.
 pub struct Upstream {
-    pool: Arc<Pool>,
+    pub(super) pool: Arc<Pool>,
     /// For requests that name no host.
     host: HeaderValue,
     forwarded_headers: ForwardedHeaders,
