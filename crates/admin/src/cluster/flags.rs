@@ -10,6 +10,7 @@ use tls::Files;
 use super::connection::Cluster;
 use crate::failure::Failure;
 use crate::flag_values::whole;
+use crate::output::warn;
 
 /// Addresses of the nodes that `preau dev` starts.
 pub const DEFAULT_NODES: &str = "127.0.0.1:4501,127.0.0.1:4502,127.0.0.1:4503";
@@ -81,10 +82,11 @@ impl Args {
         // A setting is sent as a whole, so options of a newer version would be lost.
         let own = env!("CARGO_PKG_VERSION");
         if status.version != own {
-            eprintln!(
-                "warning: this is preau {own}, and the node has {}. Options that only one of them knows can be lost.",
+            warn(&format!(
+                "this is preau {own}, and the node has {}. Options that only one of them \
+                 knows can be lost.",
                 status.version
-            );
+            ));
         }
         Ok(cluster)
     }

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::Output;
+use admin::output::{Output, warn};
 use api::v1;
 use api::v1::change::Change;
 use client::{Nodes, Options};
@@ -347,10 +347,10 @@ async fn configure(
 async fn clear(nodes: &Nodes) {
     let remove = Change::RemovePool(v1::RemovePool { name: POOL.into() });
     if let Err(failure) = configure(nodes, [remove]).await {
-        eprintln!(
-            "warning: can't remove pool {POOL:?}: {failure}\n\
+        warn(&format!(
+            "can't remove pool {POOL:?}: {failure}\n\
              once its leases have expired, run: preau pool remove {POOL}"
-        );
+        ));
     }
 }
 

@@ -164,12 +164,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             ));
         }
         if before.is_some_and(|it| sessions_end(&it)) && !sessions_end(pool) {
-            eprintln!(
-                "warning: the sessions of pool {:?} no longer end with this file, so silent users \
+            warn(&format!(
+                "the sessions of pool {:?} no longer end with this file, so silent users \
                  can hold all slots. Set idle_s under [pool.session]; `preau export` writes a file \
                  that keeps all settings.",
                 pool.name
-            );
+            ));
         }
     }
     let text = diff.text();
