@@ -354,6 +354,9 @@ fn users_who_go_last_pass_no_one() {
     // The front-end of the first user may hear of the admission a little later.
     assert_eq!(judged("everyone", 11, 21), []);
     assert_eq!(judged("last", 11, 24), []);
+    // A second that was still to come when its user joined excuses nothing.
+    assert_eq!(judged("everyone", 17, 24), [Rule::Order]);
+    assert_eq!(judged("everyone", 18, 24), [Rule::Order]);
 }
 
 #[test]

@@ -50,7 +50,7 @@ pub struct Preau {
     queue_id_of: Vec<u64>,
     /// Users who were admitted after they had silently left, and when. Their slot is kept for a while.
     admitted_absent: BTreeMap<u32, Ms>,
-    /// Users whom another front-end may take over, by their id. Gates can fetch any user.
+    /// Users by their id, for the front-end that takes them over. Gates can fetch any user.
     shown: BTreeMap<u64, u32>,
     /// Time left in sessions whose front-end was killed, by user.
     interrupted: BTreeMap<u32, Ms>,
