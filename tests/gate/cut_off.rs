@@ -44,7 +44,8 @@ async fn cut_off_gate_uses_its_lease_and_then_its_reserve() {
     loop {
         assert_eq!(first.state().await, "seated");
         match second.state().await.as_str() {
-            "seated" => tokio::time::sleep(Duration::from_millis(50)).await,
+            // Often enough to see the first moment after the lease.
+            "seated" => tokio::time::sleep(Duration::from_millis(2)).await,
             // The reserve is one slot, and the newest session loses its own.
             "unreachable" => break,
             other => panic!("{other} after {:?}", cut_off.elapsed()),

@@ -78,6 +78,8 @@ pub struct Task {
     keeper: Keeper,
     admitter: SharedAdmitter,
     status: watch::Sender<Status>,
+    /// When the lease of that status expires.
+    expiry: watch::Sender<Duration>,
     /// File from which the next process goes on.
     lease_file: Option<LeaseFile>,
     /// Pauses between attempts while no node answers.
@@ -98,6 +100,7 @@ impl Task {
             keeper,
             admitter,
             status: watch::Sender::new(Status::default()),
+            expiry: watch::Sender::new(Duration::ZERO),
             lease_file,
             pauses: None,
         }
@@ -111,11 +114,12 @@ impl Task {
         takes_over: bool,
     ) -> Result<Running, ConnectError> {
         self.first_lease(within, takes_over).await?;
-        let status = self.status.subscribe();
+        let (status, expiry) = (self.status.subscribe(), self.expiry.subscribe());
         let (close, closed) = mpsc::channel(1);
         let task = AbortOnDrop(tokio::spawn(self.run(closed)));
         Ok(Running {
             status,
+            expiry,
             close,
             _task: task,
         })
@@ -330,6 +334,7 @@ impl Task {
         let status = self
             .admitter
             .with(|admitter| self.keeper.status(now, admitter));
+        self.expiry.send_replace(now + status.expires_in);
         self.status.send_if_modified(|last| {
             // Repeated while seats are overdue: see `Holder::overdue`.
             let notify = *last != status || status.overdue > 0;
@@ -343,13 +348,17 @@ impl Task {
 #[derive(Debug)]
 pub struct Running {
     status: watch::Receiver<Status>,
+    expiry: watch::Receiver<Duration>,
     close: mpsc::Sender<()>,
     _task: AbortOnDrop,
 }
 
 impl Running {
     pub fn status(&self) -> Status {
-        *self.status.borrow()
+        let mut status = *self.status.borrow();
+        // The status may be a tick old, or as old as a pause of the process.
+        status.expires_in = self.expiry.borrow().saturating_sub(clock::now());
+        status
     }
 
     pub fn watch(&self) -> watch::Receiver<Status> {

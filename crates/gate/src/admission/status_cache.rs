@@ -63,12 +63,9 @@ impl StatusCache {
     pub fn refresh(&self, front_end: &FrontEnd) {
         let first_class = front_end.classes().into_iter().next().unwrap_or_default();
         let previous = self.get();
-        let mut status = CachedStatus::new(
-            previous.as_deref(),
-            front_end.status(),
-            first_class,
-            Instant::now(),
-        );
+        // The clock first, so that the lease ends no later here than in the queue.
+        let (now, queue) = (Instant::now(), front_end.status());
+        let mut status = CachedStatus::new(previous.as_deref(), queue, first_class, now);
         let peers = front_end.peers().list();
         let reachable = peers.iter().filter(|peer| peer.is_reachable).count();
         status.peers = (reachable as u64, (peers.len() - reachable) as u64);
