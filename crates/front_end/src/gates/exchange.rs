@@ -125,6 +125,7 @@ impl Gate {
         for &stopped in &changes.revoked {
             self.copies.revoke(stopped);
         }
+        self.note_new_copies(now, changes);
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
             let copy = self.copies.0.entry(issuer).or_default();
@@ -195,6 +196,7 @@ impl Gate {
             .iter()
             .any(|it| self.new_seats.contains_key(&it.id));
         self.queue.readers.all.insert(pull.from, reader);
+        self.forget_new_seats(now);
         let free = self.queue.readers.release(now, ended);
         self.queue.slots.seats.release_many(free);
         self.queue.release_held(now);

@@ -83,6 +83,7 @@ pub struct Gate {
     /// Slots that may carry seats in other gates' copies, and until when.
     cover: (u64, Duration),
     new_seats: NewSeats,
+    new_copies: NewSeats,
     steps: Steps,
     /// The gate that is taking over the front of the queue, and until when it may.
     offered: Option<(u32, Duration)>,
@@ -151,6 +152,7 @@ impl Gate {
             void_tickets: Recent::default(),
             cover: (0, Duration::ZERO),
             new_seats: NewSeats::new(),
+            new_copies: NewSeats::new(),
             steps: Steps::new(),
             offered: None,
             is_fenced: false,

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Gate;
+use super::messages::Changes;
 use super::peers::Peer;
 use super::promises::PROMISE;
 use crate::queue::ms;
@@ -14,7 +15,7 @@ use crate::queue::ms;
 /// A gate that is within reach answers a pull at least this often.
 const PULLED_EVERY: Duration = Duration::from_millis(500);
 
-/// The seats whose users have yet to hear of them, each with the time at which it began.
+/// The seats whose users have yet to hear of them, each with the time at which it began or came.
 pub type NewSeats = BTreeMap<u64, Duration>;
 
 impl Gate {
@@ -37,16 +38,27 @@ impl Gate {
             })
     }
 
-    /// Whether a seat of another gate, which began in this second, may be withheld there.
-    pub(super) fn may_be_withheld(&self, now: Duration, start_s: u32) -> bool {
-        let age_s = self
-            .queue
-            .second(now)
-            .map(|now_s| now_s.saturating_sub(start_s));
+    /// Notes the seats that another gate's answer brings, if that gate withholds some of them.
+    pub(super) fn note_new_copies(&mut self, now: Duration, changes: &Changes) {
+        let is_news = |id: &u64| self.copies.issuers_of(*id).next().is_none();
+        let ids = changes.seats.iter().map(|row| row.id);
+        let ids = ids.filter(|id| changes.has_new_seats && is_news(id));
+        self.new_copies.extend(ids.map(|id| (id, now)));
+        let peers = self.peers.values().filter(|peer| takes_users(peer));
+        let heard = peers.filter_map(|peer| peer.pulled).min().unwrap_or(now);
+        self.new_copies
+            .retain(|_, came| heard <= *came && now < *came + PROMISE);
+    }
+
+    /// Whether a seat of another gate may be withheld there, because a gate is overdue that has not
+    /// answered since the seat came. A later fault must not turn away a user who is in by a ticket.
+    pub(super) fn may_be_withheld(&self, now: Duration, id: u64) -> bool {
         let is_overdue = |at: Duration| (at + PULLED_EVERY..at + PROMISE).contains(&now);
         let is_missed = |peer: &Peer| takes_users(peer) && peer.reached.is_some_and(is_overdue);
-        age_s.is_some_and(|age_s| u64::from(age_s) < PROMISE.as_secs())
-            && self.peers.values().any(is_missed)
+        self.new_copies.get(&id).is_some_and(|&came| {
+            let mut missed = self.peers.values().filter(|peer| is_missed(peer));
+            missed.any(|peer| peer.pulled <= Some(came))
+        })
     }
 
     /// Forgets the seats that are no longer withheld.

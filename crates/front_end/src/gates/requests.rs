@@ -37,9 +37,10 @@ impl Gate {
             return self.describe(id, own, UserState::Checking);
         }
         if let Some((user, session)) = self.honour(now, id, visit != Visit::Peek) {
-            if token.seat.is_none() && self.may_be_withheld(now, session.start_s) {
+            if token.seat.is_none() && self.may_be_withheld(now, id) {
                 return self.describe(id, own, UserState::Checking);
             }
+            self.new_copies.remove(&id);
             return Shown {
                 state: UserState::Seated(session),
                 issuer: user.issuer,
@@ -66,7 +67,7 @@ impl Gate {
             self.queue.peek(now, id)
         };
         match state {
-            UserState::Seated(_) if self.is_withheld(now, id) => {
+            UserState::Seated(_) if token.seat.is_none() && self.is_withheld(now, id) => {
                 self.describe(id, own, UserState::Checking)
             }
             state => {

@@ -146,6 +146,26 @@ fn user_who_enters_while_a_gate_is_cut_from_the_others_is_never_turned_away() {
     }
 }
 
+/// The answer to an image sets no cookie, so its user is in with nothing but the ticket.
+#[test]
+fn user_who_is_in_by_a_ticket_stays_in_when_a_gate_dies() {
+    for killed in 0..3 {
+        let mut region = full(3);
+        let (users, tickets) = (SLOTS..2 * SLOTS, region.tokens.clone());
+        region.log_out(0..SLOTS);
+        assert_eq!(region.visit(users.clone(), 6).last(), Some(&SLOTS));
+        region.net.kill(killed);
+        for _ in 0..8 {
+            region.run(500);
+            for at in region.serving() {
+                region.tokens.clone_from(&tickets);
+                let are_in = users.clone().all(|user| region.is_in(at, user));
+                assert!(are_in, "at gate {at}: {}", region.describe());
+            }
+        }
+    }
+}
+
 #[test]
 fn gates_that_all_lose_each_other_leave_one_that_has_all_users() {
     let mut region = full(3);
