@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client::queue::BACK_WITHIN_S;
+use client::tokens::Kind;
 use futures_util::future::join_all;
 use rustix::process::Signal;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::full::{Full, SETTINGS, SLOTS};
 use crate::harness::Cluster;
@@ -142,14 +143,20 @@ impl Chaos {
             self.up.retain(|&nth| Some(nth) != fault.gate());
         }
         let (end, ports) = (Instant::now() + time, self.ports());
+        // The last count can outlast a short fault by seconds, in which a gate may step aside.
+        let asked = ports.clone();
+        let ready = tokio::spawn(async move {
+            sleep_until(end).await;
+            ready_ports(&asked).await.len()
+        });
         let leaving = Vec::from_iter(self.full.seated.drain(..LOGOUTS));
         let logouts = leaving.iter().zip(ports.iter().cycle());
         join_all(logouts.map(|(user, &port)| try_to_leave(user.clone(), port))).await;
         self.gone = leaving;
         while Instant::now() < end {
-            assert_eq!(self.count().await, 0, "pages of seated users were refused");
+            self.count().await;
         }
-        let ready = self.ready_ports().await.len();
+        let ready = ready.await.unwrap();
         match faults {
             [_] if time == SHORT => assert_eq!(ready, ports.len(), "a gate has given up early"),
             [Fault::Split, Fault::NoCluster] if time == LONG => assert_eq!(ready, 0, "no fence"),
@@ -172,19 +179,11 @@ impl Chaos {
         Vec::from_iter(self.up.iter().map(|&nth| self.full.site.gate(nth).port))
     }
 
-    async fn ready_ports(&self) -> Vec<u16> {
-        let check = async |port| {
-            let answer = User::new(port).get("/preau/ready", &[]).await.unwrap();
-            (answer.status == 200).then_some(port)
-        };
-        let ports = join_all(self.ports().into_iter().map(check)).await;
-        ports.into_iter().flatten().collect()
-    }
-
-    /// Lets every user try every gate, and checks the budget. Returns how many requests of seated
-    /// users were refused by gates to which a balancer would have sent them.
-    async fn count(&mut self) -> usize {
-        let (ports, was_ready) = (self.ports(), self.ready_ports().await);
+    /// Lets every user try every gate, and checks the budget. No gate to which a balancer would
+    /// send seated users may refuse them.
+    async fn count(&mut self) {
+        let ports = self.ports();
+        let was_ready = ready_ports(&ports).await;
         let Full {
             seated, waiting, ..
         } = &mut self.full;
@@ -193,13 +192,23 @@ impl Chaos {
         let users = seated.iter().chain(&*waiting).chain(&self.gone);
         let tries = users.flat_map(|user| ports.iter().map(|&port| session(user.clone(), port)));
         let sessions = join_all(tries).await;
-        let of_seated = &sessions[..seated.len() * ports.len()];
-        let ready = self.ready_ports().await;
-        let is_refusal = |(session, port): &(&Option<u64>, &u16)| {
-            session.is_none() && was_ready.contains(port) && ready.contains(port)
-        };
-        let answers = of_seated.iter().zip(ports.iter().cycle());
-        let refused = answers.filter(is_refusal).count();
+        let ready = ready_ports(&ports).await;
+        let is_ready = |port| was_ready.contains(port) && ready.contains(port);
+        let kind = |user: &User| user.token.as_deref().and_then(Kind::of);
+        let tries = self
+            .full
+            .seated
+            .iter()
+            .flat_map(|user| ports.iter().map(|it| (kind(user), it)));
+        let refused = tries
+            .zip(&sessions)
+            .filter(|((_, port), session)| session.is_none() && is_ready(port));
+        let refused = Vec::from_iter(refused.map(|(tried, _)| tried));
+        assert_eq!(
+            refused,
+            [],
+            "tokens of seated users were refused at these ports"
+        );
         // A count takes time. Sessions that are in two of them were open at the same moment.
         let last = std::mem::replace(&mut self.last, sessions.into_iter().flatten().collect());
         let users = self.last.intersection(&last).count();
@@ -208,7 +217,6 @@ impl Chaos {
             "over budget: {users} users on {SLOTS} slots"
         );
         sleep(Duration::from_millis(200)).await;
-        refused
     }
 
     /// Waits until waiting users have the slots of those who have left, so that no slot is stuck.
@@ -221,7 +229,7 @@ impl Chaos {
         loop {
             // A logout fails while the user's gate is out of reach.
             join_all(self.gone.iter().map(|it| try_to_leave(it.clone(), port))).await;
-            assert_eq!(self.count().await, 0, "pages of seated users were refused");
+            self.count().await;
             let is_in = |user: &mut User| self.last.contains(&id(user.token.as_deref().unwrap()));
             let entered = Vec::from_iter(self.full.waiting.extract_if(.., is_in));
             self.full.seated.extend(entered);
@@ -236,6 +244,15 @@ impl Chaos {
         let newcomers = (self.full.waiting.len()..SLOTS).map(|_| newcomer(port));
         self.full.waiting.extend(join_all(newcomers).await);
     }
+}
+
+async fn ready_ports(ports: &[u16]) -> Vec<u16> {
+    let check = async |port| {
+        let answer = User::new(port).get("/preau/ready", &[]).await.unwrap();
+        (answer.status == 200).then_some(port)
+    };
+    let ports = join_all(ports.iter().copied().map(check)).await;
+    ports.into_iter().flatten().collect()
 }
 
 async fn try_to_leave(mut user: User, port: u16) {
