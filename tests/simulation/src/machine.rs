@@ -10,15 +10,20 @@ use tokio::time::Instant;
 
 use crate::system_calls;
 
+/// Machines have been up for a day before anything starts on them.
+const FIRST_UPTIME: Duration = Duration::from_secs(86_400);
+
+/// The start of a process, on its runtime's clock and on its machine's.
+type Began = (Instant, Duration);
+
 thread_local! {
-    static BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
+    static BEGAN: Cell<Option<Began>> = const { Cell::new(None) };
 }
 
 /// Returns the monotonic clock of the machine that is running now.
 pub fn clock() -> Duration {
-    let began = BEGAN.get();
-    // Machines have been up for a day before anything starts on them.
-    Duration::from_secs(86_400) + began.map_or(Duration::ZERO, |began| began.elapsed())
+    let now = BEGAN.get().map(|(began, uptime)| uptime + began.elapsed());
+    now.unwrap_or(FIRST_UPTIME)
 }
 
 /// Returns the widest drift between two clocks of a run, in parts per million. The pools are configured with
@@ -46,7 +51,9 @@ pub fn drift_ppm(random: &mut fastrand::Rng, widest_ppm: u32) -> i64 {
 
 /// A simulated machine.
 pub struct SimulatedMachine {
-    runtime: Option<(Runtime, Instant)>,
+    runtime: Option<(Runtime, Began)>,
+    /// The machine's clock. It outlasts a process, because a lease file has times on it.
+    uptime: Duration,
     /// How much faster than true time the machine's clock runs, in parts per million.
     pub drift_ppm: i64,
     /// Difference between the machine's wall clock and true time.
@@ -64,6 +71,7 @@ impl SimulatedMachine {
     pub fn new(drift_ppm: i64) -> Self {
         Self {
             runtime: None,
+            uptime: FIRST_UPTIME,
             drift_ppm,
             wall_ns: 0,
             paused_until_ns: 0,
@@ -93,15 +101,16 @@ impl SimulatedMachine {
         };
         runtime.spawn(process);
         (self.owed_ns, self.paused_ns, self.paused_until_ns) = (0, 0, 0);
-        self.runtime = Some((runtime, began));
+        self.runtime = Some((runtime, (began, self.uptime)));
     }
 
     /// Runs the machine for `true_ns` nanoseconds of true time.
     pub fn step(&mut self, true_ns: u64) {
+        let local = (true_ns as i64 + true_ns as i64 * self.drift_ppm / 1_000_000) as u64;
+        self.uptime += Duration::from_nanos(local);
         let Some((runtime, began)) = &self.runtime else {
             return;
         };
-        let local = (true_ns as i64 + true_ns as i64 * self.drift_ppm / 1_000_000) as u64;
         if self.paused_until_ns > system_calls::now_ns() {
             self.paused_ns += local;
             return;
@@ -140,5 +149,27 @@ impl SimulatedMachine {
         }
         drop(runtime);
         BEGAN.set(None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn the_clock_runs_on_through_a_crash() {
+        let mut machine = SimulatedMachine::new(10_000);
+        let (times, read) = mpsc::channel();
+        for _ in 0..2 {
+            let times = times.clone();
+            machine.start(async move { times.send(clock() - FIRST_UPTIME).unwrap() });
+            machine.step(3_000_000_000);
+            machine.kill(0);
+            machine.step(1_000_000_000);
+        }
+        let expected = [0, 4_040].map(Duration::from_millis);
+        assert_eq!(Vec::from_iter(read.try_iter()), expected);
     }
 }
