@@ -163,7 +163,9 @@ pub fn metrics(
     to.counters(
         "ignored_identity_tokens",
         ["reason"],
-        "Identity tokens that gave no identity or no class, by reason",
+        "Identity tokens that gave no identity or no class, by reason: signature, algorithm, \
+         unknown-key, expired, not-yet-valid, issuer, audience, missing-claim, malformed, \
+         too-long, rate-limit or no-class-claim",
         ignored_tokens
             .iter()
             .map(|&(reason, count)| ([reason.into()], count as f64)),

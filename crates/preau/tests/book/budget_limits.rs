@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use quota::limits;
 
 use crate::markdown::{table, with_separators};
+use crate::pages::page;
 
 /// Constants that no operator or front-end can reach.
 const INTERNAL: [&str; 11] = [
@@ -21,22 +22,12 @@ const INTERNAL: [&str; 11] = [
     "SESSION_AGES_S",
 ];
 
-struct Limit {
-    what: &'static str,
-    /// The constants with the limit and its default.
-    names: &'static [&'static str],
-    value: String,
-    default: String,
-}
+/// A constant's place in the book, its name and its value.
+type Limit = (&'static str, &'static str, String);
 
 macro_rules! limits {
-    ($($what:literal $name:ident $(default $default:ident)?;)+) => {
-        vec![$(Limit {
-            what: $what,
-            names: &[stringify!($name), $(stringify!($default))?],
-            value: text(&limits::$name),
-            default: String::new() $(+ &text(&limits::$default))?,
-        },)+]
+    ($($place:literal $name:ident;)+) => {
+        vec![$(($place, stringify!($name), text(&limits::$name)),)+]
     };
 }
 
@@ -50,7 +41,6 @@ pub fn table_of_limits() -> String {
         "Pools" MAX_POOLS;
         "Regions of a pool" MAX_REGIONS_PER_POOL;
         "Slots of a pool, region or lease" MAX_SLOTS;
-        "Weight of a region or class (at least 1)" MAX_WEIGHT;
         "Classes of a pool" MAX_CLASSES;
         "Entries of a pool's calendar; `for_each_region` makes one for each region"
             MAX_CALENDAR_ENTRIES;
@@ -59,18 +49,11 @@ pub fn table_of_limits() -> String {
         "Passes of a pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;
-        "`min_gates` of a region" MAX_MIN_GATES;
         "Changes in one request of an operator" MAX_CHANGES;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;
         "Leases of all pools, including ended ones that the cluster remembers" MAX_LEASES;
         "Leases of one holder in one pool, including superseded ones that still count" MAX_CLOSING_PER_HOLDER;
-        "Lifetime of a lease without renewal, in ms" TTL_MS default DEFAULT_TTL_MS;
-        "Largest difference between the rates of two clocks, in parts per million" DRIFT_PPM default DEFAULT_DRIFT_PPM;
         "How long the cluster remembers an ended lease, in ms" REMEMBER_ENDED_MS;
-        "`priority_after_s` of a pool, in seconds" PRIORITY_AFTER_S default DEFAULT_PRIORITY_AFTER_S;
-        "Time limits of a session, in seconds" SESSION_S;
-        "`reclaim_after_s` of a pool, in seconds; the default is for pools without a `max_s`" RECLAIM_AFTER_S default DEFAULT_RECLAIM_AFTER_S;
-        "`slow_ms` of a region's portal, in ms" SLOW_MS default DEFAULT_SLOW_MS;
         "Buckets in one report of a queue" MAX_BUCKETS;
         "Ages by which a report counts the ended sessions of a class" SESSION_AGES;
         "How long the last report of a queue counts, in ms" STALE_MS;
@@ -99,10 +82,41 @@ pub fn table_of_limits() -> String {
         "How long the audit trail keeps a change, in ms" KEEP_AUDIT_MS;
     };
     check_complete(&limits);
-    let rows = limits
-        .into_iter()
-        .map(|limit| [limit.what.into(), limit.value, limit.default]);
-    table(["what", "limit", "default"], rows)
+    let rows = limits.into_iter();
+    table(
+        ["what", "limit"],
+        rows.map(|(what, _, value)| [what.into(), value]),
+    )
+}
+
+/// The ranges and defaults that the reference of the budget file has, by their keys.
+fn settings() -> Vec<Limit> {
+    limits! {
+        "weight" MAX_WEIGHT;
+        "min_gates" MAX_MIN_GATES;
+        "ttl_ms" TTL_MS;
+        "ttl_ms" DEFAULT_TTL_MS;
+        "drift_ppm" DRIFT_PPM;
+        "drift_ppm" DEFAULT_DRIFT_PPM;
+        "priority_after_s" PRIORITY_AFTER_S;
+        "priority_after_s" DEFAULT_PRIORITY_AFTER_S;
+        "max_s" SESSION_S;
+        "reclaim_after_s" RECLAIM_AFTER_S;
+        "reclaim_after_s" DEFAULT_RECLAIM_AFTER_S;
+        "portal_slow_ms" SLOW_MS;
+        "portal_slow_ms" DEFAULT_SLOW_MS;
+    }
+}
+
+#[test]
+fn budget_file_reference_has_the_ranges_and_defaults() {
+    let page = page("reference/budget-file");
+    for (key, name, value) in settings() {
+        let (start, value) = (format!("| `{key}` |"), format!(" {value} "));
+        let rows = Vec::from_iter(page.text.lines().filter(|row| row.starts_with(&start)));
+        let has_it = !rows.is_empty() && rows.iter().all(|row| row.contains(&value));
+        assert!(has_it, "{name} is{value}, but the book has {rows:?}");
+    }
 }
 
 /// Fails if a constant is missing in the table.
@@ -113,7 +127,7 @@ fn check_complete(table: &[Limit]) {
         .filter_map(|line| line.strip_prefix("pub const "));
     for constant in constants {
         let (name, _) = constant.split_once(':').unwrap();
-        let is_listed = table.iter().any(|limit| limit.names.contains(&name));
+        let is_listed = table.iter().chain(&settings()).any(|limit| limit.1 == name);
         assert!(
             is_listed || INTERNAL.contains(&name),
             "{name} is not in the table"
