@@ -191,6 +191,7 @@ impl Gate {
         self.answers += 1;
         reader.number = self.answers;
         self.fill(now, &mut reader, &mut changes);
+        reader.sent_all = changes.is_complete;
         changes.has_new_seats = changes
             .seats
             .iter()
@@ -236,6 +237,7 @@ impl Gate {
         reader.expire(now);
         let applied = pull.applied.filter(|applied| applied.run == self.run);
         reader.is_tracked &= applied.is_some();
+        reader.has_copy &= applied.is_some();
         if ms(now) < reader.in_doubt_until_ms {
             let is_running = |issuer| self.peers.get(issuer).is_some_and(|it| !it.has_stopped);
             let stopped = pull
@@ -253,6 +255,7 @@ impl Gate {
             return Vec::new();
         }
         (reader.is_reset, reader.applied_ms) = (true, ms(now));
+        reader.has_copy |= reader.sent_all;
         for id in &ended {
             reader.has.remove(id);
         }

@@ -209,13 +209,19 @@ impl Gate {
     /// Returns what the next renewal adds, if the front-end is a gate.
     pub fn report(&self) -> Option<GateReport> {
         let inherit = self.known.iter().flat_map(|(own, all)| left_to(*own, all));
-        let mut readers: Vec<u32> = self.queue.readers.all.keys().copied().collect();
-        // The cluster notices only after seconds that a gate has stopped.
-        let rank = |peer: &Peer| (!peer.is_serving() || peer.is_stopping, peer.slots);
-        readers.sort_by_key(|issuer| self.peers.get(issuer).map_or((true, u64::MAX), rank));
+        // The first reader is the heir. The cluster notices only after seconds that a gate has
+        // stopped, and an heir without a copy would give the slots of seated users to others.
+        let mut readers = Vec::from_iter(&self.queue.readers.all);
+        readers.sort_by_key(|(issuer, reader)| match self.peers.get(issuer) {
+            Some(it) => {
+                let stops = it.is_stopping || it.is_retiring;
+                (stops, !reader.has_copy, !it.is_serving(), it.slots)
+            }
+            None => (true, true, true, u64::MAX),
+        });
         Some(GateReport {
             address: self.address.clone()?,
-            readers,
+            readers: readers.into_iter().map(|(&issuer, _)| issuer).collect(),
             inherit: inherit.map(|gate| gate.lease).collect(),
         })
     }

@@ -43,6 +43,9 @@ pub struct Reader {
     /// Number of the last answer or 0, and its seats and ends until they are acknowledged.
     pub number: u64,
     pub sent: (Vec<u64>, Vec<u64>),
+    /// Whether that answer completed its copy, and whether it has acknowledged such an answer.
+    pub sent_all: bool,
+    pub has_copy: bool,
     /// When it last acknowledged an answer.
     pub applied_ms: u64,
     /// When it last got the queue.
@@ -53,7 +56,7 @@ impl Reader {
     /// Forgets an expired copy. Its slots may be in use again, so no later answer may extend it.
     pub fn expire(&mut self, now: Duration) {
         if self.expires_ms <= ms(now) && !self.has.is_empty() {
-            (self.has, self.changed, self.sent) = Default::default();
+            (self.has, self.changed, self.sent, self.has_copy) = Default::default();
             (self.is_tracked, self.is_reset, self.number) = (false, false, 0);
         }
     }

@@ -262,6 +262,20 @@ fn heir_without_a_copy_keeps_the_slots_for_users_who_bring_their_seats() {
 }
 
 #[test]
+fn gate_that_has_just_come_back_is_no_heir_before_it_has_the_seats() {
+    for (phase, split_ms) in (0..20).flat_map(|phase| [(phase, 9_000), (phase, 10_000)]) {
+        let mut region = full(3);
+        region.run(phase * 100);
+        (0..3).for_each(|at| region.set_cut(at, true));
+        region.run(split_ms);
+        region.net.cuts.clear();
+        region.visit(SLOTS..2 * SLOTS, 6);
+        region.faults.push(format!("phase {phase}, {split_ms} ms"));
+        region.check_unchanged(4);
+    }
+}
+
+#[test]
 fn gate_without_a_fence_is_never_declared_but_can_be_an_heir() {
     let mut region = full_of(&[false, true, true], Some(600));
     region.net.kill(1);
