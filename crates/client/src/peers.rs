@@ -118,9 +118,8 @@ impl<'a> Peers<'a> {
     /// Ends a session that no copy has, while its gate is out of reach. Returns whether it could.
     #[doc(hidden)]
     pub fn leave_unlisted(self, token: &str) -> bool {
-        let now = clock::now();
-        let token = self.0.read(now, token);
-        token.is_ok_and(|token| self.0.lock().gate.leave_unlisted(now, &token))
+        let token = self.0.read(clock::now(), token);
+        token.is_ok_and(|token| self.0.lock().gate.leave_unlisted(&token))
     }
 
     /// Whether a logout that was this long ago can outlast this gate; `None` until that shows.

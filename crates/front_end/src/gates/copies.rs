@@ -53,6 +53,12 @@ impl SeatCopy {
         }
     }
 
+    /// Whether a seat's user has begun their logout.
+    pub fn is_logging_out(&self, id: u64) -> bool {
+        let seat = self.seats.get(&id);
+        seat.is_some_and(|(row, _)| row.stay().is_logging_out())
+    }
+
     /// Returns the sessions that have not run out, from an id on.
     pub fn rows(&self, now: Duration, from: u64) -> impl Iterator<Item = Row> {
         let seats = self.seats.range(from..).map(|(_, seat)| seat);

@@ -129,6 +129,9 @@ impl Gate {
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
             let copy = self.copies.0.entry(issuer).or_default();
+            for &id in changes.ended.iter().filter(|&&id| copy.is_logging_out(id)) {
+                self.queue.claims.note_logout(id);
+            }
             copy.apply(sent, changes, self.cover.1, &mut self.queue.unsettled);
         }
         for row in &changes.seats {
@@ -212,11 +215,10 @@ impl Gate {
             self.queue.give_up(now, id);
         }
         for &id in pull.ended.iter().take(MAX_ROWS) {
-            self.await_no_longer(now, id);
+            self.await_no_longer(id);
         }
         for &id in pull.left.iter().take(MAX_ROWS) {
-            self.remove_copy(id);
-            self.queue.leave(now, id);
+            self.hear_of_logout(now, id);
         }
         for &id in pull.active.iter().take(MAX_ROWS) {
             self.note_activity(now, id);

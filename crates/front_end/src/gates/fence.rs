@@ -128,8 +128,7 @@ impl Gate {
         self.earlier.answered(now);
         let fences = all.iter().filter_map(|listed| listed.fence.as_ref());
         for &id in fences.flat_map(|fence| &fence.left) {
-            self.remove_copy(id);
-            self.queue.leave(now, id);
+            self.hear_of_logout(now, id);
         }
         self.joining.take_if(|_| all.is_empty());
         self.try_to_join(now);

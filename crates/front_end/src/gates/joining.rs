@@ -4,10 +4,9 @@
 //! that. One of them steps aside: it leaves its sessions and slots to an heir, and joins again
 //! under a new epoch. A gate that the cluster has declared stopped comes back in the same way.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
-use quota::limits::{MAX_FENCE_LOGOUTS, MAX_GATES};
+use quota::limits::MAX_GATES;
 use quota::{ListedFence, ListedGate};
 
 use super::Gate;
@@ -32,19 +31,6 @@ pub struct Joining {
     since: Option<Duration>,
     /// Whether it has been among the others before, and so must reach them again.
     is_back: bool,
-}
-
-/// The last logouts at this gate, with their times.
-#[derive(Debug, Default)]
-pub struct Logouts(VecDeque<(Duration, u64)>);
-
-impl Logouts {
-    pub fn note(&mut self, now: Duration, id: u64) {
-        if self.0.len() >= MAX_FENCE_LOGOUTS {
-            self.0.pop_front();
-        }
-        self.0.push_back((now, id));
-    }
 }
 
 /// The earlier epochs of this process, and the logouts in them that other gates may have missed.
@@ -138,21 +124,12 @@ impl Gate {
 
     /// Drops all users, slots and copies of an epoch. The next reports say that it has stopped.
     pub fn start_anew(&mut self, epoch: u64) {
-        let missed_from = self
-            .peers
-            .values()
-            .map(|it| it.reached.unwrap_or_default())
-            .min();
-        let missed_from = missed_from
-            .unwrap_or_default()
-            .saturating_sub(UNREACHED_AFTER);
-        let missed = self.logouts.0.iter().filter(|(at, _)| *at >= missed_from);
         let mut epochs = std::mem::take(&mut self.earlier.epochs);
         epochs.insert(0, epoch);
         epochs.truncate(MAX_GATES);
         let earlier = Earlier {
             epochs,
-            left: missed.map(|&(_, id)| id).collect(),
+            left: self.untold_logouts(&self.earlier.left),
             told_until: None,
         };
         let mut queue = std::mem::replace(&mut self.queue, Queue::new(Settings::default(), 0));

@@ -17,6 +17,7 @@ mod exchange;
 mod fence;
 mod joining;
 mod keyed_users;
+mod logouts;
 mod messages;
 mod new_seats;
 mod outage;
@@ -41,7 +42,7 @@ use crate::queue::recent::Recent;
 use crate::queue::{AtWork, Queue, ms};
 use crate::tokens::TOKEN_LIFE_S;
 use copies::Copies;
-use joining::{Earlier, Joining, Logouts};
+use joining::{Earlier, Joining};
 use new_seats::NewSeats;
 use peers::{Peer, Unlisted};
 use promises::Promises;
@@ -93,7 +94,6 @@ pub struct Gate {
     joining: Option<Joining>,
     /// Cluster time since which this gate is the one to step aside, in milliseconds.
     chosen_since_ms: Option<u64>,
-    logouts: Logouts,
     earlier: Earlier,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
@@ -159,7 +159,6 @@ impl Gate {
             promises: Promises::default(),
             joining: None,
             chosen_since_ms: None,
-            logouts: Logouts::default(),
             earlier: Earlier::default(),
             stopping: None,
             is_retiring: false,
@@ -267,8 +266,9 @@ impl Gate {
             if gate.issuer == self.issuer || self.peers.contains_key(&gate.issuer) {
                 continue;
             }
-            let mut peer = before.remove(&gate.issuer).unwrap_or(Peer {
+            let mut peer = before.remove(&gate.issuer).unwrap_or_else(|| Peer {
                 listed: now,
+                left: self.last_logouts(),
                 ..Peer::default()
             });
             peer.address.clone_from(&gate.address);

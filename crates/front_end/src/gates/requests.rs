@@ -100,20 +100,6 @@ impl Gate {
         state.unwrap_or_else(|| self.queue.claim(now, token))
     }
 
-    /// Ends a session or a place, here or at another gate. Returns whether there was one.
-    pub fn leave(&mut self, now: Duration, id: u64) -> bool {
-        if self.is_fenced && self.is_let_in(now, id) {
-            self.logouts.note(now, id);
-        }
-        self.void_ticket(id);
-        // Another gate may be finding a new slot for the user, if their seat is an inherited one.
-        if self.queue.is_seated(id) {
-            self.tell_of_logout(id, self.issuer);
-        }
-        let was_elsewhere = self.leave_copies(now, id);
-        self.queue.leave(now, id) || was_elsewhere
-    }
-
     /// Whether another front-end may have taken over this user lately.
     pub(super) fn gave_up(&self, id: u64) -> bool {
         self.queue.gave_up(id) || self.is_retiring && self.queue.users.find(id).is_none()

@@ -157,10 +157,9 @@ impl Gate {
         }
     }
 
-    /// Whether this gate has a user, or had them last.
+    /// Whether this gate has a user, had them last, or knows of their logout.
     pub fn knows(&self, id: u64) -> bool {
-        self.queue.users.find(id).is_some()
-            || self.queue.claims.taken_over.contains(id) && !self.is_retiring
+        self.queue.users.find(id).is_some() || self.queue.claims.is_spent(id) && !self.is_retiring
     }
 
     /// Whether this gate keeps slots for users from before its restart.

@@ -10,7 +10,6 @@ use super::peers::Contact;
 use super::{Gate, SavedGates};
 use crate::queue::slab::{NONE, State};
 use crate::queue::{ForeignToken, MAX_USERS, Session, UserState, ms};
-use crate::tokens::Token;
 
 impl Gate {
     /// Notes that these gates may honour seats that this one inherits, until a time.
@@ -106,52 +105,14 @@ impl Gate {
         }
     }
 
-    /// Ends a session of another gate, and tells all gates. Returns whether there was one.
-    pub(super) fn leave_copies(&mut self, now: Duration, id: u64) -> bool {
-        let Some((issuer, _)) = self.copies.honoured(now, id) else {
-            return false;
-        };
-        self.remove_copy(id);
-        self.tell_of_logout(id, issuer);
-        true
-    }
-
-    /// Ends a session that no copy has, while its gate is out of reach: that gate may have died in
-    /// the middle of this very logout. Returns `false` if the token is no such seat.
-    pub fn leave_unlisted(&mut self, now: Duration, token: &Token) -> bool {
-        let is_away = self
-            .peers
-            .get(&token.issuer)
-            .is_some_and(|it| it.has_failed);
-        let is_unlisted = token.seat.is_some() && self.queue.users.find(token.id).is_none();
-        let applies = is_away && is_unlisted && self.queue.claims.is_among_gates;
-        let Some(now_s) = self.queue.clock.second(now).filter(|_| applies) else {
-            return false;
-        };
-        self.logouts.note(now, token.id);
-        self.queue.claims.taken_over.note(token.id, now_s);
-        self.tell_of_logout(token.id, token.issuer);
-        true
-    }
-
-    pub(super) fn tell_of_logout(&mut self, id: u64, issuer: u32) {
-        for (&gate, peer) in &mut self.peers {
-            peer.left.insert(id);
-            peer.ended.extend((gate == issuer).then_some(id));
-        }
-    }
-
     /// Stops keeping a slot for a user from before the restart, who has logged out meanwhile.
-    pub(super) fn await_no_longer(&mut self, now: Duration, id: u64) {
+    pub(super) fn await_no_longer(&mut self, id: u64) {
         let is_unseated = !self.queue.is_seated(id) && self.queue.resumed.may_include(id);
         if is_unseated && self.take_awaited() {
             // A gate that has yet to hear of the logout may still honour the seat.
             self.queue.readers.unexplained += 1;
             self.queue.resumed.note_left(id, 0);
-            self.queue
-                .claims
-                .taken_over
-                .note(id, self.queue.clock.second(now).unwrap_or(0));
+            self.queue.claims.note_logout(id);
         }
     }
 
@@ -164,7 +125,7 @@ impl Gate {
         self.address.as_ref()?;
         let contact = match token.issuer {
             _ if self.is_retiring => return Some(UserState::Checking),
-            _ if self.queue.claims.taken_over.contains(token.id) => return Some(UserState::Gone),
+            _ if self.queue.claims.is_spent(token.id) => return Some(UserState::Gone),
             issuer if issuer == KEPT_BY_CLAIMER || issuer == self.issuer => Contact::Lost,
             issuer => self.contact(now, issuer),
         };
@@ -263,8 +224,8 @@ impl Gate {
     pub(super) fn restore(&mut self, now: Duration, row: &Row) {
         let is_serving = |issuer| self.peers.get(&issuer).is_some_and(|it| it.is_serving());
         let has_moved = self.copies.issuers_of(row.id).any(is_serving);
-        let has_left = self.queue.users.find(row.id).is_none()
-            && self.queue.claims.taken_over.contains(row.id);
+        let has_left =
+            self.queue.users.find(row.id).is_none() && self.queue.claims.is_spent(row.id);
         if has_moved
             || has_left
             || self.queue.readers.unexplained + self.queue.resumed.awaited() == 0

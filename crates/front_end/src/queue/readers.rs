@@ -155,6 +155,12 @@ impl Readers {
         self.held.contains_key(&id)
     }
 
+    /// Whether some reader may have a seat, and has yet to acknowledge its newest state or its end.
+    pub fn is_outdated(&self, id: u64) -> bool {
+        let lags = |reader: &Reader| reader.has.contains_key(&id) && !reader.has_applied(id);
+        self.holds(id) || self.all.values().any(lags)
+    }
+
     /// Whether some reader may honour inherited seats that this gate knows nothing of.
     pub fn in_doubt(&self) -> bool {
         let mut readers = self.all.values();

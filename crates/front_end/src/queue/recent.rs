@@ -1,6 +1,6 @@
 //! Bounded lists of users, which forget the oldest ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 
 /// Values by id, in two generations. The newer one takes `MOST` ids, for `LIFE_S` seconds.
@@ -60,5 +60,35 @@ impl<const MOST: usize, const LIFE_S: u32> Recent<(), MOST, LIFE_S> {
     /// Adds an id to a list without values.
     pub fn note(&mut self, id: u64, now_s: u32) {
         self.insert(id, (), now_s);
+    }
+}
+
+/// The users who left last.
+#[derive(Debug, Default)]
+pub struct Gone {
+    ids: BTreeSet<u64>,
+    /// The same, the oldest first.
+    order: VecDeque<u64>,
+}
+
+impl Gone {
+    pub fn note(&mut self, id: u64, most: usize) {
+        if self.ids.insert(id) {
+            self.order.push_back(id);
+            if self.order.len() > most
+                && let Some(oldest) = self.order.pop_front()
+            {
+                self.ids.remove(&oldest);
+            }
+        }
+    }
+
+    pub fn contains(&self, id: u64) -> bool {
+        self.ids.contains(&id)
+    }
+
+    /// Returns the users, the last one first.
+    pub fn newest(&self) -> impl Iterator<Item = u64> {
+        self.order.iter().rev().copied()
     }
 }

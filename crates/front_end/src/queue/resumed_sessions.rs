@@ -4,12 +4,13 @@
 //! for a while. A user who shows a token from before the restart is claimed from the cluster first, because they may
 //! have gone to another front-end meanwhile. Then they get one of the kept slots.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quota::SessionRules;
 use serde::{Deserialize, Serialize};
 
+use super::recent::Gone;
 use super::slab::{NONE, State};
 use super::{Hold, MAX_USERS, Modes, Queue, ms};
 use crate::tokens::{AHEAD_S, TOKEN_LIFE_S};
@@ -61,27 +62,6 @@ pub struct SavedQueue {
     pub session: SessionRules,
 }
 
-/// The users who left last.
-#[derive(Debug, Default)]
-struct Gone {
-    ids: BTreeSet<u64>,
-    /// The same, the oldest first.
-    order: VecDeque<u64>,
-}
-
-impl Gone {
-    fn note(&mut self, id: u64, most: usize) {
-        if self.ids.insert(id) {
-            self.order.push_back(id);
-            if self.order.len() > most
-                && let Some(oldest) = self.order.pop_front()
-            {
-                self.ids.remove(&oldest);
-            }
-        }
-    }
-}
-
 impl ResumedSessions {
     /// Slots kept for users who have not come back yet.
     pub fn awaited(&self) -> u64 {
@@ -90,7 +70,7 @@ impl ResumedSessions {
 
     /// Whether an unknown user may be from before the restart.
     pub fn may_include(&self, id: u64) -> bool {
-        self.resumed && !self.gone.iter().any(|gone| gone.ids.contains(&id))
+        self.resumed && !self.gone.iter().any(|gone| gone.contains(id))
     }
 
     /// Whether a token or an arrival of this second may be from before the restart.

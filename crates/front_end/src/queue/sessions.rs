@@ -47,6 +47,7 @@ impl Queue {
                 return self.set_session_deadline(at);
             }
             if self.limits.stay(&entry).is_logging_out() {
+                self.claims.note_logout(entry.id);
                 self.count_leaving(at);
                 return self.remove(at);
             }

@@ -376,10 +376,7 @@ fn logout_counts_at_a_gate_without_a_copy_of_the_seat() {
     let issuer = region.net.hosts[0].issuer();
     let user = (0..SLOTS).find(|&it| region.tokens[it].issuer == issuer);
     let token = region.tokens[user.unwrap()];
-    let leave = |region: &mut Gates| {
-        let now = region.net.clock(1);
-        region.net.hosts[1].gate.leave_unlisted(now, &token)
-    };
+    let leave = |region: &mut Gates| region.net.hosts[1].gate.leave_unlisted(&token);
     assert!(!leave(&mut region), "its gate can answer");
     // The issuer has told only this gate of the logout before it dies.
     let now = region.net.clock(0);

@@ -6,6 +6,7 @@
 
 mod cluster;
 mod fences;
+mod logouts;
 mod outage;
 mod polls;
 mod random;
@@ -21,7 +22,7 @@ use super::FrontEnd;
 use crate::fake_network::{Host, Names, Network};
 use crate::gates::{Gate, Shown, SteadySeat};
 use crate::lease::Keeper;
-use crate::queue::{self, Arrival, Grace, Phase, Queue, UserState};
+use crate::queue::{self, Arrival, Grace, Phase, Queue, Step, UserState};
 use crate::tokens::{SeatTerm, Token};
 use cluster::Cluster;
 
@@ -286,6 +287,11 @@ impl Gates {
         matches!(self.request(at, user), UserState::Seated(_))
     }
 
+    fn take_step(&mut self, at: usize, user: usize, step: Step) {
+        let (now, id) = (self.net.clock(at), self.id(user));
+        self.net.hosts[at].gate.take_step(now, id, step);
+    }
+
     /// Logs a user out. They keep a copy of their token.
     fn leave(&mut self, from: usize, user: usize) {
         let token = self.tokens[user];
@@ -293,7 +299,7 @@ impl Gates {
         let now = self.net.clock(at);
         let gate = &mut self.net.hosts[at].gate;
         if !gate.leave(now, token.id) {
-            gate.leave_unlisted(now, &token);
+            gate.leave_unlisted(&token);
         }
     }
 

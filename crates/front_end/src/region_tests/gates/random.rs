@@ -10,10 +10,13 @@ const CAPACITY: u64 = 9;
 const TTL_MS: u64 = 30_000;
 const MAX_GATES: usize = 7;
 
+pub fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("PREAU_GATE_SEEDS").map_or(16, |seeds| seeds.parse().unwrap())
+}
+
 #[test]
 fn budget_holds_whatever_happens_to_gates() {
-    let seeds = std::env::var("PREAU_GATE_SEEDS").map_or(16, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in seeds() {
         // Gates without a fence stand for those of release 0.2.0.
         for fenced in [
             &[false; 3][..],
@@ -84,8 +87,7 @@ fn use_portal(region: &mut Gates) {
             (1 | 2, Some(user)) if region.is_in(at, user) => region.leave(at, user),
             (nth @ 3..=5, Some(user)) if region.is_in(at, user) => {
                 let step = [Step::Page, Step::Work, Step::Logout][nth as usize - 3];
-                let (now, id) = (region.net.clock(at), region.id(user));
-                region.net.hosts[at].gate.take_step(now, id, step);
+                region.take_step(at, user, step);
             }
             (_, Some(user)) => drop(region.request(at, user)),
         }

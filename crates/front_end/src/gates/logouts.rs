@@ -1,0 +1,80 @@
+//! Makes a logout final, whichever gate has the seat by the time the news arrives.
+//!
+//! A seat is still signed after its logout, and an heir's copy may still list it. Every gate
+//! therefore remembers the logouts that it hears of, and takes none of those seats over.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quota::limits::MAX_FENCE_LOGOUTS;
+
+use super::Gate;
+use crate::queue::{Hold, Step};
+use crate::tokens::Token;
+
+impl Gate {
+    /// Ends a session or a place, here or at another gate. Returns whether there was one.
+    pub fn leave(&mut self, now: Duration, id: u64) -> bool {
+        self.void_ticket(id);
+        // Another gate may be finding a new slot for the user, if their seat is an inherited one.
+        if self.queue.is_seated(id) && self.address.is_some() {
+            self.tell_of_logout(id, self.issuer);
+        }
+        let copied = self.copies.honoured(now, id);
+        if let Some((issuer, _)) = copied {
+            self.remove_copy(id);
+            self.tell_of_logout(id, issuer);
+        }
+        self.queue.leave(now, id) || copied.is_some()
+    }
+
+    /// Ends a session that no copy has, while its gate is out of reach: that gate may have died in
+    /// the middle of this very logout. Returns `false` if the token is no such seat.
+    pub fn leave_unlisted(&mut self, token: &Token) -> bool {
+        let issuer = self.peers.get(&token.issuer);
+        let is_away = issuer.is_some_and(|it| it.has_failed);
+        let is_unlisted = token.seat.is_some() && self.queue.users.find(token.id).is_none();
+        let applies = is_away && is_unlisted && self.queue.claims.is_among_gates;
+        if applies {
+            self.tell_of_logout(token.id, token.issuer);
+        }
+        applies
+    }
+
+    fn tell_of_logout(&mut self, id: u64, issuer: u32) {
+        self.queue.claims.note_logout(id);
+        for (&gate, peer) in &mut self.peers {
+            peer.left.insert(id);
+            peer.ended.extend((gate == issuer).then_some(id));
+        }
+    }
+
+    /// Takes another gate's news of a logout.
+    pub(super) fn hear_of_logout(&mut self, now: Duration, id: u64) {
+        self.queue.claims.note_logout(id);
+        self.remove_copy(id);
+        self.queue.leave(now, id);
+    }
+
+    /// Returns the logouts to tell a new gate of: it may inherit from one that has missed them.
+    pub(super) fn last_logouts(&self) -> BTreeSet<u64> {
+        let newest = self.queue.claims.logged_out.newest();
+        newest.take(MAX_FENCE_LOGOUTS).collect()
+    }
+
+    /// Returns the logouts that an heir may not know of. If they are too many, the oldest are lost.
+    pub(super) fn untold_logouts(&self, earlier: &[u64]) -> Vec<u64> {
+        let readers = &self.queue.readers;
+        let own =
+            self.queue.limits.holds.iter().filter(|&(&id, hold)| {
+                matches!(hold, Hold::Logout { .. }) && readers.is_outdated(id)
+            });
+        let copied = self.steps.values().filter(|it| it.step == Step::Logout);
+        let begun = own.map(|(&id, _)| id).chain(copied.map(|it| it.id));
+        let ended = self.queue.claims.logged_out.newest().filter(|id| {
+            readers.is_outdated(*id) || self.peers.values().any(|peer| peer.left.contains(id))
+        });
+        let all = begun.chain(ended).chain(earlier.iter().copied());
+        all.take(MAX_FENCE_LOGOUTS).collect()
+    }
+}

@@ -1,0 +1,133 @@
+//! Logouts while gates lose each other, step aside or die. Each must free its slot for good.
+
+use std::ops::Range;
+
+use super::Gates;
+use super::stories::{SLOTS, full_of};
+use crate::queue::{LOGOUT_PAGE_S, Step, UserState};
+
+const LOGOUTS: usize = SLOTS / 2;
+const LOGOUT_PAGE_MS: u64 = LOGOUT_PAGE_S as u64 * 1_000;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Logout {
+    AtOnce,
+    /// The same, and the users go on showing their seats.
+    Replayed,
+    ByRule,
+}
+
+impl Gates {
+    /// Lets users try every gate twice a second.
+    fn try_all_gates(&mut self, users: Range<usize>, ms: u64) {
+        for _ in 0..ms / 500 {
+            self.run(500);
+            for at in self.serving() {
+                for user in users.clone() {
+                    self.request(at, user);
+                }
+            }
+        }
+    }
+
+    fn log_out_by(&mut self, logout: Logout, at: usize, user: usize) {
+        match logout {
+            Logout::AtOnce | Logout::Replayed => self.leave(at, user),
+            Logout::ByRule => self.take_step(at, user, Step::Logout),
+        }
+    }
+
+    /// Cuts one gate or all from the others, or only the calls to one gate.
+    fn cut_at_random(&mut self) {
+        let at = fastrand::usize(..3);
+        match fastrand::u32(..3) {
+            0 => self.set_cut(at, true),
+            1 => (0..3).for_each(|at| self.set_cut(at, true)),
+            _ => self.net.cuts.extend((0..3).map(|from| (from, at))),
+        }
+    }
+}
+
+fn log_out_in_cuts(seed: u64, logout: Logout) {
+    let mut region = full_of(&[true; 3], None);
+    fastrand::seed(seed);
+    let users = || match logout {
+        Logout::Replayed => 0..2 * SLOTS,
+        Logout::AtOnce | Logout::ByRule => LOGOUTS..2 * SLOTS,
+    };
+    region.run(fastrand::u64(..1_000));
+    for nth in 0..fastrand::u32(1..=3) {
+        region.cut_at_random();
+        for user in (0..LOGOUTS).filter(|_| nth == 0) {
+            region.log_out_by(logout, fastrand::usize(..3), user);
+        }
+        // Many cuts heal in the second in which a gate steps aside.
+        let cut_ms = fastrand::u64(fastrand::choice([5_000..7_000, 3_000..16_000]).unwrap());
+        let said = format!(
+            "{} ms: {:?} for {cut_ms} ms",
+            region.now_ms(),
+            region.net.cuts
+        );
+        region.faults.push(said);
+        region.try_all_gates(users(), cut_ms);
+        region.net.cuts.clear();
+        region.try_all_gates(users(), fastrand::u64(..4_000));
+    }
+    region.try_all_gates(users(), LOGOUT_PAGE_MS + 5_000);
+    let groups = [0..LOGOUTS, LOGOUTS..SLOTS, SLOTS..2 * SLOTS];
+    let are_in = groups.map(|users| region.visit(users, 1)[0]);
+    let story = format!("seed {seed}, {logout:?}\n{}", region.describe());
+    assert_eq!(are_in, [0, SLOTS - LOGOUTS, LOGOUTS], "{story}");
+}
+
+#[test]
+fn logouts_free_their_slots_whatever_happens_to_gates_that_lose_each_other() {
+    for seed in super::random::seeds() {
+        for logout in [Logout::AtOnce, Logout::Replayed, Logout::ByRule] {
+            log_out_in_cuts(seed, logout);
+        }
+    }
+}
+
+#[test]
+fn logout_outlasts_a_cut_that_heals_as_its_gate_steps_aside() {
+    for seed in 0..30 {
+        let mut region = full_of(&[true; 3], None);
+        fastrand::seed(seed);
+        region.run(fastrand::u64(..1_000));
+        region.set_cut(0, true);
+        (0..SLOTS).for_each(|user| region.leave(0, user));
+        region.run(5_500);
+        region.net.cuts.clear();
+        let are_in = region.visit(SLOTS..2 * SLOTS, 15);
+        assert_eq!(are_in.last(), Some(&SLOTS), "seed {seed}");
+    }
+}
+
+#[test]
+fn seat_that_was_logged_out_gives_no_place_once_its_gate_is_dead() {
+    for logout in [Logout::AtOnce, Logout::ByRule] {
+        let mut region = full_of(&[true; 3], None);
+        let issuer = region.gate_of(0);
+        region.log_out_by(logout, issuer, 0);
+        region.try_all_gates(1..2 * SLOTS, LOGOUT_PAGE_MS + 2_000);
+        region.net.kill(issuer);
+        region.add();
+        region.try_all_gates(1..2 * SLOTS, 20_000);
+        assert_eq!(region.serving().len(), 3);
+        for at in region.serving() {
+            assert_eq!(region.request(at, 0), UserState::Gone, "{logout:?} at {at}");
+        }
+    }
+}
+
+#[test]
+fn user_who_went_back_from_a_logout_stays_in_when_gates_step_aside() {
+    let mut region = full_of(&[true; 3], None);
+    for step in [Step::Logout, Step::Work] {
+        (0..SLOTS).for_each(|user| region.take_step(user / 2, user, step));
+        region.run(2_000);
+    }
+    (0..3).for_each(|at| region.set_cut(at, true));
+    region.check_unchanged(30);
+}
