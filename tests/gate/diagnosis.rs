@@ -51,8 +51,12 @@ async fn stall_of_gates_without_a_fence_shows_until_it_ends() {
 async fn every_fault_without_a_fence_shows_if_it_harms() {
     for (faults, _) in ROUNDS {
         if let Some(mut judge) = Judge::start("fencing = false").await {
-            let is_clean = matches!(faults, [Fault::Stopped(_)]);
-            assert_eq!(judge.harms(faults).await, !is_clean, "{faults:?}");
+            match faults {
+                // That gate goes on seating users, whom the others refuse. Few slots are idle.
+                [Fault::Unreachable(_)] => judge.check_refusals_show(faults).await,
+                [Fault::Stopped(_)] => assert!(!judge.harms(faults).await),
+                _ => assert!(judge.harms(faults).await, "{faults:?}"),
+            }
         }
     }
 }
@@ -83,13 +87,17 @@ impl Judge {
         self.region.visits().mean_users(end - EVERY * 5, end) < self.region.usual / 2.0
     }
 
-    /// Injects faults, and returns whether they harm users for long. If so, that must show.
-    async fn harms(&mut self, faults: &[Fault]) -> bool {
+    async fn inject(&mut self, faults: &[Fault]) {
         for fault in faults {
             fault
                 .inject(&mut self.region.site, &self.region.peers)
                 .await;
         }
+    }
+
+    /// Injects faults, and returns whether they empty the portal for long. If so, that must show.
+    async fn harms(&mut self, faults: &[Fault]) -> bool {
+        self.inject(faults).await;
         let (began, mut well_at) = (Instant::now(), Instant::now());
         while well_at.elapsed() < HARM {
             sleep(EVERY).await;
@@ -100,15 +108,30 @@ impl Judge {
                 }
             }
         }
+        self.check_shown(faults, "idle_slots");
+        true
+    }
+
+    /// Injects faults under which seated users are refused for long, and checks that this shows.
+    async fn check_refusals_show(&mut self, faults: &[Fault]) {
+        self.inject(faults).await;
+        sleep(FELT_WITHIN).await;
+        self.region.users.take_harm();
+        sleep(HARM).await;
+        let (refused, _) = self.region.users.take_harm();
+        assert!(!refused.is_empty(), "{faults:?}");
+        self.check_shown(faults, "seated_refused");
+    }
+
+    fn check_shown(&self, faults: &[Fault], symptom: &str) {
         let (site, alerts) = (&self.region.site, |it| self.prometheus.query(it).unwrap());
         let findings = site.cluster.findings().unwrap();
         println!("{faults:?}: {findings:#?}\n{}", alerts("ALERTS"));
         assert!(!findings.is_empty() && !alerts(URGENT_ALERTS).is_empty());
         if !faults.iter().any(|it| matches!(it, Fault::NoCluster)) {
-            assert!(codes(site).contains(&"idle_slots".into()));
+            assert!(codes(site).contains(&symptom.into()));
             assert_ne!(alerts(SYMPTOM_ALERT), "");
         }
-        true
     }
 
     async fn repair(&mut self, faults: &[Fault]) {
