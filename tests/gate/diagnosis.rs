@@ -32,7 +32,8 @@ async fn through_every_fault_users_are_unharmed_or_operators_are_told() {
     };
     for (faults, _) in ROUNDS {
         // Only a double fault outlasts a failover.
-        assert_eq!(judge.harms(faults).await, faults.len() > 1, "{faults:?}");
+        let harms = judge.harms(faults, FELT_WITHIN).await;
+        assert_eq!(harms, faults.len() > 1, "{faults:?}");
         judge.repair(faults).await;
     }
 }
@@ -41,7 +42,7 @@ async fn through_every_fault_users_are_unharmed_or_operators_are_told() {
 #[ignore = "long: users are harmed for 30 s"]
 async fn stall_of_gates_without_a_fence_shows_until_it_ends() {
     if let Some(mut judge) = Judge::start("fencing = false").await {
-        assert!(judge.harms(&[Fault::Split]).await);
+        assert!(judge.harms(&[Fault::Split], FELT_WITHIN).await);
         judge.repair(&[Fault::Split]).await;
     }
 }
@@ -54,8 +55,9 @@ async fn every_fault_without_a_fence_shows_if_it_harms() {
             match faults {
                 // That gate goes on seating users, whom the others refuse. Few slots are idle.
                 [Fault::Unreachable(_)] => judge.check_refusals_show(faults).await,
-                [Fault::Stopped(_)] => assert!(!judge.harms(faults).await),
-                _ => assert!(judge.harms(faults).await, "{faults:?}"),
+                [Fault::Stopped(_)] => assert!(!judge.harms(faults, FELT_WITHIN).await),
+                // Requests to a frozen gate wait for timeouts, so the last visits take longer.
+                _ => assert!(judge.harms(faults, FELT_WITHIN * 3).await, "{faults:?}"),
             }
         }
     }
@@ -96,14 +98,14 @@ impl Judge {
     }
 
     /// Injects faults, and returns whether they empty the portal for long. If so, that must show.
-    async fn harms(&mut self, faults: &[Fault]) -> bool {
+    async fn harms(&mut self, faults: &[Fault], felt_within: Duration) -> bool {
         self.inject(faults).await;
         let (began, mut well_at) = (Instant::now(), Instant::now());
         while well_at.elapsed() < HARM {
             sleep(EVERY).await;
             if !self.is_emptied() {
                 well_at = Instant::now();
-                if began.elapsed() > FELT_WITHIN {
+                if began.elapsed() > felt_within {
                     return false;
                 }
             }
