@@ -59,6 +59,12 @@ impl SeatCopy {
         seat.is_some_and(|(row, _)| row.stay().is_logging_out())
     }
 
+    /// Returns the sessions that have run out during their logout.
+    pub fn logged_out(&self, now: Duration) -> impl Iterator<Item = u64> {
+        let ended = self.seats.values().filter(move |it| it.1 <= ms(now));
+        ended.filter_map(|(row, _)| row.stay().is_logging_out().then_some(row.id))
+    }
+
     /// Returns the sessions that have not run out, from an id on.
     pub fn rows(&self, now: Duration, from: u64) -> impl Iterator<Item = Row> {
         let seats = self.seats.range(from..).map(|(_, seat)| seat);

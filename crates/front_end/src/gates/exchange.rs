@@ -128,6 +128,9 @@ impl Gate {
         self.note_new_copies(now, changes);
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
+            if pull.applied.is_some_and(|it| it.run != changes.version.run) {
+                self.finish_logouts(now, issuer);
+            }
             let copy = self.copies.0.entry(issuer).or_default();
             for &id in changes.ended.iter().filter(|&&id| copy.is_logging_out(id)) {
                 self.queue.claims.note_logout(id);

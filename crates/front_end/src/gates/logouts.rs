@@ -3,7 +3,6 @@
 //! A seat is still signed after its logout, and an heir's copy may still list it. Every gate
 //! therefore remembers the logouts that it hears of, and takes none of those seats over.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quota::limits::MAX_FENCE_LOGOUTS;
@@ -56,10 +55,23 @@ impl Gate {
         self.queue.leave(now, id);
     }
 
-    /// Returns the logouts to tell a new gate of: it may inherit from one that has missed them.
-    pub(super) fn last_logouts(&self) -> BTreeSet<u64> {
+    /// Notes the logouts whose end a gate will never report, because its process has stopped.
+    pub(super) fn finish_logouts(&mut self, now: Duration, issuer: u32) {
+        let copy = self.copies.0.get(&issuer).into_iter();
+        for id in copy.flat_map(|copy| copy.logged_out(now)) {
+            self.queue.claims.note_logout(id);
+        }
+    }
+
+    /// Returns the logouts for a new gate or the next process, the newest first.
+    pub(super) fn last_logouts(&self) -> impl Iterator<Item = u64> {
         let newest = self.queue.claims.logged_out.newest();
-        newest.take(MAX_FENCE_LOGOUTS).collect()
+        newest.take(MAX_FENCE_LOGOUTS)
+    }
+
+    /// Whether this gate stops, and its next process would give those seats the slots of others.
+    pub(super) fn must_save_logouts(&self) -> bool {
+        self.stopping.is_some() && !self.has_saved_logouts && self.last_logouts().next().is_some()
     }
 
     /// Returns the logouts that an heir may not know of. If they are too many, the oldest are lost.

@@ -97,6 +97,7 @@ pub struct Gate {
     earlier: Earlier,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
+    has_saved_logouts: bool,
     is_retiring: bool,
     is_gone: bool,
     /// Whether the next report should go out early.
@@ -113,6 +114,7 @@ pub struct SavedGates {
     promises: Promises,
     is_joining: bool,
     at_work: AtWork,
+    logged_out: Vec<u64>,
 }
 
 impl SavedGates {
@@ -161,6 +163,7 @@ impl Gate {
             chosen_since_ms: None,
             earlier: Earlier::default(),
             stopping: None,
+            has_saved_logouts: false,
             is_retiring: false,
             is_gone: false,
             is_urgent: false,
@@ -234,17 +237,23 @@ impl Gate {
             promises: self.promises.clone(),
             is_joining: self.joining.is_some(),
             at_work: self.queue.saved_work(),
+            // The file is overwritten in place, and a crash could tear a long one.
+            logged_out: match self.stopping {
+                Some(_) => self.last_logouts().collect(),
+                None => Vec::new(),
+            },
         }
     }
 
-    /// Whether another gate waits for the lease file to be written.
+    /// Whether another gate or a stop waits for the lease file to be written.
     pub fn is_unsaved(&self) -> bool {
-        self.is_fenced && self.promises.is_unsaved()
+        self.is_fenced && self.promises.is_unsaved() || self.must_save_logouts()
     }
 
     /// Notes that the lease file has this, or that no next process can resume without it.
     pub fn note_saved(&mut self, saved: &SavedGates) {
         self.promises.note_saved(&saved.promises);
+        self.has_saved_logouts = !saved.logged_out.is_empty();
     }
 
     /// Sets the slots that may carry shared seats, and the time before which all of them count.
@@ -268,7 +277,8 @@ impl Gate {
             }
             let mut peer = before.remove(&gate.issuer).unwrap_or_else(|| Peer {
                 listed: now,
-                left: self.last_logouts(),
+                // It may inherit from a gate that has missed them.
+                left: self.last_logouts().collect(),
                 ..Peer::default()
             });
             peer.address.clone_from(&gate.address);
@@ -345,6 +355,7 @@ impl Gate {
         });
         stopped.extend(unlisted.map(|(&issuer, _)| issuer));
         for issuer in stopped {
+            self.finish_logouts(now, issuer);
             self.unlisted.since(issuer, Duration::ZERO);
             self.promises.forget(issuer);
             let free = self.queue.readers.remove(now, issuer);

@@ -54,6 +54,7 @@ impl Gate {
         }
         if !may_move || !has_heir {
             return match has_lease_file {
+                true if self.must_save_logouts() && !is_late => StopStep::Wait,
                 true => StopStep::KeepLease,
                 false => StopStep::Return,
             };

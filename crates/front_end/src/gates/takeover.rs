@@ -131,6 +131,9 @@ impl Gate {
         };
         match contact {
             Contact::Reachable | Contact::Uncertain => Some(UserState::Checking),
+            Contact::Lost if self.copies.0.values().any(|it| it.is_logging_out(token.id)) => {
+                Some(UserState::Gone)
+            }
             Contact::Lost if self.queue.claims.is_among_gates => {
                 Some(match self.take_over(now, token) {
                     true => self.queue.poll(now, token.id),
@@ -258,6 +261,9 @@ impl Gate {
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
         self.queue.resume_work(saved.at_work);
+        for &id in saved.logged_out.iter().rev() {
+            self.queue.claims.note_logout(id);
+        }
         self.promises = saved.promises.resumed(now, lease_end.is_some());
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();

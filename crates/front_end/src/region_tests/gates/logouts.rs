@@ -105,19 +105,41 @@ fn logout_outlasts_a_cut_that_heals_as_its_gate_steps_aside() {
 }
 
 #[test]
-fn seat_that_was_logged_out_gives_no_place_once_its_gate_is_dead() {
-    for logout in [Logout::AtOnce, Logout::ByRule] {
-        let mut region = full_of(&[true; 3], None);
-        let issuer = region.gate_of(0);
-        region.log_out_by(logout, issuer, 0);
-        region.try_all_gates(1..2 * SLOTS, LOGOUT_PAGE_MS + 2_000);
-        region.net.kill(issuer);
-        region.add();
-        region.try_all_gates(1..2 * SLOTS, 20_000);
-        assert_eq!(region.serving().len(), 3);
-        for at in region.serving() {
-            assert_eq!(region.request(at, 0), UserState::Gone, "{logout:?} at {at}");
+fn seat_that_was_logged_out_gives_no_place_once_its_gate_has_died() {
+    let by_rule = [1_000, 9_000, 13_000, 17_000, 19_000, 22_000].map(|ms| (Logout::ByRule, ms));
+    for (logout, dies_after_ms) in by_rule.into_iter().chain([(Logout::AtOnce, 500)]) {
+        for (is_fenced, restarts) in [(true, false), (true, true), (false, false)] {
+            let mut region = full_of(&[is_fenced; 3], None);
+            let issuer = region.gate_of(0);
+            region.log_out_by(logout, issuer, 0);
+            region.try_all_gates(1..2 * SLOTS, dies_after_ms);
+            region.net.kill(issuer);
+            region.run(4_000);
+            if restarts {
+                region.restart(issuer);
+            }
+            region.try_all_gates(1..2 * SLOTS, LOGOUT_PAGE_MS);
+            assert_eq!(region.serving().len(), 2 + usize::from(restarts));
+            for at in region.serving() {
+                let case = (logout, dies_after_ms, is_fenced, restarts, at);
+                assert_eq!(region.request(at, 0), UserState::Gone, "{case:?}");
+            }
         }
+    }
+}
+
+#[test]
+fn seat_that_was_logged_out_takes_no_kept_slot_after_the_only_gate_has_restarted() {
+    for logout in [Logout::AtOnce, Logout::ByRule] {
+        let mut region = full_of(&[true], None);
+        region.log_out_by(logout, 0, 0);
+        region.try_all_gates(1..2 * SLOTS, LOGOUT_PAGE_MS + 5_000);
+        region.net.stop(0);
+        region.run(2_000);
+        assert!(!region.net.hosts[0].is_up());
+        region.restart(0);
+        assert_eq!(region.visit(0..1, 3), [0; 3], "{logout:?}");
+        assert_eq!(region.visit(1..SLOTS + 1, 1), [SLOTS]);
     }
 }
 
