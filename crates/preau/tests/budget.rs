@@ -449,6 +449,8 @@ fn without_a_node_every_command_fails_with_a_hint() {
             "{args:?}: {err}"
         );
     }
+    let err = preau_with(&[&["init"], &at[..]].concat(), FILE).failed(3);
+    assert!(err.contains("Check 127.0.0.1:1, or leave it out"), "{err}");
     let usage: [(&[&str], &str); 4] = [
         (
             &["--nodes", "nowhere"],

@@ -76,7 +76,7 @@ impl Args {
     pub async fn cluster_to_change(&self) -> Result<Cluster, Failure> {
         let cluster = self.cluster()?;
         let status = cluster.status().await?;
-        if self.cluster_name.is_none() {
+        if self.cluster_name.is_none() && !status.cluster_id.is_empty() {
             eprintln!("changing cluster {}", cluster_name(&status.cluster_id));
         }
         // A setting is sent as a whole, so options of a newer version would be lost.

@@ -42,7 +42,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let members = if args.members.is_empty() {
         let mut members = Vec::new();
         for address in cluster.addresses() {
-            let status = cluster.with_nodes([&address])?.status().await?;
+            let status = cluster.with_nodes([&address])?.status().await;
+            let status = status.map_err(|failure| {
+                failure.hint(&format!(
+                    "Each node of a new cluster must answer. Check {}, or leave it out of --nodes.",
+                    host_port(&address)
+                ))
+            })?;
             members.push(Member {
                 node_id: status.node_id,
                 address: host_port(&address).to_owned(),
