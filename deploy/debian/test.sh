@@ -2,7 +2,8 @@
 # Installs the Debian package on a new machine, uses it, upgrades it, removes it and purges it.
 # The machine is a clean Debian with its own systemd, in a container without a network.
 #
-#   cargo deb --package preau && sudo deploy/debian/test.sh target/debian/preau_*.deb
+#   cargo deb --package preau --profile=dist
+#   sudo deploy/debian/test.sh target/debian/preau_*.deb
 #
 # Needs mmdebstrap and systemd-container.
 set -euo pipefail
