@@ -53,7 +53,7 @@ async fn every_fault_without_a_fence_shows_if_it_harms() {
     for (faults, _) in ROUNDS {
         if let Some(mut judge) = Judge::start("fencing = false").await {
             match faults {
-                // That gate goes on seating users, whom the others refuse. Few slots are idle.
+                // Its peers refuse the unreachable gate's new seats. Few slots are idle.
                 [Fault::Unreachable(_)] => judge.check_refusals_show(faults).await,
                 [Fault::Stopped(_)] => assert!(!judge.harms(faults, FELT_WITHIN).await),
                 // Requests to a frozen gate wait for timeouts, so the last visits take longer.

@@ -277,7 +277,7 @@ impl Gate {
             }
             let mut peer = before.remove(&gate.issuer).unwrap_or_else(|| Peer {
                 listed: now,
-                // It may inherit from a gate that has missed them.
+                // A new gate may inherit seats from one that has missed their logouts.
                 left: self.last_logouts().collect(),
                 ..Peer::default()
             });
