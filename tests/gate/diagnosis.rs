@@ -57,7 +57,8 @@ async fn every_fault_without_a_fence_shows_if_it_harms() {
                 [Fault::Unreachable(_)] => judge.check_refusals_show(faults).await,
                 [Fault::Stopped(_)] => assert!(!judge.harms(faults, FELT_WITHIN).await),
                 // Requests to a frozen gate wait for timeouts, so the last visits take longer.
-                _ => assert!(judge.harms(faults, FELT_WITHIN * 3).await, "{faults:?}"),
+                [Fault::Frozen(_)] => assert!(judge.harms(faults, FELT_WITHIN * 3).await),
+                _ => assert!(judge.harms(faults, FELT_WITHIN).await, "{faults:?}"),
             }
         }
     }
