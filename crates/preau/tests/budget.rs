@@ -450,7 +450,8 @@ fn without_a_node_every_command_fails_with_a_hint() {
         );
     }
     let err = preau_with(&[&["init"], &at[..]].concat(), FILE).failed(3);
-    assert!(err.contains("Check 127.0.0.1:1, or leave it out"), "{err}");
+    assert!(err.contains("Check that 127.0.0.1:1 runs"), "{err}");
+    assert_eq!(err.matches("hint:").count(), 1, "{err}");
     let usage: [(&[&str], &str); 4] = [
         (
             &["--nodes", "nowhere"],

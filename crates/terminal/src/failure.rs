@@ -83,6 +83,11 @@ impl Failure {
         self.kind == Kind::Usage
     }
 
+    /// Whether no node answered.
+    pub fn is_unreachable(&self) -> bool {
+        self.kind == Kind::Unreachable
+    }
+
     /// Prints the error to stderr and returns its exit code.
     pub fn report(&self) -> ExitCode {
         self.report_with(|text| eprint!("{text}"))

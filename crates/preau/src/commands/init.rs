@@ -43,12 +43,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let mut members = Vec::new();
         for address in cluster.addresses() {
             let status = cluster.with_nodes([&address])?.status().await;
-            let status = status.map_err(|failure| {
-                failure.hint(&format!(
-                    "Each node of a new cluster must answer. Check {}, or leave it out of --nodes.",
-                    host_port(&address)
-                ))
-            })?;
+            let status = status.map_err(|failure| name_silent_node(failure, &address))?;
             members.push(Member {
                 node_id: status.node_id,
                 address: host_port(&address).to_owned(),
@@ -80,4 +75,16 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             .collect();
         format!("cluster {} created:{}", created.cluster_id, nodes.concat())
     })
+}
+
+/// Replaces the usual hint, by which most nodes would be enough.
+fn name_silent_node(failure: Failure, address: &str) -> Failure {
+    if !failure.is_unreachable() {
+        return failure;
+    }
+    Failure::unreachable(failure.problem_and_hint().0).hint(&format!(
+        "Check that {} runs, and that --tls-ca is set if it uses TLS. Each node of a new cluster \
+         must answer.",
+        host_port(address)
+    ))
 }

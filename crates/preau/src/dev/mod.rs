@@ -137,7 +137,7 @@ async fn play(
     let began = Began::default();
     let demo = load.as_ref().map(|load| load.demo(began.clone()));
     let console = Console::start(cluster.clone(), None, demo).await?;
-    let open = format!("Open this in a browser: {}", console.address());
+    let open = format!("The console: {}", console.address());
     let Some(load) = load else {
         eprintln!("{open}");
         print_line(&format!("export PREAU_NODES={}", addresses.join(",")))?;
@@ -153,7 +153,7 @@ async fn play(
     eprintln!("Demo portal with a waiting room: {first_gate}");
     eprintln!("The same through its other gates: {}", gates.join(" "));
     let (api, secret) = (portal.api_addresses().join(" "), portal::API_SECRET);
-    eprintln!("Their session API: {api} (secret: {secret})");
+    eprintln!("Their session API, with the secret {secret}:\n  {api}");
     let pages = Pages {
         console: console.address().to_owned(),
         portal: first_gate,
