@@ -280,6 +280,22 @@ async fn users_need_no_token_to_outlast_restarts_and_a_dead_gate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn users_need_no_token_to_outlast_a_stop_of_all_gates() {
+    let mut site = start(2, "", 2).await;
+    site.wait_until_met().await;
+    join_all([get_in(&site, 0, "one"), get_in(&site, 1, "two")]).await;
+    site.stop_gates(&[0, 1]).await;
+    (0..2).for_each(|nth| site.spawn_gate(nth));
+    for nth in 0..2 {
+        site.wait_until_ready(nth).await;
+    }
+    site.wait_until_met().await;
+    for (user, state) in [("new", "waiting"), ("one", "seated"), ("two", "seated")] {
+        assert_eq!(acquire(&site, 0, user).await["state"], state, "{user}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn token_keeps_a_session_and_a_place_through_the_crash_of_a_lone_gate() {
     let mut site = start(1, "", 1).await;
     let seat = get_in(&site, 0, "in").await["token"].take();

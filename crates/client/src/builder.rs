@@ -245,7 +245,11 @@ impl Builder {
             keeper = keeper.resume(run.epoch, run.seq, run.lease, now);
             queue.resume(now, run.saved.cluster, run.queue, run.rules);
             let lease_end = run.lease.map(|lease| lease.deadline);
-            queue.lock().gate.resume_gate(now, run.gates, lease_end);
+            let gate = &mut queue.lock().gate;
+            gate.resume_gate(now, run.gates, lease_end);
+            if let Some(seats) = &run.seats {
+                gate.resume_seats(now, seats);
+            }
         }
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));

@@ -1,7 +1,8 @@
 //! Messages between gates. A gate of another release, or one with a bug, can send anything.
 //!
 //! Each line is one message or response. `PEER` stands for the other gate, `OWN` for the id of a
-//! session at this one, and `OTHER` for one at the other.
+//! session at this one, and `OTHER` for one at the other. A line that begins with `file` is a list
+//! of sessions in the lease file, with which this gate restarts.
 
 use std::time::Duration;
 
@@ -34,6 +35,11 @@ pub fn gates(data: &[u8]) {
     let text = text.replace("OWN", &ids[0].to_string());
     let text = text.replace("OTHER", &ids[1].to_string());
     for line in text.lines().take(MAX_LINES) {
+        if let Some(Ok(seats)) = line.strip_prefix("file").map(serde_json::from_str) {
+            let (now, (gate, keeper)) = (network.now(), new_process(network.now().as_secs()));
+            network.restart(0, gate, keeper);
+            network.hosts[0].gate.resume_seats(now, &seats);
+        }
         let (now, gate) = (network.now(), &mut network.hosts[0].gate);
         match serde_json::from_str(line) {
             Ok(Message::Pull(pull)) => drop(gate.answer_pull(now, &pull)),
@@ -92,21 +98,25 @@ fn start() -> Network<Cluster> {
     state.apply_entry(&LogEntry::new(0, vec![budget.into()]));
     let mut network = Network::new(Cluster(state), Duration::from_secs(1));
     for (at, name) in NAMES.into_iter().enumerate() {
-        let mut gate = Gate::new(Queue::new(Settings::default(), at as u64));
-        gate.become_gate(format!("http://{name}"));
-        gate.use_fence();
-        let settings = lease::Settings {
-            spare: 0,
-            renew_every: None,
-        };
-        let names = Names::new("ent", "all", name);
-        network
-            .hosts
-            .push(Host::new(names, gate, Keeper::new(settings, 1)));
+        let (gate, keeper) = new_process(at as u64);
+        let mut host = Host::new(Names::new("ent", "all", name), gate, keeper);
+        host.has_file = true;
+        network.hosts.push(host);
         network.start(at, Duration::ZERO);
     }
     run(&mut network, 4);
     network
+}
+
+fn new_process(seed: u64) -> (Gate, Keeper) {
+    let mut gate = Gate::new(Queue::new(Settings::default(), seed));
+    gate.become_gate(format!("http://gate-{seed}"));
+    gate.use_fence();
+    let settings = lease::Settings {
+        spare: 0,
+        renew_every: None,
+    };
+    (gate, Keeper::new(settings, 1))
 }
 
 fn seat(network: &mut Network<Cluster>, at: usize) -> u64 {

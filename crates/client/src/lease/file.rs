@@ -3,6 +3,9 @@
 //! The front-end writes the file before each request and after each answer. Therefore, the file never names more slots than
 //! the cluster counts for the front-end. A running front-end locks it, because the next process may go on only after this one
 //! has stopped.
+//!
+//! A second line may list a gate's sessions. Earlier releases ignore it. A crash can tear a long
+//! write, so a third line has the checksum of both, and the first line is valid without the others.
 
 use std::fs::{File, TryLockError};
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
@@ -16,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::clock;
 use crate::queue::SavedQueue;
 use crate::shared_queue::KnownRules;
-use front_end::gates::SavedGates;
+use front_end::gates::{SavedGates, SavedSeats};
 use front_end::lease::{Names, SavedLease};
 
 /// First word of the file.
@@ -24,8 +27,8 @@ const FORMAT: &str = "preau-lease-1";
 /// The same while other gates rely on promises in the file. Release 0.2.0 would resume the lease
 /// without them, so it must refuse the file.
 const FENCED_FORMAT: &str = "preau-lease-2";
-/// Most bytes to read: more than the longest names, rules, passes and list of users at work take.
-const MAX_BYTES: u64 = 2 << 20;
+/// Most bytes to read: more than the longest names, rules, passes and lists of users take.
+const MAX_BYTES: u64 = 64 << 20;
 
 /// A run of a front-end: what the next run takes over. The next run can be of an older or newer version, which ignores fields that
 /// it doesn't know. Therefore each new field needs a default.
@@ -41,6 +44,8 @@ pub struct Run {
     pub lease: Option<SavedLease>,
     pub queue: SavedQueue,
     pub gates: SavedGates,
+    #[serde(skip)]
+    pub seats: Option<SavedSeats>,
     pub rules: KnownRules,
     pub saved: Moment,
 }
@@ -149,7 +154,11 @@ impl LeaseFile {
             path: shown.clone(),
             why,
         };
-        let file = File::options()
+        let mut options = File::options();
+        // Whoever can guess a portal's key for a user could look that user up in the file.
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        let file = options
             .read(true)
             .write(true)
             .create(true)
@@ -215,10 +224,15 @@ fn write(mut file: &File, run: &Run, must_last: bool) -> std::io::Result<()> {
         true => FENCED_FORMAT,
         false => FORMAT,
     };
-    let line = format!("{format} {}\n", serde_json::to_string(run)?);
+    let mut bytes = format!("{format} {}\n", serde_json::to_string(run)?).into_bytes();
+    if let Some(seats) = &run.seats {
+        serde_json::to_writer(&mut bytes, seats)?;
+        let checksum = crc32c::crc32c(&bytes);
+        writeln!(bytes, "\n{checksum}")?;
+    }
     file.seek(SeekFrom::Start(0))?;
-    file.write_all(line.as_bytes())?;
-    file.set_len(line.len() as u64)?;
+    file.write_all(&bytes)?;
+    file.set_len(bytes.len() as u64)?;
     if must_last {
         file.sync_data()?;
     }
@@ -244,7 +258,15 @@ fn parse(bytes: &[u8]) -> Result<Option<Run>, Foreign> {
     if let (Some(_), Err(error)) = (end, &run) {
         tracing::warn!(%error, "can't read the lease file; all sessions begin anew");
     }
-    Ok(run.ok())
+    let seats = parse_seats(bytes);
+    Ok(run.ok().map(|run| Run { seats, ..run }))
+}
+
+fn parse_seats(bytes: &[u8]) -> Option<SavedSeats> {
+    let mut lines = bytes.split(|&byte| byte == b'\n');
+    let (run, seats, checksum) = (lines.next()?, lines.next()?, lines.next()?);
+    let expected = crc32c::crc32c(&bytes[..run.len() + 1 + seats.len()]).to_string();
+    (checksum == expected.as_bytes()).then(|| serde_json::from_slice(seats).ok())?
 }
 
 #[cfg(test)]
@@ -330,6 +352,33 @@ mod tests {
             assert_eq!(parse(&whole[..len]), Ok(None), "{len} bytes");
         }
         assert_eq!(parse(&[0; 64]), Ok(None));
+    }
+
+    #[test]
+    fn a_torn_or_damaged_list_of_sessions_is_ignored_and_the_lease_kept() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lease");
+        let [(_, old), (listed, new)] = [11, 22].map(|id| {
+            let seats = format!(r#"{{"sessions": [[{id}, 0, 5, 9, {id}, true, null]]}}"#);
+            let seats = Some(serde_json::from_str(&seats).unwrap());
+            let run = Run {
+                seats,
+                ..run(id, "")
+            };
+            LeaseFile::open(&path).unwrap().save(run.clone());
+            (run, std::fs::read(&path).unwrap())
+        });
+        assert_eq!(parse(&new), Ok(Some(listed)));
+        let first_line = new.iter().position(|&byte| byte == b'\n').unwrap();
+        let mut random = fastrand::Rng::with_seed(1);
+        for at in first_line + 1..new.len() - 2 {
+            let torn = [&new[..at], &old[at.min(old.len())..]].concat();
+            let mut damaged = new.clone();
+            damaged[at] ^= random.u8(1..);
+            for bytes in [&new[..at], &torn, &damaged] {
+                assert_eq!(parse(bytes), Ok(Some(run(22, ""))), "at {at}");
+            }
+        }
     }
 
     #[test]

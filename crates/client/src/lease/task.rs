@@ -15,7 +15,7 @@ use crate::clock;
 use crate::error::ConnectError;
 use crate::nodes::Nodes;
 use crate::shared_queue::SharedQueue;
-use front_end::gates::SavedGates;
+use front_end::gates::{Gate, SavedGates, SavedSeats};
 use front_end::lease::Admitter;
 use front_end::lease::Keeper;
 use front_end::lease::Status;
@@ -48,7 +48,7 @@ impl SharedAdmitter {
         }
     }
 
-    /// Whether another gate or a stop waits for the lease file to be written.
+    /// Whether another gate waits for the lease file to be written.
     fn is_unsaved(&self) -> bool {
         matches!(self, Self::Queue(queue) if queue.lock().gate.is_unsaved())
     }
@@ -70,6 +70,9 @@ impl SharedAdmitter {
 
 /// A request that waits for its answer.
 type Call = Pin<Box<dyn Future<Output = (Tag, Outcome)> + Send>>;
+
+/// Returns the sessions for the lease file.
+type ListSeats = fn(&mut Gate) -> Option<SavedSeats>;
 
 /// Keeps a lease alive.
 pub struct Task {
@@ -232,19 +235,23 @@ impl Task {
 
     /// Saves what the next process needs to go on.
     fn save(&self) {
+        self.save_with(|gate| gate.saved_seats(clock::now()));
+    }
+
+    fn save_with(&self, list: ListSeats) {
         let SharedAdmitter::Queue(queue) = &self.admitter else {
             return;
         };
         let gates = queue.lock().gate.saved();
         if let Some(file) = &self.lease_file {
-            self.write(file, queue, gates.clone());
+            self.write(file, queue, gates.clone(), list);
         }
         queue.lock().gate.note_saved(&gates);
     }
 
-    fn write(&self, file: &LeaseFile, queue: &SharedQueue, gates: SavedGates) {
-        let (queue, rules, cluster) = {
-            let inner = queue.lock();
+    fn write(&self, file: &LeaseFile, queue: &SharedQueue, gates: SavedGates, list: ListSeats) {
+        let (queue, seats, rules, cluster) = {
+            let mut inner = queue.lock();
             if inner.gate.is_gone() {
                 // An heir may have the slots by the time that the next process starts.
                 return file.save(Run::default());
@@ -255,7 +262,13 @@ impl Task {
                 .queue
                 .cluster_time(clock::now())
                 .unwrap_or_default();
-            (inner.gate.queue.saved(), inner.rules.clone(), cluster)
+            let seats = list(&mut inner.gate);
+            (
+                inner.gate.queue.saved(),
+                seats,
+                inner.rules.clone(),
+                cluster,
+            )
         };
         let (seq, lease) = self.keeper.saved();
         file.save(Run {
@@ -267,6 +280,7 @@ impl Task {
             lease,
             queue,
             gates,
+            seats,
             rules,
             saved: Moment::now(cluster),
         });
@@ -341,6 +355,18 @@ impl Task {
             *last = status;
             notify
         });
+    }
+}
+
+impl Drop for Task {
+    /// A gate that stops drops the task after its last request, so only this list is exact.
+    fn drop(&mut self) {
+        let keeps_lease = |queue: &SharedQueue| queue.lock().gate.keeps_lease();
+        if !std::thread::panicking()
+            && matches!(&self.admitter, SharedAdmitter::Queue(queue) if keeps_lease(queue))
+        {
+            self.save_with(|gate| Some(gate.last_seats(clock::now())));
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Names;
-use crate::gates::{Gate, SavedGates};
+use crate::gates::{Gate, SavedGates, SavedSeats};
 use crate::lease::{Keeper, SavedLease};
 use crate::queue::SavedQueue;
 
@@ -55,6 +55,7 @@ struct LeaseFile {
     lease: Option<SavedLease>,
     queue: SavedQueue,
     gates: SavedGates,
+    seats: Option<SavedSeats>,
     /// The time of writing on the own clock, and in cluster time.
     saved: (Duration, Duration),
 }
@@ -117,10 +118,19 @@ impl Host {
             lease,
             queue: self.gate.queue.saved(),
             gates: self.gate.saved(),
+            seats: self.gate.saved_seats(now),
             saved: (now, self.gate.queue.cluster_time(now).unwrap_or_default()),
         });
         if self.gate.is_unsaved() {
             self.gate.note_saved(&self.gate.saved());
+        }
+    }
+
+    /// Writes the file of a process that ends and keeps its lease.
+    pub(super) fn save_last(&mut self, now: Duration) {
+        self.save(now);
+        if let Some(file) = &mut self.file {
+            file.seats = Some(self.gate.last_seats(now));
         }
     }
 
@@ -140,6 +150,9 @@ impl Host {
                 },
             );
             gate.resume_gate(now, file.gates, lease.map(|lease| lease.deadline));
+            if let Some(seats) = &file.seats {
+                gate.resume_seats(now, seats);
+            }
         }
         (self.gate, self.keeper) = (gate, keeper);
     }

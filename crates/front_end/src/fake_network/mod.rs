@@ -255,7 +255,10 @@ impl<L: Links> Network<L> {
                 Admitter::from(&mut host.gate).end();
                 host.keeper.close(&mut host.gate);
             }
-            StopStep::KeepLease => self.kill(at),
+            StopStep::KeepLease => {
+                host.save_last(now);
+                self.kill(at);
+            }
         }
     }
 

@@ -96,6 +96,7 @@ impl Gate {
         peer.heads.clone_from(&changes.heads);
         (peer.reached, peer.is_retiring) = (Some(now), changes.is_retiring);
         (peer.is_joining, peer.is_stopping) = (changes.is_joining, changes.is_stopping);
+        peer.seeks_heir = changes.seeks_heir;
         (peer.pulled, peer.clock_ms) = (Some(sent), changes.clock_ms);
         let arrivals = Duration::from_millis(changes.arrivals_ms);
         self.queue.catch_up(now, arrivals);
@@ -126,10 +127,12 @@ impl Gate {
             self.copies.revoke(stopped);
         }
         self.note_new_copies(now, changes);
+        self.hear_of_run_out(&changes.ran_out);
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
             if pull.applied.is_some_and(|it| it.run != changes.version.run) {
                 self.finish_logouts(now, issuer);
+                self.repeat_logouts(issuer);
             }
             let copy = self.copies.0.entry(issuer).or_default();
             for &id in changes.ended.iter().filter(|&&id| copy.is_logging_out(id)) {
@@ -167,6 +170,7 @@ impl Gate {
             is_retiring: self.is_retiring,
             is_joining: self.joining.is_some(),
             is_stopping: self.stopping.is_some(),
+            seeks_heir: self.seeks_heir(),
             arrivals_ms: self.queue.clock.arrivals(now).map_or(0, ms),
             clock_ms: Some(ms(now)),
             own: own.unwrap_or_default(),
@@ -198,6 +202,11 @@ impl Gate {
         reader.number = self.answers;
         self.fill(now, &mut reader, &mut changes);
         reader.sent_all = changes.is_complete;
+        let has_run_out = |id: &&u64| self.queue.claims.ran_out.contains(**id);
+        changes.ran_out = match pull.applied {
+            Some(_) => changes.ended.iter().filter(has_run_out).copied().collect(),
+            None => self.last_run_out(),
+        };
         changes.has_new_seats = changes
             .seats
             .iter()

@@ -64,7 +64,8 @@ impl Gate {
             return Ok(self.queue.users[at].id);
         }
         let ids = key.ids_from(self.queue.random.u64(..));
-        let mut unused = ids.filter(|&id| !self.knows(id) && !self.queue.readers.holds(id));
+        let has_ended = |id| self.queue.readers.holds(id) || self.queue.claims.ran_out.contains(id);
+        let mut unused = ids.filter(|&id| !self.knows(id) && !has_ended(id));
         let id = unused.next().unwrap_or(key.number());
         match self.queue.arrive_as(now, class, Some(id)) {
             Arrival::Refused(why) => Err(why),

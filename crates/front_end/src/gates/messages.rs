@@ -102,6 +102,9 @@ pub struct Changes {
     pub(super) valid_ms: u64,
     pub(super) seats: Vec<Row>,
     pub(super) ended: Vec<u64>,
+    /// Those of them that ran out of time. A new reader gets the region's latest ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) ran_out: Vec<u64>,
     /// Whether the copy has every seat now.
     pub(super) is_complete: bool,
     /// Issuers that have stopped, and whose seats the recipient must honour no longer.
@@ -117,6 +120,9 @@ pub struct Changes {
     pub(super) is_joining: bool,
     /// Whether the gate has begun to stop, and so is no heir.
     pub(super) is_stopping: bool,
+    /// Whether it may yet decide to retire.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) seeks_heir: bool,
     /// Whether a user waits until the recipient has acknowledged their seat.
     pub(super) has_new_seats: bool,
     /// The time that the gate gives to arrivals, in milliseconds.

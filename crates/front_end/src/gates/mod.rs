@@ -13,11 +13,11 @@
 //! (`joining`).
 
 mod copies;
+mod ended_seats;
 mod exchange;
 mod fence;
 mod joining;
 mod keyed_users;
-mod logouts;
 mod messages;
 mod new_seats;
 mod outage;
@@ -25,6 +25,7 @@ mod peers;
 mod polls;
 mod promises;
 mod requests;
+mod saved_seats;
 mod search;
 mod steady;
 mod steps;
@@ -54,6 +55,7 @@ pub use messages::{Changes, Pull};
 #[cfg(test)]
 pub(crate) use polls::FAR_AHEAD;
 pub use requests::{Shown, Visit};
+pub use saved_seats::SavedSeats;
 pub use search::{Owner, Query, Route, Search, Target};
 pub use steady::{Horizon, SteadySeat};
 pub use stopping::StopStep;
@@ -97,7 +99,6 @@ pub struct Gate {
     earlier: Earlier,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
-    has_saved_logouts: bool,
     is_retiring: bool,
     is_gone: bool,
     /// Whether the next report should go out early.
@@ -114,7 +115,6 @@ pub struct SavedGates {
     promises: Promises,
     is_joining: bool,
     at_work: AtWork,
-    logged_out: Vec<u64>,
 }
 
 impl SavedGates {
@@ -163,7 +163,6 @@ impl Gate {
             chosen_since_ms: None,
             earlier: Earlier::default(),
             stopping: None,
-            has_saved_logouts: false,
             is_retiring: false,
             is_gone: false,
             is_urgent: false,
@@ -237,23 +236,17 @@ impl Gate {
             promises: self.promises.clone(),
             is_joining: self.joining.is_some(),
             at_work: self.queue.saved_work(),
-            // The file is overwritten in place, and a crash could tear a long one.
-            logged_out: match self.stopping {
-                Some(_) => self.last_logouts().collect(),
-                None => Vec::new(),
-            },
         }
     }
 
-    /// Whether another gate or a stop waits for the lease file to be written.
+    /// Whether another gate waits for the lease file to be written.
     pub fn is_unsaved(&self) -> bool {
-        self.is_fenced && self.promises.is_unsaved() || self.must_save_logouts()
+        self.is_fenced && self.promises.is_unsaved()
     }
 
     /// Notes that the lease file has this, or that no next process can resume without it.
     pub fn note_saved(&mut self, saved: &SavedGates) {
         self.promises.note_saved(&saved.promises);
-        self.has_saved_logouts = !saved.logged_out.is_empty();
     }
 
     /// Sets the slots that may carry shared seats, and the time before which all of them count.

@@ -9,7 +9,7 @@ use quota::{Fence, LeaseId};
 use super::Gate;
 use super::messages::{Curve, Head};
 
-const SILENT: Duration = Duration::from_millis(SILENT_MS);
+pub(super) const SILENT: Duration = Duration::from_millis(SILENT_MS);
 /// Most issuers to remember that the cluster doesn't list.
 const MAX_UNLISTED: usize = 1_024;
 
@@ -30,6 +30,7 @@ pub struct Peer {
     pub has_stopped: bool,
     pub is_retiring: bool,
     pub is_stopping: bool,
+    pub seeks_heir: bool,
     pub is_joining: bool,
     /// When the last pull that it answered went out.
     pub pulled: Option<Duration>,

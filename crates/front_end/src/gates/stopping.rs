@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Gate;
+use super::peers::Peer;
 use crate::queue::ForeignToken;
 use crate::queue::slab::State;
 
@@ -47,14 +48,15 @@ impl Gate {
         }
         // An heir must have been running after this stop began. If all gates stop together, the
         // last one to begin keeps its lease.
-        let heirs = || self.readers().map(|it| it.0).filter(|it| !it.is_stopping);
-        let has_heir = heirs().any(|peer| peer.pulled >= Some(since));
-        if may_move && !has_heir && heirs().next().is_some() && !is_late {
+        let has_heir = self.heirs().any(|peer| peer.pulled >= Some(since));
+        // Slots that come after this process has ended would come without their sessions.
+        let may_hand_over = |peer: &Peer| peer.seeks_heir || peer.pulled < Some(since);
+        let is_open = self.seeks_heir() || self.readers().any(|(it, _)| may_hand_over(it));
+        if may_move && !has_heir && is_open && !is_late {
             return StopStep::Wait;
         }
         if !may_move || !has_heir {
             return match has_lease_file {
-                true if self.must_save_logouts() && !is_late => StopStep::Wait,
                 true => StopStep::KeepLease,
                 false => StopStep::Return,
             };
@@ -67,6 +69,15 @@ impl Gate {
             }
         }
         StopStep::PassOn(by_gate)
+    }
+
+    fn heirs(&self) -> impl Iterator<Item = &Peer> {
+        self.readers().map(|it| it.0).filter(|it| !it.is_stopping)
+    }
+
+    /// Whether this gate stops, and knows of one that doesn't.
+    pub(super) fn seeks_heir(&self) -> bool {
+        self.stopping.is_some() && self.heirs().next().is_some()
     }
 
     /// Whether this gate is passing its users on.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quota::{KEPT_BY_CLAIMER, ListedGate};
 
 use super::messages::Row;
-use super::peers::Contact;
+use super::peers::{Contact, Peer, SILENT};
 use super::{Gate, SavedGates};
 use crate::queue::slab::{NONE, State};
 use crate::queue::{ForeignToken, MAX_USERS, Session, UserState, ms};
@@ -134,6 +134,11 @@ impl Gate {
             Contact::Lost if self.copies.0.values().any(|it| it.is_logging_out(token.id)) => {
                 Some(UserState::Gone)
             }
+            Contact::Lost if self.queue.claims.ran_out.contains(token.id) => {
+                self.queue.allow_late_submissions(now, token.id);
+                Some(UserState::Gone)
+            }
+            Contact::Lost if self.may_be_at_unmet_gate(now, token) => Some(UserState::Checking),
             Contact::Lost if self.queue.claims.is_among_gates => {
                 Some(match self.take_over(now, token) {
                     true => self.queue.poll(now, token.id),
@@ -142,6 +147,15 @@ impl Gate {
             }
             Contact::Lost | Contact::ByClaim => None,
         }
+    }
+
+    /// Whether a gate that starts along with this one may have a seat in its lease file.
+    fn may_be_at_unmet_gate(&self, now: Duration, token: ForeignToken) -> bool {
+        let is_unmet = |(issuer, peer): (u32, &Peer)| {
+            let has_copy = self.copies.0.get(&issuer).is_some_and(|it| it.is_complete);
+            !has_copy && now < peer.listed + SILENT
+        };
+        token.start_s.is_some() && token.issuer != KEPT_BY_CLAIMER && self.peers().any(is_unmet)
     }
 
     /// Adds a user of a lost gate, by their arrival second. Returns whether the queue has them.
@@ -186,7 +200,7 @@ impl Gate {
     }
 
     /// Turns a slot that waits for a user from before the restart into one in use.
-    fn take_awaited(&mut self) -> bool {
+    pub(super) fn take_awaited(&mut self) -> bool {
         let is_taken = self.queue.resumed.take_slot();
         self.queue.slots.seats.add(is_taken.into());
         self.queue
@@ -261,9 +275,6 @@ impl Gate {
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
         self.queue.resume_work(saved.at_work);
-        for &id in saved.logged_out.iter().rev() {
-            self.queue.claims.note_logout(id);
-        }
         self.promises = saved.promises.resumed(now, lease_end.is_some());
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();

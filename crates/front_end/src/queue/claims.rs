@@ -22,8 +22,8 @@ const MAX_OPEN: usize = 65_536;
 /// How long to remember refused claims and released tokens, in seconds. A refused token is not claimed again at every
 /// poll. The user of a released token may come back before the other front-end has issued a new one.
 const REMEMBER_S: u32 = 60;
-/// Most logouts to remember.
-const MAX_LOGGED_OUT: usize = 100_000;
+/// Most logouts to remember, and most sessions that ran out of time.
+const MAX_ENDED: usize = 100_000;
 
 /// A token that this front-end has to claim, after its signature was verified. Another front-end has issued it, or this
 /// one before a restart or the end of its lease.
@@ -71,6 +71,8 @@ pub struct Claims {
     pub taken_over: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
     /// Users who have logged out, at any gate of the region.
     pub logged_out: Gone,
+    /// Users whose session has run out of time, likewise.
+    pub ran_out: Gone,
     /// Users who went to other gates. Their tickets name this one for as long as they last.
     passed_on: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
     /// Issuers of the tokens that were taken over while no node answered. They still have to be claimed.
@@ -134,7 +136,11 @@ impl Claims {
     }
 
     pub fn note_logout(&mut self, id: u64) {
-        self.logged_out.note(id, MAX_LOGGED_OUT);
+        self.logged_out.note(id, MAX_ENDED);
+    }
+
+    pub fn note_run_out(&mut self, id: u64) {
+        self.ran_out.note(id, MAX_ENDED);
     }
 
     /// Whether the token of a user who is not here must give them no place.

@@ -18,7 +18,7 @@ const LOGOUT_S: u32 = 60;
 pub(super) const FORM_S: u32 = 60;
 
 /// How long limits wait, in seconds. By default they don't.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grace {
     /// A time limit waits this long for the user's next page.
     pub page_s: u32,
@@ -182,6 +182,9 @@ impl Queue {
     /// Ends a session, whose user may still hand in work.
     pub(super) fn time_out(&mut self, at: u32, why: EndReason, now_s: u32) {
         self.timed_out.note_session(&self.users[at], now_s);
+        if self.claims.is_among_gates && !self.users[at].is_loan {
+            self.claims.note_run_out(self.users[at].id);
+        }
         self.end(at, why);
     }
 

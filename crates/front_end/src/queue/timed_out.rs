@@ -138,6 +138,15 @@ impl Queue {
         was_in
     }
 
+    /// Lets a user hand in work here, whose session ran out at a process that has stopped.
+    pub(crate) fn allow_late_submissions(&mut self, now: Duration, id: u64) {
+        let (list, now_s) = (&mut self.timed_out, self.clock.second(now).unwrap_or(0));
+        if list.is_enabled && !list.users.contains(id) {
+            list.users
+                .insert(id, Right::Submit(LATE_SUBMISSIONS), now_s);
+        }
+    }
+
     /// Whether the user of an ended session can ask for a slot to hand in work.
     #[doc(hidden)]
     pub fn may_submit_late(&mut self, seat: &Token) -> bool {

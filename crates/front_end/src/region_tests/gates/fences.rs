@@ -232,26 +232,6 @@ fn gate_that_dies_during_an_outage_is_declared_when_the_cluster_returns() {
 }
 
 #[test]
-fn all_users_stay_in_if_all_gates_stop_together() {
-    for (seed, apart_ms) in (0..).zip([0, 100, 200, 300, 400, 700]) {
-        let mut region = full(3);
-        fastrand::seed(seed);
-        for at in 0..3 {
-            region.net.stop(at);
-            region.run(apart_ms);
-        }
-        region.run(12_000);
-        assert!(region.net.hosts.iter().all(|host| !host.is_up()));
-        (0..3).for_each(|at| region.restart(at));
-        region.run(2_000);
-        for user in 0..SLOTS {
-            region.request(region.serving()[0], user);
-        }
-        region.check_unchanged(20);
-    }
-}
-
-#[test]
 fn heir_without_a_copy_keeps_the_slots_for_users_who_bring_their_seats() {
     let mut region = full(3);
     (0..3).for_each(|at| region.net.kill(at));

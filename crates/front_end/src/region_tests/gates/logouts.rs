@@ -129,21 +129,6 @@ fn seat_that_was_logged_out_gives_no_place_once_its_gate_has_died() {
 }
 
 #[test]
-fn seat_that_was_logged_out_takes_no_kept_slot_after_the_only_gate_has_restarted() {
-    for logout in [Logout::AtOnce, Logout::ByRule] {
-        let mut region = full_of(&[true], None);
-        region.log_out_by(logout, 0, 0);
-        region.try_all_gates(1..2 * SLOTS, LOGOUT_PAGE_MS + 5_000);
-        region.net.stop(0);
-        region.run(2_000);
-        assert!(!region.net.hosts[0].is_up());
-        region.restart(0);
-        assert_eq!(region.visit(0..1, 3), [0; 3], "{logout:?}");
-        assert_eq!(region.visit(1..SLOTS + 1, 1), [SLOTS]);
-    }
-}
-
-#[test]
 fn user_who_went_back_from_a_logout_stays_in_when_gates_step_aside() {
     let mut region = full_of(&[true; 3], None);
     for step in [Step::Logout, Step::Work] {

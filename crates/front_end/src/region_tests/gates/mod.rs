@@ -10,6 +10,7 @@ mod logouts;
 mod outage;
 mod polls;
 mod random;
+mod restarts;
 mod stories;
 mod work;
 
@@ -75,6 +76,7 @@ impl Gates {
         let mut gate = Gate::new(Queue::new(settings, fastrand::u64(..)));
         let (page_s, work_s) = (10, 40);
         gate.queue.set_grace(Grace { page_s, work_s });
+        gate.queue.remember_timed_out();
         gate.become_gate(format!("http://gate-{at}"));
         if self.fenced[at % self.fenced.len()] {
             gate.use_fence();

@@ -1,13 +1,14 @@
-//! Makes a logout final, whichever gate has the seat by the time the news arrives.
+//! Makes the end of a session final, whichever gate has the seat by the time the news arrives.
 //!
-//! A seat is still signed after its logout, and an heir's copy may still list it. Every gate
-//! therefore remembers the logouts that it hears of, and takes none of those seats over.
+//! A seat is still signed after its end, and an heir's copy may still list it. Every gate therefore
+//! remembers the ends that it hears of, and takes none of those seats over.
 
 use std::time::Duration;
 
 use quota::limits::MAX_FENCE_LOGOUTS;
 
 use super::Gate;
+use super::messages::MAX_ROWS;
 use crate::queue::{Hold, Step};
 use crate::tokens::Token;
 
@@ -63,15 +64,31 @@ impl Gate {
         }
     }
 
+    /// Tells a gate that has restarted of the logouts that its last process knew.
+    pub(super) fn repeat_logouts(&mut self, issuer: u32) {
+        let logouts = Vec::from_iter(self.last_logouts());
+        if let Some(peer) = self.peers.get_mut(&issuer) {
+            peer.left.extend(logouts);
+        }
+    }
+
     /// Returns the logouts for a new gate or the next process, the newest first.
     pub(super) fn last_logouts(&self) -> impl Iterator<Item = u64> {
         let newest = self.queue.claims.logged_out.newest();
         newest.take(MAX_FENCE_LOGOUTS)
     }
 
-    /// Whether this gate stops, and its next process would give those seats the slots of others.
-    pub(super) fn must_save_logouts(&self) -> bool {
-        self.stopping.is_some() && !self.has_saved_logouts && self.last_logouts().next().is_some()
+    /// Returns the sessions that have run out of time, likewise.
+    pub(super) fn last_run_out(&self) -> Vec<u64> {
+        self.queue.claims.ran_out.newest().take(MAX_ROWS).collect()
+    }
+
+    /// Takes such a list. Unlike a logout, it ends no session: a gate that was cut off may have
+    /// taken a user for idle who is in at another one.
+    pub(super) fn hear_of_run_out(&mut self, ids: &[u64]) {
+        for &id in ids.iter().take(MAX_ROWS).rev() {
+            self.queue.claims.note_run_out(id);
+        }
     }
 
     /// Returns the logouts that an heir may not know of. If they are too many, the oldest are lost.

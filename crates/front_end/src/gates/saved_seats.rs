@@ -1,0 +1,122 @@
+//! The sessions that a gate leaves to its next process, when no other gate's copy can be relied on.
+//!
+//! Without this list the next process knows only their number. It must then give a kept slot to
+//! whoever shows a seat, while the slot's user may queue at another gate.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Gate;
+use super::messages::Row;
+use crate::queue::{Grace, Hold, ms};
+
+/// Most sessions in the list of a running gate, which saves it several times a second.
+const MOST_RUNNING: usize = 10_000;
+/// Most sessions in the list of a gate that has stopped.
+const MOST_STOPPED: usize = 500_000;
+
+/// A gate's sessions, and those that have ended lately.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SavedSeats {
+    sessions: Vec<SavedSession>,
+    /// Slots that count as in use, and for which no user has a seat to show.
+    vacant: u64,
+    /// The time that the gate gave to arrivals.
+    arrivals_ms: u64,
+    /// It applies until the next process has set its own: some sessions are past their limit.
+    grace: Grace,
+    /// Both the newest first.
+    logged_out: Vec<u64>,
+    ran_out: Vec<u64>,
+}
+
+/// Id, class, arrival second, start, idle seconds, whether a page is open, and hold. Names would
+/// double the size of the list.
+type SavedSession = (u64, u8, u32, u32, u32, bool, Option<Hold>);
+
+impl Gate {
+    /// Returns the list of a running gate. It has none if it has readers: after a crash they may
+    /// honour a newer seat on the slot of a listed one.
+    pub fn saved_seats(&self, now: Duration) -> Option<SavedSeats> {
+        let is_alone = self.address.is_some() && self.queue.readers.all.is_empty();
+        is_alone.then(|| self.list_seats(now, MOST_RUNNING))
+    }
+
+    /// Whether this gate stops without handing over, so that its last list must be saved.
+    pub fn keeps_lease(&self) -> bool {
+        self.stopping.is_some() && self.address.is_some() && !self.is_gone
+    }
+
+    /// Returns the last list of this process, which gives out no seat from then on.
+    pub fn last_seats(&mut self, now: Duration) -> SavedSeats {
+        self.leave_region();
+        let seated = self.queue.users.newest_sessions().count() as u64;
+        SavedSeats {
+            vacant: self.queue.slots.seats.usage().in_use.saturating_sub(seated),
+            ..self.list_seats(now, MOST_STOPPED)
+        }
+    }
+
+    fn list_seats(&self, now: Duration, most: usize) -> SavedSeats {
+        let queue = &self.queue;
+        let now_s = queue.clock.second(now).unwrap_or(0);
+        let users = queue.users.sessions_within(..).map(|at| &queue.users[at]);
+        let sessions = users.filter(|it| !it.is_loan).take(most).map(|it| {
+            let (idle_s, hold) = (now_s.saturating_sub(it.seen), queue.limits.stay(it).hold);
+            (
+                it.id,
+                it.class,
+                it.second,
+                it.start,
+                idle_s,
+                it.is_on_page,
+                hold,
+            )
+        });
+        SavedSeats {
+            sessions: sessions.collect(),
+            vacant: 0,
+            arrivals_ms: queue.clock.arrivals(now).map_or(0, ms),
+            grace: queue.limits.grace,
+            logged_out: self.last_logouts().collect(),
+            ran_out: self.last_run_out(),
+        }
+    }
+
+    /// Continues the sessions of the last process. Call this after [`Gate::resume_gate`].
+    pub fn resume_seats(&mut self, now: Duration, saved: &SavedSeats) {
+        for &id in saved.logged_out.iter().rev() {
+            self.queue.claims.note_logout(id);
+        }
+        self.hear_of_run_out(&saved.ran_out);
+        // Other kinds of front-end take users by claims, and this gate would not hear of it.
+        if !self.queue.claims.is_among_gates || now >= self.queue.slots.deadline {
+            return;
+        }
+        self.queue
+            .catch_up(now, Duration::from_millis(saved.arrivals_ms));
+        self.queue.set_grace(saved.grace);
+        let leased = self.queue.slots.leased;
+        for (&session, _) in saved.sessions.iter().zip(0..leased) {
+            let (id, class, second, start_s, idle_s, is_on_page, hold) = session;
+            let row = Row {
+                id,
+                class,
+                second,
+                start_s,
+                ends_s: None,
+                is_on_page,
+                hold,
+                valid_ms: None,
+            };
+            self.restore(now, &row);
+            self.queue.add_idle_time(id, idle_s);
+        }
+        let rest = leased.saturating_sub(self.queue.slots.seats.usage().in_use);
+        for _ in 0..saved.vacant.min(rest) {
+            self.queue.readers.unexplained += u64::from(self.take_awaited());
+        }
+    }
+}
