@@ -296,6 +296,19 @@ async fn users_need_no_token_to_outlast_a_stop_of_all_gates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn confirmed_release_outlasts_the_crash_of_a_lone_gate() {
+    let mut site = start(1, "", 1).await;
+    get_in(&site, 0, "gone").await;
+    // The lease file learns of the session with the next report.
+    sleep(Duration::from_secs(2)).await;
+    release(&site, 0, "gone").await;
+    site.kill_gate(0);
+    site.spawn_gate(0);
+    site.wait_until_ready(0).await;
+    get_in(&site, 0, "next").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn token_keeps_a_session_and_a_place_through_the_crash_of_a_lone_gate() {
     let mut site = start(1, "", 1).await;
     let seat = get_in(&site, 0, "in").await["token"].take();

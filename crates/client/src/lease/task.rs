@@ -48,7 +48,7 @@ impl SharedAdmitter {
         }
     }
 
-    /// Whether another gate waits for the lease file to be written.
+    /// Whether another gate or a logout waits for the lease file to be written.
     fn is_unsaved(&self) -> bool {
         matches!(self, Self::Queue(queue) if queue.lock().gate.is_unsaved())
     }

@@ -121,7 +121,7 @@ impl Host {
             seats: self.gate.saved_seats(now),
             saved: (now, self.gate.queue.cluster_time(now).unwrap_or_default()),
         });
-        if self.gate.is_unsaved() {
+        if self.has_file || self.gate.is_unsaved() {
             self.gate.note_saved(&self.gate.saved());
         }
     }

@@ -19,6 +19,7 @@ impl Gate {
         // Another gate may be finding a new slot for the user, if their seat is an inherited one.
         if self.queue.is_seated(id) && self.address.is_some() {
             self.tell_of_logout(id, self.issuer);
+            self.list_age.last_logout = Some(now);
         }
         let copied = self.copies.honoured(now, id);
         if let Some((issuer, _)) = copied {

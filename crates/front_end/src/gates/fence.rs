@@ -64,6 +64,9 @@ impl Gate {
     /// Whether a logout at `since` can outlast this gate; `None` until that shows. A gate that is
     /// cut off from everything may never tell of it, and the heir would continue the session.
     pub fn is_heard_since(&mut self, now: Duration, since: Duration) -> Option<bool> {
+        if self.list_age.delays_logout(now, since) {
+            return None;
+        }
         let needs_no_promise = self.queue.lapse.start.max(now) >= self.queue.lapse.end;
         let has_told = self.peers.values().any(|peer| peer.pulled > Some(since));
         if needs_no_promise || has_told || self.listed_at > since {

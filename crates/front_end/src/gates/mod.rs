@@ -47,6 +47,7 @@ use joining::{Earlier, Joining};
 use new_seats::NewSeats;
 use peers::{Peer, Unlisted};
 use promises::Promises;
+use saved_seats::ListAge;
 use steps::Steps;
 
 pub use exchange::{PULL_TIMEOUT, pause_after};
@@ -97,6 +98,7 @@ pub struct Gate {
     /// Cluster time since which this gate is the one to step aside, in milliseconds.
     chosen_since_ms: Option<u64>,
     earlier: Earlier,
+    list_age: ListAge,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
     is_retiring: bool,
@@ -162,6 +164,7 @@ impl Gate {
             joining: None,
             chosen_since_ms: None,
             earlier: Earlier::default(),
+            list_age: ListAge::default(),
             stopping: None,
             is_retiring: false,
             is_gone: false,
@@ -239,14 +242,15 @@ impl Gate {
         }
     }
 
-    /// Whether another gate waits for the lease file to be written.
+    /// Whether another gate or a logout waits for the lease file to be written.
     pub fn is_unsaved(&self) -> bool {
-        self.is_fenced && self.promises.is_unsaved()
+        self.is_fenced && self.promises.is_unsaved() || self.list_age.lacks_logout()
     }
 
     /// Notes that the lease file has this, or that no next process can resume without it.
     pub fn note_saved(&mut self, saved: &SavedGates) {
         self.promises.note_saved(&saved.promises);
+        self.list_age.note_written();
     }
 
     /// Sets the slots that may carry shared seats, and the time before which all of them count.

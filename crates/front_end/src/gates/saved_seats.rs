@@ -15,6 +15,8 @@ use crate::queue::{Grace, Hold, ms};
 const MOST_RUNNING: usize = 10_000;
 /// Most sessions in the list of a gate that has stopped.
 const MOST_STOPPED: usize = 500_000;
+/// Longest time for which a logout waits for the list to be written.
+const WRITTEN_WITHIN: Duration = Duration::from_secs(1);
 
 /// A gate's sessions, and those that have ended lately.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -36,11 +38,35 @@ pub struct SavedSeats {
 /// double the size of the list.
 type SavedSession = (u64, u8, u32, u32, u32, bool, Option<Hold>);
 
+/// Whether the list in the file lacks a logout, so that a crash would bring that session back.
+#[derive(Debug, Default)]
+pub struct ListAge {
+    /// When the last list was made, and when the one in the file was; `None` without a list.
+    made: Option<Duration>,
+    written: Option<Duration>,
+    pub last_logout: Option<Duration>,
+}
+
+impl ListAge {
+    pub fn note_written(&mut self) {
+        self.written = self.made;
+    }
+
+    pub fn lacks_logout(&self) -> bool {
+        self.written.is_some() && self.written <= self.last_logout
+    }
+
+    pub fn delays_logout(&self, now: Duration, logout: Duration) -> bool {
+        self.lacks_logout() && self.written <= Some(logout) && now < logout + WRITTEN_WITHIN
+    }
+}
+
 impl Gate {
     /// Returns the list of a running gate. It has none if it has readers: after a crash they may
     /// honour a newer seat on the slot of a listed one.
-    pub fn saved_seats(&self, now: Duration) -> Option<SavedSeats> {
+    pub fn saved_seats(&mut self, now: Duration) -> Option<SavedSeats> {
         let is_alone = self.address.is_some() && self.queue.readers.all.is_empty();
+        self.list_age.made = is_alone.then_some(now);
         is_alone.then(|| self.list_seats(now, MOST_RUNNING))
     }
 

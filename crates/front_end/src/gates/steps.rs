@@ -30,6 +30,9 @@ impl Gate {
         let (limit_s, before) = self.limit_and_stay(now, id)?;
         let (at_ms, grace) = (ms(self.queue.cluster_time(now)?), self.queue.limits.grace);
         let stay = grace.after(before, step, at_ms);
+        if step == Step::Logout {
+            self.list_age.last_logout = Some(now);
+        }
         let is_news = (stay.is_on_page, stay.until_s()) != (before.is_on_page, before.until_s());
         // The copy may lack a step that another gate has just let through.
         let is_news = is_news || step != Step::Page;
