@@ -102,7 +102,7 @@ pub struct Changes {
     pub(super) valid_ms: u64,
     pub(super) seats: Vec<Row>,
     pub(super) ended: Vec<u64>,
-    /// Those of them that ran out of time. A new reader gets the region's latest ones.
+    /// Ended seats that ran out of time. A new reader gets the region's latest ones.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) ran_out: Vec<u64>,
     /// Whether the copy has every seat now.

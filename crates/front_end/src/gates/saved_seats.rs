@@ -1,7 +1,7 @@
 //! The sessions that a gate leaves to its next process, when no other gate's copy can be relied on.
 //!
 //! Without this list the next process knows only their number. It must then give a kept slot to
-//! whoever shows a seat, while the slot's user may queue at another gate.
+//! any user with a seat, while the slot's user may queue at another gate.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const MOST_STOPPED: usize = 500_000;
 /// Longest time for which a logout waits for the list to be written.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(1);
 
-/// A gate's sessions, and those that have ended lately.
+/// A gate's open and lately ended sessions.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SavedSeats {
@@ -41,7 +41,7 @@ type SavedSession = (u64, u8, u32, u32, u32, bool, Option<Hold>);
 /// Whether the list in the file lacks a logout, so that a crash would bring that session back.
 #[derive(Debug, Default)]
 pub struct ListAge {
-    /// When the last list was made, and when the one in the file was; `None` without a list.
+    /// The times of the last list and of the one in the file; `None` without a list.
     made: Option<Duration>,
     written: Option<Duration>,
     pub last_logout: Option<Duration>,
