@@ -21,6 +21,8 @@ use super::replica::{Replica, ReplicaError};
 use super::types::StoredMembership;
 
 const EVERY: Duration = Duration::from_secs(2);
+/// Longest time for which an outvoted node runs on to tell the others.
+const TELL_WITHIN: Duration = Duration::from_secs(1);
 /// File in the data directory that keeps a node whose state differs from starting again.
 const DIVERGED: &str = "diverged";
 
@@ -42,6 +44,7 @@ struct Heard {
     comparison: Comparison,
     /// The address that the cluster has for this node, if this node does not answer there.
     wrong_address: Option<String>,
+    is_outvoted: bool,
 }
 
 /// Refuses the data directory of a node that has stopped because its state differs.
@@ -190,13 +193,16 @@ impl Gossip {
         inner.rollbacks.merge(&news.acknowledged, is_member);
         let voters: BTreeSet<u64> = members.voter_ids().collect();
         let (member, own) = (news.node_id, inner.applied.checksums());
-        let comparison = &mut self.heard().comparison;
+        let heard = &mut *self.heard();
+        let comparison = &mut heard.comparison;
         let differed = comparison.differs(member);
         comparison.add(member, &own, &news.checksums);
         if comparison.differs(member) && !differed {
             tracing::error!(member, "a member's state differs from this node's");
         }
-        if let Some(index) = comparison.outvoted_at(&voters) {
+        if let Some(index) = comparison.outvoted_at(&voters)
+            && !std::mem::replace(&mut heard.is_outvoted, true)
+        {
             self.stop_diverged(index);
         }
     }
@@ -214,7 +220,13 @@ impl Gossip {
         {
             tracing::error!(%error, "can't mark the data directory; don't start this node again");
         }
-        inner.stop_reason.set(why);
+        // A stop may cut off the answer that has this node's checksums. The leader would then
+        // take the node for one that is merely down.
+        let gossip = self.clone();
+        tokio::spawn(async move {
+            let _ = timeout(TELL_WITHIN, gossip.exchange_with_all()).await;
+            gossip.0.replica.inner.stop_reason.set(why);
+        });
     }
 
     fn members(&self) -> Arc<StoredMembership> {
