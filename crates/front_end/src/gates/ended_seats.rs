@@ -53,6 +53,12 @@ impl Gate {
     /// Takes another gate's news of a logout.
     pub(super) fn hear_of_logout(&mut self, now: Duration, id: u64) {
         self.queue.claims.note_logout(id);
+        // The seat's gate may have missed the news, and without the copy no later logout finds it.
+        for issuer in self.copies.issuers_of(id) {
+            if let Some(peer) = self.peers.get_mut(&issuer) {
+                peer.left.insert(id);
+            }
+        }
         self.remove_copy(id);
         self.queue.leave(now, id);
     }

@@ -138,3 +138,15 @@ fn user_who_went_back_from_a_logout_stays_in_when_gates_step_aside() {
     (0..3).for_each(|at| region.set_cut(at, true));
     region.check_unchanged(30);
 }
+
+#[test]
+fn logout_reaches_the_gate_of_the_seat_by_way_of_a_third_one() {
+    let mut region = full_of(&[true; 3], None);
+    let issuer = region.gate_of(0);
+    let other = (issuer + 1) % 3;
+    region.net.cuts.insert((other, issuer));
+    region.leave(other, 0);
+    region.run(500);
+    region.net.kill(other);
+    assert_eq!(region.visit(1..2 * SLOTS, 25).last(), Some(&SLOTS));
+}
