@@ -9,6 +9,7 @@ use quota::limits::MAX_FENCE_LOGOUTS;
 
 use super::Gate;
 use super::messages::MAX_ROWS;
+use crate::queue::slab::NONE;
 use crate::queue::{Hold, Step};
 use crate::tokens::Token;
 
@@ -16,8 +17,9 @@ impl Gate {
     /// Ends a session or a place, here or at another gate. Returns whether there was one.
     pub fn leave(&mut self, now: Duration, id: u64) -> bool {
         self.void_ticket(id);
-        // Another gate may be finding a new slot for the user, if their seat is an inherited one.
-        if self.queue.is_seated(id) && self.address.is_some() {
+        // While a seat changes gates, one gate may have its session and another seek a slot for it.
+        let user = self.queue.users.find(id).map(|at| &self.queue.users[at]);
+        if user.is_some_and(|it| it.start != NONE) && self.address.is_some() {
             self.tell_of_logout(id, self.issuer);
             self.list_age.last_logout = Some(now);
         }

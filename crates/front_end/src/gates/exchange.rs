@@ -141,6 +141,10 @@ impl Gate {
             copy.apply(sent, changes, self.cover.1, &mut self.queue.unsettled);
         }
         for row in &changes.seats {
+            // An heir continues a session if its gate died while telling the others of the logout.
+            if self.queue.claims.logged_out.contains(row.id) {
+                self.hear_of_logout(now, row.id);
+            }
             // Gates that were cut from each other may both have seated a user. Unless this one has
             // yet to say that it took the user over, the lower issuer keeps them.
             let is_taken = |peer: &Peer| peer.taken.contains(&row.id);

@@ -150,3 +150,35 @@ fn logout_reaches_the_gate_of_the_seat_by_way_of_a_third_one() {
     region.net.kill(other);
     assert_eq!(region.visit(1..2 * SLOTS, 25).last(), Some(&SLOTS));
 }
+
+#[test]
+fn logout_of_a_seat_that_waits_for_a_slot_outlasts_its_gate() {
+    let mut region = full_of(&[true; 3], None);
+    let mut seat = region.tokens[0];
+    (seat.id, seat.issuer) = (!seat.id, region.net.hosts[0].issuer());
+    region.net.kill(0);
+    region.run(15_000);
+    let (at, _) = region.net.show(1, &seat);
+    let now = region.net.clock(at);
+    assert!(region.net.hosts[at].gate.leave(now, seat.id));
+    region.run(500);
+    region.net.kill(at);
+    region.run(15_000);
+    let last = region.serving()[0];
+    assert_eq!(region.net.show(last, &seat).1.state, UserState::Gone);
+}
+
+#[test]
+fn logout_reaches_the_heir_of_a_gate_that_died_while_telling_of_it() {
+    for (user, nth) in (0..SLOTS).flat_map(|user| [(user, 1), (user, 2)]) {
+        let mut region = full_of(&[true; 3], None);
+        let issuer = region.gate_of(user);
+        let untold = (issuer + nth) % 3;
+        region.net.cuts.extend([(issuer, untold), (untold, issuer)]);
+        region.leave(issuer, user);
+        region.run(300);
+        region.net.kill(issuer);
+        let are_in = region.visit(SLOTS..2 * SLOTS, 15);
+        assert_eq!(are_in.last(), Some(&1), "{}", region.describe());
+    }
+}
