@@ -215,13 +215,15 @@ impl Gate {
         let inherit = self.known.iter().flat_map(|(own, all)| left_to(*own, all));
         // The first reader is the heir. The cluster notices only after seconds that a gate has
         // stopped, and an heir without a copy would give the slots of seated users to others.
+        // One that joins may be on this gate's side of a split, and take no users until that ends.
         let mut readers = Vec::from_iter(&self.queue.readers.all);
         readers.sort_by_key(|(issuer, reader)| match self.peers.get(issuer) {
             Some(it) => {
                 let stops = it.is_stopping || it.is_retiring;
-                (stops, !reader.has_copy, !it.is_serving(), it.slots)
+                let lacks_copy = !reader.has_copy;
+                (stops, it.is_joining, lacks_copy, !it.is_serving(), it.slots)
             }
-            None => (true, true, true, u64::MAX),
+            None => (true, true, true, true, u64::MAX),
         });
         Some(GateReport {
             address: self.address.clone()?,

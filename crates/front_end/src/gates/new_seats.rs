@@ -9,11 +9,12 @@ use std::time::Duration;
 use super::Gate;
 use super::messages::Changes;
 use super::peers::Peer;
-use super::promises::PROMISE;
 use crate::queue::ms;
 
 /// A gate that is within reach answers a pull at least this often.
 const PULLED_EVERY: Duration = Duration::from_millis(500);
+/// Outlasts a split of the gates into groups. One group's gates step aside in turn, 4 s apart.
+const WITHHELD_AT_MOST: Duration = Duration::from_secs(30);
 
 /// The seats whose users have yet to hear of them, each with the time at which it began or came.
 pub type NewSeats = BTreeMap<u64, Duration>;
@@ -29,11 +30,11 @@ impl Gate {
         let is_new = self
             .new_seats
             .get(&id)
-            .is_some_and(|&began| now < began + PROMISE);
+            .is_some_and(|&began| now < began + WITHHELD_AT_MOST);
         is_new
             && self.queue.readers.all.iter().any(|(issuer, reader)| {
                 let is_there = self.peers.get(issuer).is_some_and(takes_users)
-                    && ms(now) < reader.applied_ms + ms(PROMISE);
+                    && ms(now) < reader.applied_ms + ms(WITHHELD_AT_MOST);
                 is_there && reader.is_tracked && !reader.has_applied(id)
             })
     }
@@ -47,13 +48,13 @@ impl Gate {
         let peers = self.peers.values().filter(|peer| takes_users(peer));
         let heard = peers.filter_map(|peer| peer.pulled).min().unwrap_or(now);
         self.new_copies
-            .retain(|_, came| heard <= *came && now < *came + PROMISE);
+            .retain(|_, came| heard <= *came && now < *came + WITHHELD_AT_MOST);
     }
 
     /// Whether a seat of another gate may be withheld there, because a gate is overdue that has not
     /// answered since the seat came. A later fault must not turn away a user who is in by a ticket.
     pub(super) fn may_be_withheld(&self, now: Duration, id: u64) -> bool {
-        let is_overdue = |at: Duration| (at + PULLED_EVERY..at + PROMISE).contains(&now);
+        let is_overdue = |at: Duration| (at + PULLED_EVERY..at + WITHHELD_AT_MOST).contains(&now);
         let is_missed = |peer: &Peer| takes_users(peer) && peer.reached.is_some_and(is_overdue);
         self.new_copies.get(&id).is_some_and(|&came| {
             let mut missed = self.peers.values().filter(|peer| is_missed(peer));

@@ -153,7 +153,7 @@ impl Gate {
     fn may_be_at_unmet_gate(&self, now: Duration, token: ForeignToken) -> bool {
         let is_unmet = |(issuer, peer): (u32, &Peer)| {
             let has_copy = self.copies.0.get(&issuer).is_some_and(|it| it.is_complete);
-            !has_copy && now < peer.listed + SILENT
+            !has_copy && !peer.is_joining && now < peer.listed + SILENT
         };
         token.start_s.is_some() && token.issuer != KEPT_BY_CLAIMER && self.peers().any(is_unmet)
     }
@@ -261,6 +261,7 @@ impl Gate {
         self.queue.set_stay(at, row.stay());
         self.queue
             .seat_on_counted_slot(at, self.queue.clock.second(now).unwrap_or(0));
+        self.new_seats.extend(self.new_copies.remove_entry(&row.id));
         if mutation::on("inherit-unchecked") {
             return;
         }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::Gates;
 use super::stories::{SLOTS, full_of};
 use crate::gates::Obstacle;
+use crate::queue::UserState;
 
 fn full(gates: usize) -> Gates {
     full_of(&vec![true; gates], Some(600))
@@ -253,6 +254,38 @@ fn gate_that_has_just_come_back_is_no_heir_before_it_has_the_seats() {
         region.faults.push(format!("phase {phase}, {split_ms} ms"));
         region.check_unchanged(4);
     }
+}
+
+#[test]
+fn user_learns_of_no_seat_that_a_split_of_the_gates_then_takes_away() {
+    for pair in [[0, 1], [1, 2], [3, 4], [4, 0]] {
+        let mut region = full(5);
+        region.log_out(0..SLOTS);
+        region.run(3_000);
+        region.split_off(&pair);
+        let mut are_in = [false; SLOTS];
+        for round in 0..100 {
+            region.run(200);
+            let gates = region.serving();
+            for (nth, was_in) in are_in.iter_mut().enumerate() {
+                let is_in = region.is_in(gates[(nth + round) % gates.len()], SLOTS + nth);
+                assert!(is_in || !*was_in, "{pair:?}, {nth}: {}", region.describe());
+                *was_in = is_in;
+            }
+        }
+        assert_eq!(are_in, [true; SLOTS], "{pair:?}: {}", region.describe());
+    }
+}
+
+#[test]
+fn seat_that_no_copy_had_does_not_wait_for_a_gate_that_has_stepped_aside() {
+    let mut region = full(3);
+    let mut seat = region.tokens[0];
+    (seat.id, seat.issuer) = (!seat.id, region.net.hosts[0].issuer());
+    region.set_cut(0, true);
+    region.run(10_000);
+    let state = region.net.show(1, &seat).1.state;
+    assert!(matches!(state, UserState::Waiting(_)), "{state:?}");
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod polls;
 mod random;
 mod restarts;
 mod stories;
+mod turnover;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -325,5 +326,12 @@ impl Gates {
                 false => self.net.cuts.remove(&pair),
             };
         }
+    }
+
+    /// Cuts some gates from all others, but not from each other, as between two data centres.
+    fn split_off(&mut self, gates: &[usize]) {
+        gates.iter().for_each(|&at| self.set_cut(at, true));
+        let is_across = |(from, to): &_| gates.contains(from) != gates.contains(to);
+        self.net.cuts.retain(is_across);
     }
 }
