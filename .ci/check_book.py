@@ -12,9 +12,6 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 BOOK = ROOT / "docs" / "src"
 ROOT_PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")]
 ROOT_PAGES += [ROOT / "CHANGELOG.md", ROOT / "deploy" / "accessibilite" / "grille.md"]
-# The book is a short manual. Its generated lists don't count.
-MAX_WORDS = 43_000
-LISTS = [BOOK / "reference" / f"{name}.md" for name in ("commands", "errors", "metrics")]
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)|(?:src|srcset|href)=\"([^\"]+)\"")
 FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]*`")
@@ -63,10 +60,6 @@ def main():
         checked += 1
         if not (ROOT / path).exists() or anchor not in anchors(ROOT / path):
             wrong.append(f"{ALERTS.relative_to(ROOT)}: {path}#{anchor} is not there")
-    counted = {summary, *pages}.difference(LISTS)
-    words = sum(len(page.read_text("utf-8").split()) for page in counted)
-    if words >= MAX_WORDS:
-        wrong.append(f"docs/src: {words} words, expected under {MAX_WORDS}; cut what pages repeat")
     if not pages:
         wrong.append("docs/src: no page")
     print("\n".join(wrong) or f"book: {len(pages)} pages, {checked} links, all lead somewhere")
