@@ -58,7 +58,8 @@ await() {
 
 # Gives the calling lane only the processor time that the tests of real processes leave.
 be_nice() {
-    renice -n 19 -p "$BASHPID" >/dev/null
+    # Unlike with `nice`, a test that wakes up takes the core at once.
+    chrt --idle --pid 0 "$BASHPID"
 }
 
 # Installs what is missing, as root on Debian. Elsewhere, the tests name what they lack.
@@ -79,6 +80,7 @@ prepare_machine() {
 # A tool runs for seconds: optimising it would take longer than it saves.
 install_tool() {
     cargo install --quiet --locked --debug --root "$tools" --config profile.dev.debug=false \
+        --config profile.dev.debug-assertions=false --config profile.dev.codegen-units=4 \
         --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0' "$@"
 }
 

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use store::Snapshots;
-
-use crate::harness::{Cluster, eventually, said};
+use testkit::{Cluster, eventually};
 
 /// Restarts nodes with a fault of `faults.c`, which lasts while the file of its name exists.
 fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
@@ -58,7 +57,7 @@ async fn change_everywhere(cluster: &Cluster, capacity: u64) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: every sync takes half a second"]
 async fn nodes_on_slow_disks_elect_a_leader_and_commit() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     switch(&cluster, "SLOW_DISK", true);
     restart_with_fault(&mut cluster, &[1, 2, 3], "SLOW_DISK");
     change(&cluster, 1).await;
@@ -73,11 +72,13 @@ async fn nodes_on_slow_disks_elect_a_leader_and_commit() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for the watchdog"]
 async fn cluster_goes_on_while_the_leaders_disk_hangs() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     restart_with_fault(&mut cluster, &[1], "HUNG_DISK");
     change_everywhere(&cluster, 1).await;
     eventually("node 1 leads", || async {
-        let asked = said(&cluster.preau(&["leader", "transfer", "--to", "1"]));
+        let asked = cluster
+            .preau(&["leader", "transfer", "--to", "1"])
+            .to_string();
         (cluster.leader().await == 1).then_some(()).ok_or(asked)
     })
     .await;
@@ -91,7 +92,7 @@ async fn cluster_goes_on_while_the_leaders_disk_hangs() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a calendar entry"]
 async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     restart_with_fault(&mut cluster, &[1, 2, 3], "MONTH_AHEAD");
     change(&cluster, 1).await;
     let opens_s = Timestamp::now().as_second() + 15;
@@ -111,14 +112,14 @@ async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
     for (is_ahead, mode) in [(true, "closed"), (false, "open")] {
         switch(&cluster, "MONTH_AHEAD", is_ahead);
         eventually(mode, || async {
-            let pool = cluster.json(&["pool", "show", "ent"])?;
+            let pool = cluster.try_json(&["pool", "show", "ent"])?;
             (pool["mode"] == mode).then_some(()).ok_or(pool.to_string())
         })
         .await;
     }
     cluster.run(&["pool", "close", "ent", "--reason", "Early."]);
     eventually("the opening", || async {
-        let pool = cluster.json(&["pool", "show", "ent"])?;
+        let pool = cluster.try_json(&["pool", "show", "ent"])?;
         (pool["mode"] == "open")
             .then_some(())
             .ok_or(pool.to_string())
@@ -128,8 +129,9 @@ async fn calendar_goes_on_after_the_clock_was_a_month_ahead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for elections and timeouts"]
 async fn one_command_mends_the_addresses_of_one_node_or_of_all() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let one = follower(&cluster).await;
     for (capacity, ids) in [(1, vec![one]), (2, vec![1, 2, 3])] {
         let from = cluster.address(one).to_owned();
@@ -156,7 +158,7 @@ async fn one_command_mends_the_addresses_of_one_node_or_of_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_that_starts_from_an_older_copy_is_reported_and_catches_up() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let id = follower(&cluster).await;
     let (data, copy) = (cluster.data(id), cluster.file("copy"));
     cluster.terminate(id).await;
@@ -179,7 +181,7 @@ async fn node_that_starts_from_an_older_copy_is_reported_and_catches_up() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a checksum"]
 async fn node_whose_state_differs_stops_for_good() {
-    let mut cluster = Cluster::start(&["--raft-snapshot-every", "100"]).await;
+    let mut cluster = Cluster::start_with(&["--raft-snapshot-every", "100"]).await;
     let id = follower(&cluster).await;
     // Valid in itself, like the state that a bug in a rule would leave.
     let mut bodies = Vec::new();
@@ -217,8 +219,9 @@ async fn node_whose_state_differs_stops_for_good() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for elections and timeouts"]
 async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     cluster.signal(leader, rustix::process::Signal::STOP);
     cluster.wait_for_finding(&format!("node {leader} (")).await;
@@ -233,13 +236,12 @@ async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: each sync takes half a second"]
 async fn init_waits_for_slow_disks() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     (1..=3).for_each(|id| cluster.kill(id));
     (1..=3).for_each(|id| cluster.delete_data(id));
     start_with_fault(&mut cluster, &[1, 2, 3], "SLOW_DISK");
     for id in 1..=3 {
-        let answer = || async { cluster.status(id).await.ok_or("none".to_owned()) };
-        eventually("an answer", answer).await;
+        cluster.wait_until_up(id).await;
     }
     std::fs::write(cluster.file("SLOW_DISK"), "").unwrap();
     cluster.run(&["init"]);

@@ -1,9 +1,10 @@
 //! Attacks on a cluster with TLS: by strangers without a certificate, and by a front-end of another region.
 
-use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{Cluster, said};
+use testkit::paths::repository;
+use testkit::{Cluster, Ran};
+
 use crate::python_client::python;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -12,7 +13,7 @@ async fn strangers_and_other_regions_change_nothing() {
     let Some(python) = python().await else {
         return;
     };
-    let cluster = Cluster::start_secure(&[]).await;
+    let cluster = Cluster::start_secure(3).await;
     let set_up = [
         "pool set ent --capacity 120 --ttl-ms 600000",
         "region set ent normandie",
@@ -42,11 +43,11 @@ async fn strangers_and_other_regions_change_nothing() {
             "50",
         ],
     );
-    assert!(taken.status.success(), "{}", said(&taken));
+    taken.ok();
     let before = cluster.leases("ent").await;
     assert_eq!(before.len(), 1);
 
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = repository();
     let stubs = cluster.file("stubs");
     std::fs::create_dir(&stubs).unwrap();
     let mut attacks = Command::new(python);
@@ -61,8 +62,7 @@ async fn strangers_and_other_regions_change_nothing() {
         .await
         .unwrap()
         .unwrap();
-    println!("{}", said(&ran));
-    assert!(ran.status.success(), "{}", said(&ran));
+    println!("{}", Ran::from(ran).ok());
 
     assert_eq!(cluster.leases("ent").await, before);
     let leader = cluster.leader().await;

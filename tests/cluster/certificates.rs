@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use client::{Holder, Nodes};
+use testkit::Cluster;
 use tokio::time::{Instant, sleep};
-
-use crate::harness::Cluster;
 
 /// Longer than a process takes to notice new files.
 const NOTICED: Duration = Duration::from_millis(2_500);
@@ -13,7 +12,7 @@ const NOTICED: Duration = Duration::from_millis(2_500);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: replaces every certificate"]
 async fn every_certificate_is_replaced_without_losing_a_lease() {
-    let cluster = Cluster::start_secure(&[]).await;
+    let cluster = Cluster::start_secure(3).await;
     for command in [
         "pool set ent --capacity 120 --ttl-ms 3000",
         "region set ent normandie",
@@ -36,7 +35,9 @@ async fn every_certificate_is_replaced_without_losing_a_lease() {
     let certs = cluster.file("certs");
     let read = |name: &str| std::fs::read_to_string(certs.join(name)).unwrap();
     let old = read("ca.pem");
-    let new = cluster.new_authority();
+    testkit::preau(&["cert", "ca", "--out", certs.join("new").to_str().unwrap()]).ok();
+    std::fs::copy(certs.join("new/ca.key"), certs.join("ca.key")).unwrap();
+    let new = read("new/ca.pem");
     let trust = |authorities: &str| std::fs::write(certs.join("ca.pem"), authorities).unwrap();
     trust(&format!("{old}{new}"));
     sleep(NOTICED).await;

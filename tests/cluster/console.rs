@@ -2,16 +2,13 @@
 //! in `tests/browser/console.mjs`.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use client::{FrontEnd, Holder, Nodes, QueueAnswer};
+use testkit::paths::program;
+use testkit::{Cluster, Process, free_port};
 use tokio::time::sleep;
-
-use crate::harness::{Cluster, free_port, preau};
-
-#[path = "../browser/scripts.rs"]
-mod scripts;
 
 const REGIONS: &str = include_str!("../../deploy/data/regions.csv");
 /// Slots of the region that fills.
@@ -22,11 +19,11 @@ const WAITING: usize = 30;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: opens a real cluster's console in Chromium"]
 async fn an_operator_sees_what_is_wrong_and_acts() {
-    let scripts = tokio::task::spawn_blocking(scripts::prepare).await;
+    let scripts = tokio::task::spawn_blocking(testkit::browser::prepare).await;
     let Some(scripts) = scripts.unwrap() else {
         return;
     };
-    let mut cluster = Cluster::start_secure(&[]).await;
+    let mut cluster = Cluster::start_secure(3).await;
     std::fs::write(cluster.file("budget.toml"), budget()).unwrap();
     cluster.run(&["apply", "-f", cluster.file("budget.toml").to_str().unwrap()]);
     for name in ["gate", "marie"] {
@@ -34,7 +31,7 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
     }
     let users = tokio::spawn(fill(connect(&cluster).await));
 
-    let (mut console, address) = start_console(&cluster);
+    let (console, address) = start_console(&cluster);
     let mut browser = Command::new("node")
         .arg(scripts.join("console.mjs"))
         .arg(address)
@@ -49,12 +46,7 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
         println!("{line}");
         if line == "kill" {
             if audit.is_null() {
-                audit = serde_json::from_slice(
-                    &cluster
-                        .preau(&["audit", "--who", "marie", "--output", "json"])
-                        .stdout,
-                )
-                .unwrap();
+                audit = cluster.json(&["audit", "--who", "marie"]);
             }
             let leader = cluster.running()[0];
             cluster.kill(leader);
@@ -62,8 +54,7 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
         }
     }
     let status = browser.wait().unwrap();
-    console.kill().unwrap();
-    console.wait().unwrap();
+    drop(console);
     users.abort();
     assert!(status.success(), "the steps are above");
     let records = audit["records"].as_array().unwrap();
@@ -85,13 +76,13 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
 #[test]
 #[ignore = "long: opens the console of `preau run` in Chromium"]
 fn a_school_has_a_page_of_its_own() {
-    let Some(scripts) = scripts::prepare() else {
+    let Some(scripts) = testkit::browser::prepare() else {
         return;
     };
     let folder = tempfile::tempdir().unwrap();
     let status = Command::new("node")
         .arg(scripts.join("school.mjs"))
-        .arg(preau().get_program())
+        .arg(program())
         .arg(folder.path())
         .args([free_port(), free_port()].map(|it| it.to_string()))
         .status();
@@ -144,17 +135,17 @@ async fn fill(front_end: FrontEnd) {
 }
 
 /// Starts the console of the operator marie, and returns its address.
-fn start_console(cluster: &Cluster) -> (Child, String) {
-    let mut process = preau()
+fn start_console(cluster: &Cluster) -> (Process, String) {
+    let mut console = testkit::command();
+    console
         .args(["console", "--port", "0", "--nodes"])
         .arg(cluster.addresses().join(","))
         .args(cluster.tls_flags("marie"))
         .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
+        .stdout(Stdio::piped());
+    let mut process = Process::spawn(&mut console).unwrap();
     let mut address = String::new();
-    let mut stdout = BufReader::new(process.stdout.take().unwrap());
+    let mut stdout = BufReader::new(process.child.stdout.take().unwrap());
     stdout.read_line(&mut address).unwrap();
     (process, address.trim().to_owned())
 }

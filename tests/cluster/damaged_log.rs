@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use testkit::Cluster;
 use tokio::time::sleep;
 
-use crate::harness::Cluster;
 use crate::load::Load;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a cluster under full load"]
 async fn node_with_a_damaged_log_refuses_to_start_and_says_what_to_do() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let load = Load::start(&cluster, 2);
     load.check(&cluster).await;
     sleep(Duration::from_millis(300)).await;

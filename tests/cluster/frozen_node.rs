@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use api::v1;
 use api::v1::cluster_service_client::ClusterServiceClient;
+use rustix::process::Signal;
+use testkit::Cluster;
 use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
-
-use crate::harness::Cluster;
 
 /// HTTP/2 servers close a connection after 20 such calls, unless told otherwise.
 const CALLS: usize = 200;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_that_time_out_during_a_freeze_do_not_break_the_others() {
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     let endpoint = Endpoint::from_shared(format!("http://{}", cluster.address(1))).unwrap();
     let channel = endpoint.connect().await.unwrap();
     let mut client = HealthClient::new(channel.clone());
@@ -23,23 +23,25 @@ async fn calls_that_time_out_during_a_freeze_do_not_break_the_others() {
     let mut health = watch.unwrap().into_inner();
     assert!(health.message().await.unwrap().is_some());
 
+    cluster.signal(1, Signal::STOP);
+    // The signal takes a moment to stop all threads.
+    tokio::time::sleep(Duration::from_millis(100)).await;
     let calls: Vec<_> = (0..CALLS)
         .map(|_| {
             let mut node = ClusterServiceClient::new(channel.clone());
             tokio::spawn(async move {
-                // The calls begin once the node is frozen.
-                tokio::time::sleep(Duration::from_millis(100)).await;
                 let call = node.status(v1::StatusRequest {});
                 tokio::time::timeout(Duration::from_millis(400), call).await
             })
         })
         .collect();
-    cluster.freeze(1, Duration::from_secs(1)).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
     let mut timed_out = 0;
     for call in calls {
         timed_out += usize::from(call.await.unwrap().is_err());
     }
     assert_eq!(timed_out, CALLS);
+    cluster.signal(1, Signal::CONT);
 
     // The stream is as old as the connection: if the node had closed that, the stream would have ended.
     let ended = tokio::time::timeout(Duration::from_secs(2), async {

@@ -3,13 +3,12 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use client::{FrontEnd, Holder, QueueAnswer};
+use testkit::{Cluster, Process, eventually};
 use tokio::time::sleep;
-
-use crate::harness::Cluster;
 
 /// Users per group. Groups 0 to 2 arrive at the front-end that dies, and group 3 arrives at the other one later.
 const GROUP: usize = 30;
@@ -21,7 +20,6 @@ const KEYS: &str = "TEST_FRONT_END_KEYS";
 /// Start of the lines in which that process prints its tickets.
 const TICKET: &str = "ticket: ";
 
-const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// More than a second, so that the next group has a later arrival second.
 const BETWEEN_GROUPS: Duration = Duration::from_millis(1_200);
@@ -29,7 +27,7 @@ const BETWEEN_GROUPS: Duration = Duration::from_millis(1_200);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a lease to expire"]
 async fn users_of_a_killed_front_end_keep_their_place_at_another() {
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     let slots = SLOTS.to_string();
     cluster.run(&[
         "pool",
@@ -42,7 +40,7 @@ async fn users_of_a_killed_front_end_keep_their_place_at_another() {
     ]);
     cluster.run(&["region", "set", "ent", "normandie", "--nominal", &slots]);
     let keys = cluster.file("tickets.keys");
-    std::fs::write(&keys, cluster.preau(&["key", "new"]).stdout).unwrap();
+    std::fs::write(&keys, cluster.run(&["key", "new"])).unwrap();
 
     let front_end = connect(&cluster.addresses(), "portal-1", &keys).await;
     let mut seats = Vec::new();
@@ -60,12 +58,12 @@ async fn users_of_a_killed_front_end_keep_their_place_at_another() {
 
     let mut killed = FrontEndProcess::start(&cluster.addresses(), &keys);
     let mut queue = killed.read_tickets();
-    killed.kill();
+    drop(killed);
     sleep(BETWEEN_GROUPS).await;
     queue.extend((0..GROUP).map(|_| (3, queue_up(&front_end))));
 
     // Once the lease of the killed front-end has expired, the other one takes over its users.
-    until(|| {
+    eventually("the takeover", async || {
         let is_waiting = |(_, ticket): &&(usize, String)| {
             let answer = front_end.poll(ticket).expect("a ticket was refused");
             matches!(answer, QueueAnswer::Waiting { .. })
@@ -84,7 +82,7 @@ async fn users_of_a_killed_front_end_keep_their_place_at_another() {
             front_end.leave(&seat).unwrap();
         }
         let batch = SLOTS.min(queue.len());
-        until(|| {
+        eventually("a batch of admissions", async || {
             queue.retain(|(group, ticket)| match front_end.poll(ticket).unwrap() {
                 QueueAnswer::Seated { seat, .. } => {
                     seats.push(seat);
@@ -151,34 +149,24 @@ fn queue_up(front_end: &FrontEnd) -> String {
     }
 }
 
-/// Repeats a check until it succeeds.
-async fn until(mut check: impl FnMut() -> Result<(), String>) {
-    let deadline = Instant::now() + TIMEOUT;
-    while let Err(why) = check() {
-        assert!(Instant::now() < deadline, "{why}");
-        sleep(POLL_INTERVAL).await;
-    }
-}
-
-struct FrontEndProcess(Child);
+struct FrontEndProcess(Process);
 
 impl FrontEndProcess {
     fn start(nodes: &[String], keys: &Path) -> Self {
-        let child = Command::new(std::env::current_exe().unwrap())
-            .args(["--ignored", "--exact", "--nocapture"])
+        let mut test = Command::new(std::env::current_exe().unwrap());
+        test.args(["--ignored", "--exact", "--nocapture"])
             .arg("killed_front_end::front_end_to_kill")
             .env(NODES, nodes.join(","))
             .env(KEYS, keys)
             .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .spawn();
-        Self(child.unwrap())
+            .stdout(Stdio::piped());
+        Self(Process::spawn(&mut test).unwrap())
     }
 
     /// Reads the tickets that the process prints, each with the group of its user.
     fn read_tickets(&mut self) -> Vec<(usize, String)> {
         let mut tickets = Vec::new();
-        for line in BufReader::new(self.0.stdout.take().unwrap()).lines() {
+        for line in BufReader::new(self.0.child.stdout.take().unwrap()).lines() {
             let line = line.unwrap();
             let Some((_, ticket)) = line.split_once(TICKET) else {
                 continue;
@@ -190,19 +178,5 @@ impl FrontEndProcess {
         }
         assert_eq!(tickets.len(), 3 * GROUP, "the process ended early");
         tickets
-    }
-
-    /// Kills the process with SIGKILL.
-    fn kill(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
-impl Drop for FrontEndProcess {
-    fn drop(&mut self) {
-        // Fails if the process has already ended.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }

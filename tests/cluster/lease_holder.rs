@@ -4,9 +4,8 @@ use std::time::{Duration, Instant};
 
 use api::v1;
 use client::Holder;
+use testkit::{Cluster, eventually};
 use tokio::time::sleep;
-
-use crate::harness::{Cluster, eventually};
 
 const TTL: Duration = Duration::from_secs(6);
 const SEATS: u64 = 10;
@@ -34,8 +33,9 @@ async fn renewal_after(lease: &v1::Lease, cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for elections and timeouts"]
 async fn holder_follows_the_cluster_to_new_nodes() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let holder = start_holder(&cluster).await;
     for (old, new) in [(1, 4), (2, 5), (3, 6)] {
         let lease = cluster.leases("ent").await.remove(0);
@@ -58,7 +58,7 @@ async fn holder_follows_the_cluster_to_new_nodes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a lease to expire"]
 async fn holder_survives_a_leader_change_and_stops_when_its_lease_expires() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let holder = start_holder(&cluster).await;
     let mut seats = Vec::new();
     eventually("seats", || {
@@ -116,13 +116,13 @@ async fn holder_survives_a_leader_change_and_stops_when_its_lease_expires() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slots_of_crashed_runs_show_as_short_until_a_run_takes_them_over() {
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     cluster.run(&["pool", "set", "ent", "--capacity", "1000"]);
     cluster.run(&["region", "set", "ent", "normandie"]);
     let start = |epoch: u64, flag: &str| {
         let take = format!("lease take ent normandie rouen --wanted 300 --epoch {epoch} {flag}");
         cluster
-            .json(&Vec::from_iter(take.split_whitespace()))
+            .try_json(&Vec::from_iter(take.split_whitespace()))
             .unwrap()["slots"]
             .take()
     };

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use api::v1;
 use serde::Deserialize;
-
-use crate::harness::{Cluster, preau};
+use testkit::{Cluster, Process, TIMEOUT};
 
 const HOLDERS: u64 = 32;
 const SLOTS: u64 = 100;
@@ -17,7 +15,8 @@ const TTL_MS: u64 = 120_000;
 
 /// A running load.
 pub struct Load {
-    process: Option<Child>,
+    process: Process,
+    duration: Duration,
     record: PathBuf,
 }
 
@@ -25,7 +24,8 @@ impl Load {
     /// Sends requests to all nodes for the given time.
     pub fn start(cluster: &Cluster, seconds: u64) -> Self {
         let record = cluster.file("record.jsonl");
-        let process = preau()
+        let mut bench = testkit::command();
+        bench
             .args(["bench", "lease", "--keep", "--output", "json"])
             .args(["--holders", &HOLDERS.to_string()])
             .args(["--slots", &SLOTS.to_string()])
@@ -33,26 +33,18 @@ impl Load {
             .args(["--seconds", &seconds.to_string()])
             .args(["--nodes", &cluster.addresses().join(",")])
             .arg("--record")
-            .arg(&record)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("preau bench");
+            .arg(&record);
         Self {
-            process: Some(process),
+            process: Process::start(&mut bench, &cluster.file("load.log")).unwrap(),
+            duration: Duration::from_secs(seconds),
             record,
         }
     }
 
     /// Waits for the end of the load, and checks its record.
-    pub async fn check(mut self, cluster: &Cluster) -> Service {
-        let process = self.process.take().unwrap();
-        let ran = tokio::task::spawn_blocking(|| process.wait_with_output())
-            .await
-            .unwrap()
-            .unwrap();
-        assert!(ran.status.success(), "{}", crate::harness::said(&ran));
+    pub async fn check(self, cluster: &Cluster) -> Service {
+        let status = self.process.wait(self.duration + TIMEOUT).await.unwrap();
+        assert!(status.success(), "the load: {status}");
         let text = std::fs::read_to_string(&self.record).unwrap();
         let lines: Vec<Line> = text
             .lines()
@@ -61,16 +53,6 @@ impl Load {
         check_budget(&lines);
         check_leases(&lines, &cluster.leases("bench").await);
         Service::new(&lines)
-    }
-}
-
-impl Drop for Load {
-    fn drop(&mut self) {
-        if let Some(process) = &mut self.process {
-            // The test has panicked, and the load may have ended.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
     }
 }
 

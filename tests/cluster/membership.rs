@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use testkit::{Cluster, eventually};
 use tokio::time::sleep;
 
-use crate::harness::{Cluster, eventually};
 use crate::load::Load;
 
 /// Takes snapshots so often that the start of the log is purged within seconds. A new node then needs a snapshot.
@@ -46,7 +46,7 @@ async fn wait_for_snapshot(cluster: &Cluster, id: u64) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: replaces a node under load"]
 async fn node_that_lost_its_disk_is_replaced_by_a_new_one() {
-    let mut cluster = Cluster::start(PURGE_SOON).await;
+    let mut cluster = Cluster::start_with(PURGE_SOON).await;
     let load = Load::start(&cluster, 3);
     sleep(Duration::from_secs(1)).await;
     wait_for_purge(&cluster).await;
@@ -96,7 +96,7 @@ async fn node_that_lost_its_disk_is_replaced_by_a_new_one() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: 12 s"]
 async fn member_is_replaced_under_load() {
-    let mut cluster = Cluster::start(PURGE_SOON).await;
+    let mut cluster = Cluster::start_with(PURGE_SOON).await;
     let load = Load::start(&cluster, 10);
     sleep(Duration::from_secs(1)).await;
     wait_for_purge(&cluster).await;

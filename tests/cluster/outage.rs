@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use preau::test_support::simulate;
+use testkit::Cluster;
 use tokio::time::sleep;
-
-use crate::harness::Cluster;
 
 /// The morning begins at 8:55 and runs sixty times as fast as a real one. At 9:04 every slot is taken.
 const BEFORE: Duration = Duration::from_secs(9);
@@ -15,7 +14,7 @@ const AFTER: Duration = Duration::from_secs(10);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: three minutes"]
 async fn the_country_goes_on_while_all_nodes_are_away() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let addresses = cluster.addresses();
     let outage = async {
         sleep(BEFORE).await;

@@ -1,15 +1,15 @@
 //! The program of the client's README, built outside the workspace against the repository's URL.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::harness::{Cluster, said};
-use crate::releases::{build, build_dir};
+use testkit::paths::repository;
+use testkit::releases::{build, build_dir};
+use testkit::{Cluster, Ran};
 
 /// Builds the program against the last commit. `None` if this source tree has no history.
 fn program() -> Option<PathBuf> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let root = root.canonicalize().unwrap();
+    let root = repository();
     if !root.join(".git").exists() {
         needs::skip("this source tree is no git repository");
         return None;
@@ -44,7 +44,7 @@ async fn readme_program_leases_with_tls_and_its_crash_loop_costs_no_slots() {
     let Some(program) = program() else {
         return;
     };
-    let cluster = Cluster::start_secure(&[]).await;
+    let cluster = Cluster::start_secure(3).await;
     cluster.new_cert(&["portal"]);
     let grant = ["access", "grant", "portal", "front-end"];
     cluster.run_eventually(&grant).await;
@@ -55,7 +55,8 @@ async fn readme_program_leases_with_tls_and_its_crash_loop_costs_no_slots() {
         let mut run = Command::new(&program);
         run.env("PREAU_NODES", cluster.addresses().join(","));
         let ran = run.current_dir(cluster.certs()).output().unwrap();
-        assert_eq!(ran.stdout, b"come in\n", "{}", said(&ran));
+        let ran = Ran::from(ran);
+        assert_eq!(ran.out, "come in\n", "{ran}");
     }
     let leases = cluster.leases("ent").await;
     assert_eq!(Vec::from_iter(leases.iter().map(|it| it.slots)), [16]);

@@ -6,9 +6,8 @@ use api::v1;
 use api::v1::lease_service_client::LeaseServiceClient;
 use client::Nodes;
 use jiff::Timestamp;
+use testkit::{Cluster, eventually};
 use tokio::time::sleep;
-
-use crate::harness::{Cluster, eventually};
 
 const REASON: &str = "The portal is being repaired. You keep your place.";
 
@@ -47,7 +46,7 @@ async fn renew(cluster: &Cluster, at: u64, lease_id: u64, seq: u64) -> v1::Renew
 
 #[tokio::test(flavor = "multi_thread")]
 async fn front_ends_get_the_reason_of_a_pause_from_any_node() {
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     cluster.run(&["pool", "set", "ent", "--capacity", "100"]);
     cluster.run(&["region", "set", "ent", "normandie", "--nominal", "50"]);
     let leader = cluster.leader().await;
@@ -110,8 +109,9 @@ async fn front_ends_get_the_reason_of_a_pause_from_any_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the calendar"]
 async fn calendar_entry_takes_effect_once_if_the_leader_dies() {
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     cluster.run(&["pool", "set", "ent", "--capacity", "100"]);
     let due_s = Timestamp::now().as_second() + 3;
     let at = Timestamp::from_second(due_s).unwrap();

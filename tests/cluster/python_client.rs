@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{Cluster, said};
+use testkit::paths::repository;
+use testkit::{Cluster, Ran};
 
 /// All of the same minor version, because they share generated code.
 const PACKAGES: &[&str] = &[
@@ -26,7 +27,7 @@ async fn python_client_takes_renews_and_returns_leases() {
     let Some(python) = python().await else {
         return;
     };
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     cluster.run(&[
         "pool",
         "set",
@@ -38,7 +39,7 @@ async fn python_client_takes_renews_and_returns_leases() {
     ]);
     cluster.run(&["region", "set", "ent", "normandie"]);
     cluster.run(&["region", "set", "ent", "bretagne", "--nominal", "30"]);
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = repository();
     let stubs = cluster.file("stubs");
     std::fs::create_dir(&stubs).unwrap();
     let ran = tokio::task::spawn_blocking({
@@ -55,8 +56,7 @@ async fn python_client_takes_renews_and_returns_leases() {
     .await
     .unwrap()
     .unwrap();
-    println!("{}", said(&ran));
-    assert!(ran.status.success(), "{}", said(&ran));
+    println!("{}", Ran::from(ran).ok());
     assert!(cluster.leases("ent").await.is_empty());
 }
 
@@ -66,14 +66,14 @@ async fn python_client_of_the_first_protocol_works_through_a_killed_leader() {
     let Some(python) = python().await else {
         return;
     };
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = repository();
     let mut git = Command::new("git");
     git.args(["show", "64cb931:proto/preau/v1/lease.proto"]);
-    let proto = git.current_dir(&root).output().unwrap();
+    let proto = git.current_dir(root).output().unwrap();
     if !proto.status.success() {
-        return needs::skip(format!("this clone has no history: {}", said(&proto)));
+        return needs::skip(format!("this clone has no history: {}", Ran::from(proto)));
     }
-    let mut cluster = Cluster::start(&[]).await;
+    let mut cluster = Cluster::start(3).await;
     let (stubs, budget) = (cluster.file("stubs"), cluster.file("budget.toml"));
     std::fs::create_dir_all(stubs.join("preau/v1")).unwrap();
     std::fs::write(stubs.join("preau/v1/lease.proto"), proto.stdout).unwrap();
@@ -97,7 +97,7 @@ async fn python_client_of_the_first_protocol_works_through_a_killed_leader() {
         .arg(cluster.pid(leader).to_string())
         .output()
         .unwrap();
-    assert!(ran.status.success(), "{}", said(&ran));
+    Ran::from(ran).ok();
     cluster.wait_for_exit(leader).await;
     assert!(cluster.leases("ent").await.is_empty());
 }

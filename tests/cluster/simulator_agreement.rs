@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use client::{FrontEnd, Holder, QueueAnswer};
 use sim::{Morning, PolicyKind, Scenario, ScriptedUser};
+use testkit::Cluster;
 use tokio::time::sleep;
-
-use crate::harness::Cluster;
 
 const SLOTS: usize = 6;
 const CLASSES: [&str; 3] = ["teachers", "exam", "everyone"];
@@ -109,7 +108,7 @@ async fn simulator_and_cluster_admit_users_in_the_same_order() {
     let simulated = Morning::scripted(scenario, 1, script.clone()).admissions(PolicyKind::Preau);
     let simulated: Vec<u32> = simulated.into_iter().map(|(user, _)| user).collect();
 
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(3).await;
     let budget = cluster.file("budget.toml");
     std::fs::write(&budget, BUDGET).unwrap();
     cluster.run(&["apply", "-f", budget.to_str().unwrap()]);

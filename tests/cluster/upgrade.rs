@@ -1,12 +1,13 @@
 //! A cluster is upgraded from each release node by node, under load, and can be taken back until
 //! all nodes are new.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use crate::harness::{Cluster, preau};
+use testkit::paths::program;
+use testkit::{Cluster, releases};
+
 use crate::load::Load;
-use crate::releases;
 
 const MAX_GAP: Duration = Duration::from_secs(10);
 
@@ -14,7 +15,7 @@ const MAX_GAP: Duration = Duration::from_secs(10);
 #[ignore = "long: builds the release"]
 async fn cluster_is_upgraded_from_the_last_release_and_taken_back_under_load() {
     if let Some(old) = releases::last() {
-        upgrade(&old).await;
+        upgrade(&old.program).await;
     }
 }
 
@@ -22,12 +23,12 @@ async fn cluster_is_upgraded_from_the_last_release_and_taken_back_under_load() {
 #[ignore = "long: builds the releases"]
 async fn cluster_is_upgraded_from_older_releases_and_taken_back_under_load() {
     for old in releases::older() {
-        upgrade(&old).await;
+        upgrade(&old.program).await;
     }
 }
 
 async fn upgrade(old: &Path) {
-    let new = PathBuf::from(preau().get_program());
+    let new = program();
     let mut cluster = Cluster::start_program(old).await;
     let load = Load::start(&cluster, 40);
 
@@ -50,18 +51,22 @@ async fn upgrade(old: &Path) {
 #[test]
 #[ignore = "builds the release ahead of time"]
 fn last_release_builds() {
-    check_version(releases::last(), "preau 0.2.0");
+    check_version(releases::last());
 }
 
 #[test]
 #[ignore = "builds the releases ahead of time"]
 fn each_of_the_older_releases_builds() {
-    check_version(releases::older(), "preau 0.1.0");
+    check_version(releases::older());
 }
 
-fn check_version(programs: impl IntoIterator<Item = PathBuf>, expected: &str) {
-    for program in programs {
-        let version = needs::run(std::process::Command::new(program).arg("--version")).unwrap();
-        assert!(version.starts_with(expected), "{version}");
+fn check_version(releases: impl IntoIterator<Item = releases::Release>) {
+    for release in releases {
+        let version =
+            needs::run(std::process::Command::new(release.program).arg("--version")).unwrap();
+        assert!(
+            version.starts_with(&format!("preau {}", release.version)),
+            "{version}"
+        );
     }
 }

@@ -5,15 +5,16 @@ use std::process::Command;
 
 use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::process::Signal;
+use testkit::{Cluster, eventually};
 
 use crate::connected_portal::is_installed;
-use crate::harness::{eventually, preau};
 use crate::site::{POOL, Site, run};
 use crate::user::User;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: three nodes and a gate restart"]
 async fn nodes_and_gates_go_on_while_their_logs_reader_hangs_or_is_gone() {
-    let mut site = Site::with_defaults(1, "", "").await;
+    let mut site = Site::start_with(Cluster::start(3).await, "", "", 1, 1).await;
     let (reader, mut pipe) = std::io::pipe().unwrap();
     fcntl_setfl(&pipe, OFlags::NONBLOCK).unwrap();
     while pipe.write(b".").is_ok() {}
@@ -54,13 +55,16 @@ async fn sighup_ends_no_process_and_a_renewed_certificate_is_served() {
     if !is_installed(&["curl"]) {
         return;
     }
-    let mut site = Site::with_defaults(1, "", "").await;
+    let mut site = Site::start_with(Cluster::start(3).await, "", "", 1, 1).await;
     let dir = site.cluster.file("https").display().to_string();
     let renew = || {
         let _ = std::fs::remove_dir_all(&dir);
-        run(preau().args(["cert", "ca", "--out", &dir])).unwrap();
+        run(testkit::command().args(["cert", "ca", "--out", &dir])).unwrap();
         let new = ["cert", "new", "portal", "--node", "--host", "127.0.0.1"];
-        run(preau().args(new).args(["--ca", &dir, "--out", &dir])).unwrap();
+        run(testkit::command()
+            .args(new)
+            .args(["--ca", &dir, "--out", &dir]))
+        .unwrap();
     };
     renew();
     let https = format!("[https]\ncert = '{dir}/portal.pem'\nkey = '{dir}/portal.key'\n");
@@ -90,7 +94,7 @@ async fn sighup_ends_no_process_and_a_renewed_certificate_is_served() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits until a gate counts as silent"]
 async fn diagnosis_names_a_pause_a_dead_gate_and_stuck_slots_and_its_commands_mend_them() {
-    let mut site = Site::with_defaults(100, "", "").await;
+    let mut site = Site::start_with(Cluster::start(3).await, "", "", 100, 1).await;
     User::new(site.gate(0).port).get_in().await;
     let mend = async |site: &Site, words: &str| {
         let action = site.cluster.wait_for_finding(words).await;

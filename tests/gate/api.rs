@@ -1,8 +1,9 @@
 //! The API for apps against its own description: Schemathesis sends requests that the description allows and others
 //! that it doesn't, and compares every answer with the description.
 
-use std::path::Path;
 use std::process::Command;
+
+use testkit::paths::repository;
 
 use crate::proxy_process::python_environment;
 use crate::site::{Site, run};
@@ -24,7 +25,7 @@ async fn api_answers_as_its_description_says() {
     };
     let site = Site::start(CAPACITY, 1).await;
     let api = format!("http://127.0.0.1:{}/preau", site.gate(0).port);
-    let hooks = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/gate");
+    let hooks = repository().join("tests/gate");
     let states = site.cluster.file("states");
     let mut command = Command::new(venv.join("bin/schemathesis"));
     command

@@ -1,15 +1,13 @@
 //! Users with a real browser, before nginx, a gate and a portal. The steps are in `tests/browser`.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 
-use crate::harness::{eventually, free_port, said};
+use testkit::{Process, Ran, eventually, free_port};
+
 use crate::proxy_process::{Proxy, ProxyProcess, python_environment};
-use crate::site::{POOL, REGION, Site, kill};
+use crate::site::{POOL, REGION, Site};
 use crate::user::{BROWSER, User};
-
-#[path = "../browser/scripts.rs"]
-mod scripts;
 
 /// Length of a session, in seconds. It is short, so that the test sees the end, and long enough for the steps before it on a busy machine.
 const SESSION_S: &str = "60";
@@ -71,15 +69,15 @@ async fn teacher_who_logs_in_by_cas_while_waiting_goes_first_and_keeps_the_place
         return;
     };
     let login = free_port();
-    let server = Command::new(python.join("bin/python"))
+    let mut server = Command::new(python.join("bin/python"));
+    server
         .arg(concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/../../tests/interop/cas.py"
         ))
         .args([&login.to_string(), &format!("{base}/cours")])
-        .arg(site.cluster.file("identity"))
-        .spawn();
-    let _server = Server(server.unwrap());
+        .arg(site.cluster.file("identity"));
+    let _server = Process::spawn(&mut server).unwrap();
     eventually("the login answers", || async {
         let answer = User::new(login).get("/login", &[]).await;
         answer.map(drop)
@@ -142,10 +140,8 @@ async fn a_closed_class_reads_when_it_opens_and_a_code_lets_its_user_go_first() 
     let close = ["pool", "close", POOL, "--class", "parents", "--reason"];
     site.cluster
         .run(&[&close[..], &["Les parents entrent à 17 h 30."]].concat());
-    let add = "pass add exam --class candidates --until 1h --most 5 --output json";
-    let added = site.cluster.preau(&add.split(' ').collect::<Vec<_>>());
-    assert!(added.status.success(), "{}", said(&added));
-    let pass: serde_json::Value = serde_json::from_slice(&added.stdout).unwrap();
+    let add = "pass add exam --class candidates --until 1h --most 5";
+    let pass = site.cluster.json(&Vec::from_iter(add.split(' ')));
 
     site.kill_gate(0);
     site.add_to_configuration(
@@ -194,16 +190,9 @@ pub async fn nginx(site: &Site) -> Option<(ProxyProcess, String)> {
 
 /// Returns the folder of the scripts, or `None` on a machine without a browser.
 pub async fn browser_scripts() -> Option<PathBuf> {
-    tokio::task::spawn_blocking(scripts::prepare).await.unwrap()
-}
-
-/// A process that is killed at the end of the test.
-pub struct Server(pub Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        kill(&mut self.0);
-    }
+    tokio::task::spawn_blocking(testkit::browser::prepare)
+        .await
+        .unwrap()
 }
 
 /// Runs a browser script, which must succeed.
@@ -213,6 +202,5 @@ pub async fn run_script(scripts: &Path, name: &str, args: &[&str], env: &[(&str,
     command.envs(env.iter().copied());
     let ran = tokio::task::spawn_blocking(move || command.output());
     let ran = ran.await.unwrap().unwrap();
-    println!("{}", said(&ran));
-    assert!(ran.status.success(), "{}", said(&ran));
+    println!("{}", Ran::from(ran).ok());
 }

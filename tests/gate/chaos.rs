@@ -10,13 +10,13 @@ use client::queue::BACK_WITHIN_S;
 use client::tokens::Kind;
 use futures_util::future::join_all;
 use rustix::process::Signal;
+use testkit::Cluster;
+use testkit::network::{Links, Proxies};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::full::{Full, SETTINGS, SLOTS};
-use crate::harness::Cluster;
 use crate::portal::id;
-use crate::relay::Relay;
-use crate::site::Site;
+use crate::site::{Site, caller, server};
 use crate::user::{IMAGE, User};
 
 /// Users who log out in a round.
@@ -41,10 +41,10 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub async fn inject(self, site: &mut Site, relays: &[Relay]) {
+    pub async fn inject(self, site: &mut Site, links: &Links) {
         match self {
-            Self::Unreachable(nth) => relays[nth].set_cut(true),
-            Self::Split => relays.iter().for_each(|relay| relay.set_cut(true)),
+            Self::Unreachable(nth) => cut_ways_to(site, nth, links),
+            Self::Split => (0..site.gates().len()).for_each(|nth| cut_ways_to(site, nth, links)),
             Self::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::STOP)),
             Self::Frozen(nth) => site.signal_gate(nth, Signal::STOP),
             Self::Killed(nth) => site.kill_gate(nth),
@@ -52,10 +52,9 @@ impl Fault {
         }
     }
 
-    pub async fn repair(self, site: &mut Site, relays: &[Relay]) {
+    pub async fn repair(self, site: &mut Site, links: &Links) {
         match self {
-            Self::Unreachable(nth) => relays[nth].set_cut(false),
-            Self::Split => relays.iter().for_each(|relay| relay.set_cut(false)),
+            Self::Unreachable(_) | Self::Split => links.heal(),
             Self::NoCluster => (1..=3).for_each(|id| site.cluster.signal(id, Signal::CONT)),
             Self::Frozen(nth) => site.signal_gate(nth, Signal::CONT),
             Self::Killed(nth) | Self::Stopped(nth) => {
@@ -72,6 +71,14 @@ impl Fault {
             Self::Unreachable(_) | Self::Split | Self::NoCluster => None,
         }
     }
+}
+
+/// Cuts the connections that other gates open to this one.
+pub fn cut_ways_to(site: &Site, nth: usize, links: &Links) {
+    links.part(
+        &Vec::from_iter((0..site.gates().len()).map(caller)),
+        &[server(nth)],
+    );
 }
 
 pub const ROUNDS: [(&[Fault], Duration); 6] = [
@@ -106,7 +113,7 @@ async fn gates_in_chaos_let_no_more_users_through_than_there_are_slots() {
 struct Chaos {
     full: Full,
     /// The way by which the other gates reach each gate.
-    relays: Vec<Relay>,
+    proxies: Proxies,
     /// Users with the cookie that they had before their logout.
     gone: Vec<User>,
     /// Gates that are running.
@@ -117,17 +124,12 @@ struct Chaos {
 
 impl Chaos {
     async fn start() -> Self {
-        let mut site = Site::start_with(Cluster::start(&[]).await, "", SETTINGS, SLOTS, 3).await;
-        let mut relays = Vec::new();
-        for nth in 0..3 {
-            let relay = Relay::start(site.gate(nth).port).await;
-            let line = format!("advertise = '127.0.0.1:{}'\n", relay.port);
-            site.restart_with(nth, |config| line + &config).await;
-            relays.push(relay);
-        }
+        let mut site = Site::prepare(Cluster::start(3).await, "", SETTINGS, SLOTS, 3).await;
+        let proxies = Proxies::new(Links::new(1));
+        site.start_gates_behind(&proxies).await;
         Self {
             full: Full::at(site).await,
-            relays,
+            proxies,
             gone: Vec::new(),
             up: BTreeSet::from([0, 1, 2]),
             last: BTreeSet::new(),
@@ -139,7 +141,7 @@ impl Chaos {
         // The copies have the sessions that began last.
         sleep(Duration::from_millis(500)).await;
         for &fault in faults {
-            fault.inject(&mut self.full.site, &self.relays).await;
+            fault.inject(&mut self.full.site, &self.proxies.links).await;
             self.up.retain(|&nth| Some(nth) != fault.gate());
         }
         let (end, ports) = (Instant::now() + time, self.ports());
@@ -163,7 +165,7 @@ impl Chaos {
             _ => {}
         }
         for &fault in faults {
-            fault.repair(&mut self.full.site, &self.relays).await;
+            fault.repair(&mut self.full.site, &self.proxies.links).await;
             self.up.extend(fault.gate());
         }
         // A restarted gate may keep the slot of a session that ended just before the kill.

@@ -1,11 +1,11 @@
 //! The example portals of `tests/connectors`, as processes, and the gates' settings for them.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use crate::browser::Server;
-use crate::harness::{Cluster, eventually};
+use testkit::paths::repository;
+use testkit::{Cluster, Process, eventually};
+
 use crate::site::{Site, run};
 use crate::user::User;
 
@@ -39,17 +39,16 @@ pub fn is_installed(programs: &[&str]) -> bool {
 }
 
 fn script(name: &str) -> PathBuf {
-    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/connectors");
+    let scripts = repository().join("tests/connectors");
     scripts.join(name)
 }
 
 /// Builds the connectors' packages and installs them, once. Returns the folder of the portals.
-/// Tests of another nextest group need another `folder`: their run would empty it meanwhile.
-pub async fn install(folder: &'static str) -> Option<PathBuf> {
+pub async fn install() -> Option<PathBuf> {
     // The packages may change between runs. nextest starts a process for each test of a run.
     let this_run = std::env::var("NEXTEST_RUN_ID").unwrap_or(std::process::id().to_string());
     let install = move || {
-        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(folder);
+        let dir = testkit::paths::cache("connectors");
         let build = || run(Command::new(script("install.sh")).arg(&dir)).map(drop);
         needs::install_once(&dir, &this_run, build).unwrap()
     };
@@ -58,7 +57,7 @@ pub async fn install(folder: &'static str) -> Option<PathBuf> {
 }
 
 /// Starts a portal that calls all gates of a site, and waits until it answers.
-pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Server {
+pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Process {
     let gates = Vec::from_iter(site.gates().iter().map(|gate| gate.api_port));
     start_before(dir, &gates, |name| site.cluster.file(name), portal, policy).await
 }
@@ -70,7 +69,7 @@ pub async fn start_before(
     file: impl Fn(&str) -> PathBuf,
     (name, port): (&str, u16),
     policy: &str,
-) -> Server {
+) -> Process {
     let ca = Some(file("certs/ca.pem")).filter(|ca| ca.exists());
     let scheme = if ca.is_some() { "https" } else { "http" };
     let gates = gates.iter().map(|it| format!("{scheme}://127.0.0.1:{it}"));
@@ -82,10 +81,8 @@ pub async fn start_before(
         .env("PREAU_GATES", Vec::from_iter(gates).join(","))
         .env("PREAU_SECRET_FILE", file(&format!("{name}.secret")))
         .env("PREAU_WHEN_UNAVAILABLE", policy)
-        .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)))
-        .stdout(Stdio::null())
-        .stderr(File::create(&log).unwrap());
-    let server = Server(command.spawn().unwrap());
+        .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)));
+    let server = Process::start(&mut command, &log).unwrap();
     eventually(&format!("{name} answers"), || async {
         let answer = User::new(port).get("/health", &[]).await;
         answer.map_err(|_| std::fs::read_to_string(&log).unwrap())

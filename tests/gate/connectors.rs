@@ -11,13 +11,12 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use testkit::{Cluster, Process, eventually, free_port};
 use tokio::net::TcpListener;
 use tokio::sync::RwLock;
 use tokio::time::sleep;
 
-use crate::browser::Server;
 use crate::connected_portal::{PORTAL, SECRET, install, settings, start, start_before};
-use crate::harness::{Cluster, eventually, free_port};
 use crate::site::{Site, secure_cluster};
 use crate::user::{APP, Answer, BROWSER, User};
 
@@ -159,7 +158,7 @@ struct Region {
     site: Site,
     dir: PathBuf,
     ports: [u16; 3],
-    portals: Vec<Server>,
+    portals: Vec<Process>,
 }
 
 impl Region {
@@ -168,8 +167,8 @@ impl Region {
     }
 
     async fn with_limits(session: &str) -> Option<Self> {
-        let dir = install("connectors").await?;
-        let ((cluster, tls), ports) = (secure_cluster().await, KINDS.map(|_| free_port()));
+        let dir = install().await?;
+        let ((cluster, tls), ports) = (secure_cluster(3).await, KINDS.map(|_| free_port()));
         cluster.new_cert(&["api", "--host=127.0.0.1"]);
         let certs = cluster.certs();
         let https = format!("https = {{ cert = '{certs}/api.pem', key = '{certs}/api.key' }}");
@@ -357,7 +356,7 @@ async fn connectors_keep_a_pupil_at_work_past_her_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn touch_reads_null_as_no_users() {
-    let cluster = Cluster::start(&[]).await;
+    let cluster = Cluster::start(1).await;
     let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
     let site = Site::start_with(cluster, "", &api, 1, 1).await;
     let secret = format!("Bearer portal-{SECRET}");
@@ -441,13 +440,13 @@ struct Scripted {
     gate: Arc<ScriptedGate>,
     port: u16,
     log: PathBuf,
-    server: Server,
+    server: Process,
     _files: tempfile::TempDir,
 }
 
 impl Scripted {
     async fn start(kind: &str) -> Option<Self> {
-        let (dir, files) = (install("connectors").await?, tempfile::tempdir().unwrap());
+        let (dir, files) = (install().await?, tempfile::tempdir().unwrap());
         let file = |name: &str| files.path().join(name);
         std::fs::write(file(&format!("{kind}.secret")), SECRET).unwrap();
         let (gate, port) = (Arc::<ScriptedGate>::default(), free_port());
@@ -554,7 +553,7 @@ impl Scripted {
         self.gate.refuse(Some(false));
         let mut newcomer = Pupil::log_in(self.port, "new").await;
         let (pid, hold) = (
-            Pid::from_child(&self.server.0),
+            Pid::from_child(&self.server.child),
             self.gate.hold.write().await,
         );
         let page = tokio::spawn(async move { newcomer.get(PAGE).await.status });

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crowd::Crowd;
+use testkit::eventually;
 use tokio::time::sleep;
 
-use crate::harness::eventually;
 use crate::proxy_process::Proxy;
 use crate::site::{Site, check, crowd};
 use crate::user::{BROWSER, User};
@@ -27,7 +27,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for leases to expire"]
 async fn no_user_loses_a_place_when_the_gate_the_leader_or_all_nodes_are_killed() {
-    let mut site = Site::start(CAPACITY, 1).await;
+    let mut site = Site::on_three_nodes(CAPACITY, 1).await;
     let crowd = Crowd {
         rate: 40.0,
         stay: Duration::from_secs(1)..=Duration::from_secs(3),
@@ -157,6 +157,7 @@ async fn users_who_were_in_keep_their_slots_even_if_waiting_users_poll_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
 async fn gate_is_not_ready_after_another_one_has_taken_its_name() {
     let mut site = Site::start(SMALL_CAPACITY, 2).await;
     site.kill_gate(1);

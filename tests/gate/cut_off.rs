@@ -14,7 +14,7 @@ const MIN_LEASE: Duration = Duration::from_secs(6);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a lease to expire"]
 async fn cut_off_gate_uses_its_lease_and_then_its_reserve() {
-    let mut site = Site::start(3, 1).await;
+    let mut site = Site::on_three_nodes(3, 1).await;
     let region = [
         "region",
         "set",
@@ -81,7 +81,7 @@ async fn cut_off_gate_uses_its_lease_and_then_its_reserve() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits until the gate serves alone"]
 async fn users_stay_in_when_the_gate_restarts_and_all_data_is_lost() {
-    let mut site = Site::start(2, 1).await;
+    let mut site = Site::on_three_nodes(2, 1).await;
     // The nodes are away for longer than the usual leases of these tests live.
     let budget = site.cluster.file("budget.toml");
     let text = std::fs::read_to_string(&budget).unwrap();

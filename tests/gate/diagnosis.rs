@@ -5,12 +5,12 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use testkit::{Cluster, eventually, free_port};
 use tokio::time::sleep;
 
 use crate::chaos::{Fault, ROUNDS};
 use crate::failover::Region;
 use crate::full::{Full, SETTINGS};
-use crate::harness::{Cluster, eventually, free_port, said};
 use crate::monitoring::Prometheus;
 use crate::proxy_process::on_path;
 use crate::site::{POOL, Site};
@@ -93,7 +93,7 @@ impl Judge {
     async fn inject(&mut self, faults: &[Fault]) {
         for fault in faults {
             fault
-                .inject(&mut self.region.site, &self.region.peers)
+                .inject(&mut self.region.site, &self.region.proxies.links)
                 .await;
         }
     }
@@ -140,7 +140,7 @@ impl Judge {
     async fn repair(&mut self, faults: &[Fault]) {
         for fault in faults {
             fault
-                .repair(&mut self.region.site, &self.region.peers)
+                .repair(&mut self.region.site, &self.region.proxies.links)
                 .await;
         }
         self.region.site.wait_until_met().await;
@@ -163,7 +163,7 @@ impl Judge {
 
 /// Returns the codes of the symptoms, and of the gates' problems.
 fn codes(site: &Site) -> Vec<String> {
-    let status = site.cluster.json(&["status"]).unwrap();
+    let status = site.cluster.try_json(&["status"]).unwrap();
     let reports = status["reports"].as_array().unwrap().iter();
     Vec::from_iter(reports.map(|it| it["code"].as_str().unwrap().into()))
 }
@@ -189,7 +189,7 @@ async fn quiet_portal_is_well_with_long_sessions_but_not_with_silent_ones_that_n
         sleep(Duration::from_secs(2)).await;
     }
     let site = &full.site;
-    let report = site.cluster.json(&["doctor"]).unwrap();
+    let report = site.cluster.try_json(&["doctor"]).unwrap();
     assert!(
         report["checked"]
             .to_string()
@@ -209,7 +209,7 @@ async fn quiet_portal_is_well_with_long_sessions_but_not_with_silent_ones_that_n
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for reports"]
 async fn quiet_gate_reports_login_calls_a_dead_portal_other_keys_and_its_certificate() {
-    let mut site = Site::start_with(Cluster::start(&[]).await, "", SETTINGS, 4, 1).await;
+    let mut site = Site::start_with(Cluster::start(1).await, "", SETTINGS, 4, 1).await;
     let port = site.gate(0).port;
     let mut users = Vec::from_iter((0..8).map(|_| User::new(port)));
     join_all(users[..4].iter_mut().map(User::get_in)).await;
@@ -227,7 +227,13 @@ async fn quiet_gate_reports_login_calls_a_dead_portal_other_keys_and_its_certifi
         assert_eq!(user.get("/", BROWSER).await.unwrap().status, 502);
     }
     site.cluster.wait_for_finding("the portal fails").await;
-    assert!(!said(&site.cluster.preau(&["doctor"])).contains("portals are slow"));
+    assert!(
+        !site
+            .cluster
+            .preau(&["doctor"])
+            .to_string()
+            .contains("portals are slow")
+    );
 
     site.give_other_keys(0);
     site.restart_with(0, |same| same).await;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
+use testkit::eventually;
 use tokio::time::sleep;
 
-use crate::harness::{eventually, said};
 use crate::site::{POOL, REGION, Site, secure_cluster};
 use crate::user::{BROWSER, User};
 
@@ -35,7 +35,7 @@ fn commands(card: &str) -> Vec<Vec<&str>> {
 }
 
 async fn site() -> Site {
-    let (cluster, tls) = secure_cluster().await;
+    let (cluster, tls) = secure_cluster(1).await;
     for role in [
         &["viewer"][..],
         &["national"],
@@ -57,7 +57,7 @@ async fn site() -> Site {
 
 fn run(site: &Site, role: &str, command: &[&str]) {
     let ran = site.cluster.preau_as(role, command);
-    assert!(ran.status.success(), "{role}: {command:?}: {}", said(&ran));
+    assert_eq!(ran.code, 0, "{role}: {command:?}: {ran}");
 }
 
 async fn seated(site: &Site) -> User {
@@ -105,7 +105,7 @@ async fn pass_the_opening(site: &Site) {
     std::fs::write(&hours, budget).unwrap();
     site.cluster.run(&["apply", "-f", hours.to_str().unwrap()]);
     eventually("the calendar has opened", || async {
-        let pool = site.cluster.json(&["pool", "show", POOL])?;
+        let pool = site.cluster.try_json(&["pool", "show", POOL])?;
         let mut entries = pool["calendar"].as_array().unwrap().iter();
         entries
             .all(|it| it["next"].is_null())
@@ -136,6 +136,7 @@ async fn step_by_step(site: &Site, role: &str, [pause, open, reset]: [&[&str]; 3
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the calendar"]
 async fn a_regional_operator_follows_the_card_and_is_refused_before_any_harm() {
     let card = commands(CARDS[0]);
     assert_eq!(
@@ -146,7 +147,7 @@ async fn a_regional_operator_follows_the_card_and_is_refused_before_any_harm() {
     let (regional, national): (Vec<_>, Vec<_>) = card.iter().partition(|it| it.contains(&REGION));
     let site = site().await;
     run(&site, "national", national[0]);
-    let before = site.cluster.json(&["pool", "list"]).unwrap()["revision"].clone();
+    let before = site.cluster.try_json(&["pool", "list"]).unwrap()["revision"].clone();
     let refused = national[1..].iter().map(|it| ("regional", *it));
     let refused = refused.chain(
         regional[..2]
@@ -157,13 +158,12 @@ async fn a_regional_operator_follows_the_card_and_is_refused_before_any_harm() {
     for (role, command) in refused {
         let ran = site.cluster.preau_as(role, command);
         assert!(
-            said(&ran).contains("NOT_ALLOWED"),
-            "{role}: {command:?}: {}",
-            said(&ran)
+            ran.to_string().contains("NOT_ALLOWED"),
+            "{role}: {command:?}: {ran}"
         );
     }
     assert_eq!(
-        site.cluster.json(&["pool", "list"]).unwrap()["revision"],
+        site.cluster.try_json(&["pool", "list"]).unwrap()["revision"],
         before
     );
     run(&site, "national", national[2]);
@@ -172,6 +172,7 @@ async fn a_regional_operator_follows_the_card_and_is_refused_before_any_harm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the calendar"]
 async fn a_national_operator_lets_everyone_in_and_puts_everything_back() {
     let card = commands(CARDS[1]);
     let [.., pause, open, reset, everyone, back] = &card[..] else {
@@ -187,8 +188,9 @@ async fn a_national_operator_lets_everyone_in_and_puts_everything_back() {
     for _ in 0..USUAL {
         seated(&site).await;
     }
-    let limit =
-        |site: &Site| site.cluster.json(&["pool", "show", POOL]).unwrap()["rules"]["max_s"].clone();
+    let limit = |site: &Site| {
+        site.cluster.try_json(&["pool", "show", POOL]).unwrap()["rules"]["max_s"].clone()
+    };
     assert!(limit(&site).is_null());
     run(
         &site,

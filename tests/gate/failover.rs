@@ -6,14 +6,15 @@
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use testkit::Cluster;
+use testkit::network::{Links, Proxies};
 use tokio::time::{sleep, timeout};
 
+use crate::chaos::cut_ways_to;
 use crate::connected_portal::{PORTAL, settings};
 use crate::full::SETTINGS;
-use crate::harness::Cluster;
 use crate::proxy_process::{Proxy, ProxyProcess};
-use crate::relay::Relay;
-use crate::site::Site;
+use crate::site::{Site, caller, server};
 use crate::turnover::{EVERY, Turnover, Visits, queue};
 use crate::user::User;
 
@@ -36,7 +37,7 @@ async fn three_gates_get_over_one_that_dies_or_is_replaced() {
     let began = Instant::now();
     region.site.kill_gate(0);
     region.check_recovery("killed", began).await;
-    let audit = region.site.cluster.json(&["audit", "--since", "1h"]);
+    let audit = region.site.cluster.try_json(&["audit", "--since", "1h"]);
     assert!(audit.unwrap().to_string().contains("gate-0"));
     region.start_gate(0).await;
 
@@ -80,8 +81,7 @@ async fn three_gates_get_over_one_that_is_cut_off() {
     socket.check_echo("before the cut").await;
     let began = Instant::now();
     region.cut_from_peers(2);
-    let pid = region.site.gate_pid(2);
-    region.nodes.iter().for_each(|relay| relay.cut_process(pid));
+    region.proxies.links.part(&[caller(2)], &[1, 2, 3]);
     region.users.haunt(Some(region.site.gate(2).port));
     socket.wait_until_closed().await;
     assert!(began.elapsed() < OUTLASTS_PROMISE);
@@ -186,8 +186,7 @@ async fn users_of_all_gates_take_turns_without_the_cluster() {
     region.wait_until_all_slots_are_used(Instant::now()).await;
     region.start_gate(2).await;
     sleep(WINDOW / 2).await;
-    let pid = region.site.gate_pid(2);
-    region.nodes.iter().for_each(|relay| relay.cut_process(pid));
+    region.proxies.links.part(&[caller(2)], &[1, 2, 3]);
     region.check_turns("one gate has lost the cluster").await;
 
     region.users.set_held(true);
@@ -208,8 +207,7 @@ pub struct Region {
     balancer: ProxyProcess,
     pub site: Site,
     /// The ways to each gate from the others, and to each node.
-    pub peers: Vec<Relay>,
-    nodes: Vec<Relay>,
+    pub proxies: Proxies,
     /// Mean number of users in the portal before any fault.
     pub usual: f64,
 }
@@ -222,34 +220,22 @@ impl Region {
     /// Starts gates that have a further setting.
     pub async fn start_with(gates: usize, setting: &str) -> Option<Self> {
         let haproxy = Proxy::Haproxy.find_or_skip().await?;
-        let cluster = Cluster::start(&[]).await;
+        let cluster = Cluster::start(3).await;
         let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
         let (pool, lines) = (
             "[pool.session]\nidle_s = 600",
             format!("{setting}\n{SETTINGS}\n{api}"),
         );
         let mut site = Site::prepare(cluster, pool, &lines, SLOTS, gates).await;
-        site.preloaded = Some(site.cluster.compile("gate/own_address.c"));
-        let (mut peers, mut nodes) = (Vec::new(), Vec::new());
+        let proxies = Proxies::new(Links::new(1));
         for id in 1..=3 {
             let address = site.cluster.address(id).to_owned();
-            let relay = Relay::start(address.rsplit(':').next()?.parse().unwrap()).await;
-            let relayed = format!("127.0.0.1:{}", relay.port);
+            let relayed = proxies.add(id, &address).unwrap();
             let command = ["member", "move", &format!("{id}={relayed}")];
             site.cluster.run_eventually(&command).await;
             (0..gates).for_each(|nth| site.reconfigure(nth, |it| it.replace(&address, &relayed)));
-            nodes.push(relay);
         }
-        for nth in 0..gates {
-            let relay = Relay::start(site.gate(nth).port).await;
-            let line = format!("advertise = '127.0.0.1:{}'\n", relay.port);
-            site.reconfigure(nth, |config| line + &config);
-            site.spawn_gate(nth);
-            peers.push(relay);
-        }
-        for nth in 0..gates {
-            site.wait_until_ready(nth).await;
-        }
+        site.start_gates_behind(&proxies).await;
         let balancer = Proxy::Haproxy.start(&haproxy, &site).await;
         let mut users = Turnover::start(&site, balancer.port, USERS);
         sleep(WINDOW * 2 + EVERY * 2).await;
@@ -263,8 +249,7 @@ impl Region {
             users,
             balancer,
             site,
-            peers,
-            nodes,
+            proxies,
             usual,
         })
     }
@@ -287,9 +272,9 @@ impl Region {
     }
 
     fn cut_from_peers(&self, nth: usize) {
-        let pid = self.site.gate_pid(nth);
-        self.peers.iter().for_each(|relay| relay.cut_process(pid));
-        self.peers[nth].set_cut(true);
+        let peers = Vec::from_iter((0..self.site.gates().len()).map(server));
+        self.proxies.links.part(&[caller(nth)], &peers);
+        cut_ways_to(&self.site, nth, &self.proxies.links);
     }
 
     fn set_outage(&mut self, is_out: bool) {
@@ -304,10 +289,9 @@ impl Region {
     /// Mends all links, and waits until every gate takes users again.
     async fn heal(&mut self) {
         self.users.haunt(None);
-        let relays = self.peers.iter().chain(&self.nodes);
-        relays.for_each(|relay| relay.set_cut(false));
+        self.proxies.links.heal();
         self.site.wait_until_met().await;
-        for nth in 0..self.peers.len() {
+        for nth in 0..self.site.gates().len() {
             self.site.wait_until_ready(nth).await;
         }
         sleep(WINDOW / 2).await;
@@ -379,7 +363,7 @@ impl Region {
             }
             if at > began + FULL_WITHIN {
                 let mut gates = Vec::new();
-                for nth in 0..self.peers.len() {
+                for nth in 0..self.site.gates().len() {
                     for name in ["slots", "in_use_slots", "held_slots", "queue_users"] {
                         gates.push((nth, name, self.site.metric_at(nth, name).await));
                     }

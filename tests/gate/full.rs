@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testkit::{Cluster, eventually};
 use tokio::time::{Instant, sleep};
 
-use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::site::{Gate, POOL, Site};
 use crate::user::{BROWSER, User};
@@ -26,7 +26,7 @@ pub struct Full {
 
 impl Full {
     pub async fn start() -> Self {
-        Self::on(Cluster::start(&[]).await).await
+        Self::on(Cluster::start(1).await).await
     }
 
     pub async fn on(cluster: Cluster) -> Self {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use axum::http::Method;
 use bytes::Bytes;
+use testkit::{Cluster, eventually};
 use tokio::time::sleep;
 
 use crate::browser::nginx;
-use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::proxy_process::ProxyProcess;
 use crate::site::{POOL, Site};
@@ -33,7 +33,7 @@ const SAML_ANSWER: &str = "/Shibboleth.sso/SAML2/POST";
 /// Starts gates with the shipped rules and defaults, before a portal of one slot.
 async fn start(session: &str, gates: usize) -> Option<(Site, ProxyProcess)> {
     let (cluster, pool) = (
-        Cluster::start(&[]).await,
+        Cluster::start(1).await,
         format!("[pool.session]\n{session}"),
     );
     let site = Site::start_with(cluster, &pool, &RULES.concat(), 1, gates).await;
@@ -157,7 +157,7 @@ async fn silent_pupil_keeps_her_quiz_when_all_gates_restart() {
     let pool = "[pool.session]\nidle_s = 5\nmax_s = 8";
     let settings = format!("grace_s = 2\n{}", RULES[3]);
     for (gates, is_killed) in [(1, false), (1, true), (3, false)] {
-        let cluster = Cluster::start(&[]).await;
+        let cluster = Cluster::start(1).await;
         let mut site = Site::start_with(cluster, pool, &settings, 1, gates).await;
         site.wait_until_met().await;
         let [mut pupil, mut next] = [(); 2].map(|()| User::new(site.gate(0).port));

@@ -3,8 +3,8 @@
 use axum::http::Method;
 use bytes::Bytes;
 use serde_json::Value;
+use testkit::eventually;
 
-use crate::harness::eventually;
 use crate::places::identity;
 use crate::site::{IDENTITY_HEADER, POOL, REGION, Site};
 use crate::user::{BROWSER, User};

@@ -2,17 +2,17 @@
 //! the client must see the same, except where the table says why not.
 
 use std::collections::BTreeSet;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use testkit::{Cluster, Process, eventually, free_port};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::harness::{Cluster, eventually, free_port};
 use crate::proxy_process::Proxy;
-use crate::site::{Site, kill};
+use crate::site::Site;
 
 const TABLE: &str = include_str!("exchanges.txt");
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -144,7 +144,7 @@ async fn requests_and_answers_pass_as_through_nginx() {
     let (portal, script) = (listener.local_addr().unwrap().port(), Arc::default());
     tokio::spawn(serve(listener, Arc::clone(&script)));
     let rules = "rules = [{ action = 'bypass', networks = ['127.0.0.1'] }]";
-    let mut site = Site::prepare(Cluster::start(&[]).await, "", rules, 1, 1).await;
+    let mut site = Site::prepare(Cluster::start(1).await, "", rules, 1, 1).await;
     site.set_upstream(0, &format!("http://127.0.0.1:{portal}"));
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
@@ -160,7 +160,7 @@ async fn requests_and_answers_pass_as_through_nginx() {
     .unwrap();
     let mut nginx = Command::new(binary);
     nginx.args(["-e", "stderr", "-c"]).arg(settings);
-    let _nginx = Nginx(nginx.stderr(Stdio::null()).spawn().unwrap());
+    let _nginx = Process::start(&mut nginx, &site.cluster.file("nginx.log")).unwrap();
     eventually("nginx listens", || async {
         let stream = TcpStream::connect(("127.0.0.1", port)).await;
         stream.map(drop).map_err(|error| error.to_string())
@@ -189,12 +189,4 @@ async fn requests_and_answers_pass_as_through_nginx() {
         }
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
-}
-
-struct Nginx(std::process::Child);
-
-impl Drop for Nginx {
-    fn drop(&mut self) {
-        kill(&mut self.0);
-    }
 }

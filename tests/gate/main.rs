@@ -1,7 +1,5 @@
 //! Tests of the whole waiting room: nodes, gates and real proxies run as processes, before a portal in the test's
 //! process.
-//!
-//! A test can need both cores of a small machine. The lock in `harness::Cluster` makes them run one after the other.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,12 +7,6 @@
     clippy::panic,
     reason = "tests"
 )]
-
-#[path = "../cluster/harness.rs"]
-#[allow(dead_code, reason = "the tests of the cluster use more of it")]
-mod harness;
-#[path = "../cluster/releases.rs"]
-mod releases;
 
 mod accidents;
 mod api;
@@ -38,7 +30,6 @@ mod places;
 mod portal;
 mod proxies;
 mod proxy_process;
-mod relay;
 mod request_kinds;
 mod restore;
 mod room;

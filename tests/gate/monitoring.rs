@@ -1,18 +1,17 @@
 //! The real Prometheus collects the metrics of three nodes and a gate, with the files in `deploy`.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use crowd::Crowd;
 use serde_json::Value;
+use testkit::{Process, eventually, free_port};
 use tokio::time::{Instant, sleep};
 
-use crate::harness::{eventually, free_port};
 use crate::proxy_process::{deploy, on_path};
-use crate::site::{IDENTITY_HEADER, Site, crowd, kill, run};
+use crate::site::{IDENTITY_HEADER, Site, crowd, run};
 use crate::user::User;
 
 const CAPACITY: usize = 5;
@@ -24,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// A running Prometheus.
 pub struct Prometheus {
     port: u16,
-    process: Child,
+    _process: Process,
 }
 
 impl Prometheus {
@@ -54,16 +53,14 @@ impl Prometheus {
         });
         std::fs::write(dir.join("prometheus.yml"), config).unwrap();
         let port = free_port();
-        let process = Command::new("prometheus")
+        let mut command = Command::new("prometheus");
+        command
             .arg("--config.file=prometheus.yml")
             .arg("--storage.tsdb.path=data")
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
-            .current_dir(&dir)
-            .stdout(Stdio::null())
-            .stderr(File::create(dir.join("log")).unwrap())
-            .spawn()
-            .unwrap();
-        Self { port, process }
+            .current_dir(&dir);
+        let _process = Process::start(&mut command, &dir.with_extension("log")).unwrap();
+        Self { port, _process }
     }
 
     /// Returns the result of a query as text, which is empty if there is no data.
@@ -75,12 +72,6 @@ impl Prometheus {
     async fn api(&self, path: &str) -> Result<Value, String> {
         let answer = User::new(self.port).get(path, &[]).await?;
         serde_json::from_slice(&answer.body).map_err(|error| error.to_string())
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        kill(&mut self.process);
     }
 }
 

@@ -1,13 +1,13 @@
 //! What Kubernetes and Compose do to nodes and gates: rolling restarts, and names that come late.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use testkit::paths::{program, repository};
+use testkit::without_settings;
 use tokio::time::sleep;
 
 use crate::full::Full;
-use crate::harness::{preau, without_settings};
 use crate::proxy_process::{Proxy, ProxyProcess, on_path};
 use crate::site::run;
 
@@ -53,8 +53,8 @@ fn nodes_and_gates_find_each_other_by_slow_late_and_failing_names() {
     if let Err(why) = on_path("ip").and(run(unshare().args(["python3", "--version"]))) {
         return needs::skip(why);
     }
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/gate/names.py");
+    let script = repository().join("tests/gate/names.py");
     let (dir, mut python) = (tempfile::tempdir().unwrap(), unshare());
-    python.arg("python3").arg(script).arg(preau().get_program());
+    python.arg("python3").arg(script).arg(program());
     run(python.current_dir(&dir)).unwrap_or_else(|why| panic!("{why}"));
 }

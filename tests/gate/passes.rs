@@ -4,8 +4,8 @@ use axum::http::Method;
 use axum::http::header::LOCATION;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use testkit::eventually;
 
-use crate::harness::{Cluster, eventually, said};
 use crate::site::{COOKIE_NAME, Site};
 use crate::user::{Answer, BROWSER, User};
 
@@ -75,13 +75,8 @@ fn pass_of(cookie: &str) -> String {
     proof.to_owned()
 }
 
-fn json(cluster: &Cluster, args: &[&str]) -> serde_json::Value {
-    let ran = cluster.preau(&[args, &["--output", "json"]].concat());
-    assert!(ran.status.success(), "{}", said(&ran));
-    serde_json::from_slice(&ran.stdout).unwrap()
-}
-
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
 async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_place() {
     let site = Site::start(1, 2).await;
     let cluster = &site.cluster;
@@ -94,7 +89,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     typing.open("/cours").await;
     assert!(!typing.open(PAGE).await.contains("code="));
     let add = "pass add exam --class teachers --until 1h --most 2 --portal https://ent.example/";
-    let added = json(cluster, &add.split(' ').collect::<Vec<_>>());
+    let added = cluster.json(&add.split(' ').collect::<Vec<_>>());
     let (code, link) = (&added["code"], added["link"].as_str().unwrap());
     let link = link.strip_prefix("https://ent.example").unwrap();
     let code = code.as_str().unwrap();
@@ -147,7 +142,7 @@ async fn a_pass_gives_its_class_to_a_limited_number_of_users_who_keep_their_plac
     assert_eq!(linked.place().0, 1);
 
     eventually("the cluster counts both users", || async {
-        let users = json(cluster, &["pass", "list"])["passes"][0]["users"].clone();
+        let users = cluster.json(&["pass", "list"])["passes"][0]["users"].clone();
         (users == 2).then_some(()).ok_or(users.to_string())
     })
     .await;

@@ -7,8 +7,8 @@ use axum::http::Method;
 use bytes::Bytes;
 use client::tokens::Kind;
 use jsonwebtoken::{EncodingKey, Header, encode};
+use testkit::eventually;
 
-use crate::harness::eventually;
 use crate::portal::id;
 use crate::site::{COOKIE_NAME, IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
 use crate::user::{APP, Answer, BROWSER, IMAGE, User};
@@ -173,6 +173,7 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn users_of_another_gate_can_leave_and_are_told_of_a_pause() {
     let mut site = Site::start(1, 2).await;
     let ports = [0, 1].map(|nth| site.gate(nth).port);

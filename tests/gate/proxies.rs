@@ -7,10 +7,10 @@ use bytes::Bytes;
 use client::tokens::Kind;
 use crowd::Crowd;
 use rustix::process::Resource;
+use testkit::eventually;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::sleep;
 
-use crate::harness::eventually;
 use crate::portal::{PIECE, PIECES, UNGATED, id};
 use crate::proxy_process::Proxy;
 use crate::site::{COOKIE_NAME, POOL, Site, check, crowd};

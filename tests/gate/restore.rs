@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crowd::{Crowd, Running};
+use testkit::eventually;
 use tokio::time::sleep;
 
-use crate::harness::{eventually, said};
 use crate::site::{Site, check, crowd};
 
 const CAPACITY: usize = 40;
@@ -23,7 +23,7 @@ struct Morning {
 
 impl Morning {
     async fn start() -> Self {
-        let site = Site::start(CAPACITY, 2).await;
+        let site = Site::on_three_nodes(CAPACITY, 2).await;
         // Longer than the cluster is away.
         let budget = site.cluster.file("budget.toml");
         let text = std::fs::read_to_string(&budget).unwrap();
@@ -107,7 +107,7 @@ async fn every_ticket_is_honoured_when_the_last_node_goes_on_alone_under_load() 
     let ids: Vec<String> = lost.iter().map(u64::to_string).collect();
     let id = last.to_string();
     let recover = ["recover", "--node-id", &id, "--data-dir", &data];
-    let refused = said(&cluster.preau(&recover));
+    let refused = cluster.preau(&recover).to_string();
     assert!(refused.contains("name all of them"), "{refused}");
     cluster.run(&[&recover[..], &["--lost", &ids.join(",")]].concat());
     cluster.spawn(last);

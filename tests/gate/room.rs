@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testkit::eventually;
 use tokio::time::sleep;
 
-use crate::harness::eventually;
 use crate::portal::id;
 use crate::request_kinds::Kind;
 use crate::site::{POOL, Site};
 use crate::user::{APP, BROWSER, User};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: thousands of requests"]
 async fn flood_without_cookies_keeps_no_user_out() {
     let site = Site::with_defaults(40, "", "").await;
     let port = site.gate(0).port;
@@ -66,6 +67,7 @@ async fn chat_tab_holds_no_slot_and_the_next_requests_share_one_new_session() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for limits"]
 async fn late_autosave_gets_the_next_free_slot_but_no_session() {
     let site = Site::with_defaults(1, "max_s = 4\nmin_s = 1\nwarning_s = 1", "grace_s = 0").await;
     let port = site.gate(0).port;

@@ -1,6 +1,5 @@
 //! The session API, as portals without a connector call it. Leases have their shipped length.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -8,16 +7,20 @@ use axum::http::Method;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use testkit::paths::repository;
+use testkit::{Cluster, eventually};
 use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, SECRET, is_installed, settings};
-use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::site::{POOL, Site, run};
 use crate::user::{Answer, BROWSER, User};
 
 async fn start(capacity: usize, pool: &str, gates: usize) -> Site {
-    let cluster = Cluster::start(&[]).await;
+    start_on(Cluster::start(1).await, capacity, pool, gates).await
+}
+
+async fn start_on(cluster: Cluster, capacity: usize, pool: &str, gates: usize) -> Site {
     let settings = settings(&cluster, "", &[("portal", PORTAL.into())]);
     let site = Site::start_with(cluster, pool, &settings, capacity, gates).await;
     site.wait_until_met().await;
@@ -82,6 +85,7 @@ async fn next_second() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for limits"]
 async fn any_gate_takes_any_call_and_portals_share_the_queue_with_browsers() {
     let site = start(3, "[pool.session]\nidle_s = 100", 3).await;
     let users = ["a", "b", "c"];
@@ -228,6 +232,7 @@ async fn bad_calls_name_their_field_and_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
 async fn touch_keeps_a_session_from_becoming_idle_and_announces_its_end() {
     let session = "[pool.session]\nidle_s = 4\nmax_s = 12\nwarning_s = 5\nmin_s = 1";
     let site = start(100, session, 2).await;
@@ -244,6 +249,7 @@ async fn touch_keeps_a_session_from_becoming_idle_and_announces_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn users_need_no_token_to_outlast_restarts_and_a_dead_gate() {
     let mut site = start(6, "", 3).await;
     let users = Vec::from_iter((0..6).map(|nth| format!("user-{nth}")));
@@ -280,6 +286,7 @@ async fn users_need_no_token_to_outlast_restarts_and_a_dead_gate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn users_need_no_token_to_outlast_a_stop_of_all_gates() {
     let mut site = start(2, "", 2).await;
     site.wait_until_met().await;
@@ -309,6 +316,7 @@ async fn confirmed_release_outlasts_the_crash_of_a_lone_gate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
 async fn token_keeps_a_session_and_a_place_through_the_crash_of_a_lone_gate() {
     let mut site = start(1, "", 1).await;
     let seat = get_in(&site, 0, "in").await["token"].take();
@@ -424,8 +432,8 @@ async fn stubs_from_the_books_commands_make_the_three_calls() {
     if !is_installed(&["protoc", "grpc_java_plugin", "protoc-gen-go-grpc", "javac"]) {
         return;
     }
-    let site = start(100, "", 1).await;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let site = start_on(Cluster::start(3).await, 100, "", 1).await;
+    let root = repository();
     let book = std::fs::read_to_string(root.join("docs/src/reference/protocol.md")).unwrap();
     let (_, commands) = book.split_once("```sh\n").unwrap();
     let (commands, _) = commands.split_once("```").unwrap();

@@ -8,10 +8,10 @@ use futures_util::future::join_all;
 use jsonwebtoken::{EncodingKey, Header, encode};
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use testkit::{Cluster, eventually};
 use tokio::time::{Instant, sleep};
 
 use crate::full::{Full, SETTINGS, SLOTS};
-use crate::harness::{Cluster, eventually};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
 use crate::site::{IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
@@ -26,6 +26,7 @@ async fn ticket(user: &mut User) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
 async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
     let mut full = Full::start().await;
     full.check_unnoticed(12).await;
@@ -92,7 +93,7 @@ async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
     let settings = format!("credentials = [{{ header = 'x-api-key' }}]\n{SETTINGS}");
-    let site = Site::start_with(Cluster::start(&[]).await, "", &settings, 200, 3).await;
+    let site = Site::start_with(Cluster::start(1).await, "", &settings, 200, 3).await;
     let ports: Vec<u16> = site.gates().iter().map(|gate| gate.port).collect();
     site.wait_until_met().await;
     let login = |who: usize| {
@@ -213,7 +214,7 @@ async fn outlast_gates(proxy: Proxy) {
 #[ignore = "long: waits until a gate counts as silent"]
 async fn frozen_gate_without_a_fence_keeps_its_slots_and_lets_no_extra_user_in_when_it_wakes() {
     let (cluster, settings) = (
-        Cluster::start(&[]).await,
+        Cluster::start(1).await,
         format!("fencing = false\n{SETTINGS}"),
     );
     let mut full = Full::at(Site::start_with(cluster, "", &settings, SLOTS, 3).await).await;
@@ -255,6 +256,7 @@ async fn frozen_gate_without_a_fence_keeps_its_slots_and_lets_no_extra_user_in_w
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn last_gate_to_stop_keeps_all_slots_for_its_next_start() {
     let mut full = Full::start().await;
     full.check_unnoticed(3).await;
@@ -293,6 +295,7 @@ async fn stop_all_and_start_the_last(site: &mut Site) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn killed_gate_is_replaced_without_its_disk() {
     let mut full = Full::start().await;
     full.check_unnoticed(3).await;
@@ -307,12 +310,11 @@ async fn killed_gate_is_replaced_without_its_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: gates stop and start"]
 async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once() {
     let mut full = Full::start().await;
     full.check_unnoticed(3).await;
-    for id in 1..=3 {
-        full.site.cluster.kill(id);
-    }
+    full.site.cluster.kill(1);
     for nth in 0..3 {
         // The first gate has yet to notice the outage, and must not begin to hand over.
         match nth {
@@ -341,7 +343,7 @@ async fn gate_that_restarts_while_the_cluster_is_away_lets_its_users_in_at_once(
 async fn user_far_from_their_turn_keeps_one_place_at_any_gate_and_none_after_leaving() {
     const AHEAD: u64 = 1_500;
     let (cluster, settings) = (
-        Cluster::start(&[]).await,
+        Cluster::start(1).await,
         "[limits.rates]\naddress_burst = 9_000",
     );
     let site = Site::start_with(cluster, "", settings, 1, 2).await;

@@ -1,17 +1,17 @@
 //! A cluster, gates, and the portal behind them.
 
-use std::fs::File;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use crowd::{Crowd, Tally};
 use futures_util::future::join_all;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use testkit::network::{OWN_ADDRESS, Proxies};
+use testkit::{Cluster, Process, eventually, free_port, without_settings};
 
 pub use needs::run;
 
-use crate::harness::{Cluster, eventually, free_port, preau, said, without_settings};
 use crate::portal::{Portal, UNGATED};
 use crate::user::User;
 
@@ -24,13 +24,27 @@ pub const COOKIE_NAME: &str = "preau-ent";
 pub const IDENTITY_HEADER: &str = "x-preau-identity";
 pub const IDENTITY_SECRET: &str = "a secret that the login and the gates share";
 
+/// The book's limit for a gate to stop.
+const STOPS_WITHIN: Duration = Duration::from_secs(32);
+
+/// Returns the end of the links from which a gate calls. It has another one as a [`server`], since
+/// a firewall can block the connections to a machine and spare those from it.
+pub const fn caller(nth: usize) -> u64 {
+    1_000 + nth as u64
+}
+
+pub const fn server(nth: usize) -> u64 {
+    2_000 + nth as u64
+}
+
 /// A cluster, gates, and the portal behind them. Dropping it kills their processes.
 pub struct Site {
+    // Fields drop in order, and the gates write to the cluster's folder.
+    gates: Vec<Gate>,
     pub cluster: Cluster,
     pub portal: Portal,
     /// A library for the gates that start from now on.
-    pub preloaded: Option<PathBuf>,
-    gates: Vec<Gate>,
+    preloaded: Option<PathBuf>,
 }
 
 /// A gate's process and its ports.
@@ -40,18 +54,23 @@ pub struct Gate {
     pub admin_port: u16,
     /// Stands for `API_PORT` in the settings, as `port` does for `GATE_PORT`.
     pub api_port: u16,
-    process: Option<Child>,
+    process: Option<Process>,
 }
 
 impl Site {
     /// Starts a pool of `capacity` slots, all for one region, and waits until its gates are ready.
     pub async fn start(capacity: usize, gates: usize) -> Self {
-        Self::start_on(Cluster::start(&[]).await, "", capacity, gates).await
+        Self::start_on(Cluster::start(1).await, "", capacity, gates).await
     }
 
-    /// Like [`Site::start`], with TLS between the gates and the nodes.
+    /// Like [`Site::start`], for a test that needs Raft.
+    pub async fn on_three_nodes(capacity: usize, gates: usize) -> Self {
+        Self::start_on(Cluster::start(3).await, "", capacity, gates).await
+    }
+
+    /// Like [`Site::on_three_nodes`], with TLS between the gates and the nodes.
     pub async fn start_secure(capacity: usize, gates: usize) -> Self {
-        let (cluster, tls) = secure_cluster().await;
+        let (cluster, tls) = secure_cluster(3).await;
         Self::start_on(cluster, &tls, capacity, gates).await
     }
 
@@ -59,7 +78,7 @@ impl Site {
     /// and `settings` further lines for the gate.
     pub async fn with_defaults(capacity: usize, session: &str, settings: &str) -> Self {
         let pool = format!("[pool.session]\n{session}");
-        Self::start_with(Cluster::start(&[]).await, &pool, settings, capacity, 1).await
+        Self::start_with(Cluster::start(1).await, &pool, settings, capacity, 1).await
     }
 
     async fn start_on(cluster: Cluster, tls: &str, capacity: usize, gates: usize) -> Self {
@@ -103,7 +122,7 @@ impl Site {
         );
         std::fs::write(cluster.file("budget.toml"), budget).unwrap();
         cluster.run(&["apply", "-f", cluster.file("budget.toml").to_str().unwrap()]);
-        std::fs::write(cluster.file("keys"), new_key()).unwrap();
+        std::fs::write(cluster.file("keys"), testkit::preau(&["key", "new"]).ok()).unwrap();
         std::fs::write(cluster.file("identity"), IDENTITY_SECRET).unwrap();
 
         let mut this = Self {
@@ -236,34 +255,26 @@ impl Site {
 
     pub fn signal_gate(&self, nth: usize, signal: Signal) {
         let process = self.gates[nth].process.as_ref().unwrap();
-        kill_process(Pid::from_child(process), signal).unwrap();
+        process.signal(signal).unwrap();
     }
 
     /// Starts a gate's process, after a change to its command.
     pub fn spawn_gate_with(&mut self, nth: usize, change: impl FnOnce(&mut Command)) {
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.gate_file(nth, "log"))
-            .unwrap();
+        let log = self.gate_file(nth, "log");
         let mut command = without_settings(Command::new(&self.cluster.program));
         command
             .args(["gate", "--config"])
             .arg(self.gate_file(nth, "toml"))
             .envs(self.preloaded.iter().map(|it| ("LD_PRELOAD", it)))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log);
-        change(&mut command);
-        let process = command.spawn().expect("preau gate");
+            .env("TEST_END", caller(nth).to_string());
+        let process = Process::start_with(&mut command, &log, change).unwrap();
         let before = self.gates[nth].process.replace(process);
         assert!(before.is_none(), "gate {nth} is running already");
     }
 
     /// Kills a gate, so that it can't clean up.
     pub fn kill_gate(&mut self, nth: usize) {
-        let process = self.gates[nth].process.take();
-        kill(&mut process.expect("a running gate"));
+        drop(self.gates[nth].process.take().expect("a running gate"));
     }
 
     /// Stops a gate with SIGTERM, and waits until it has ended.
@@ -277,14 +288,23 @@ impl Site {
             self.signal_gate(nth, Signal::TERM);
         }
         for &nth in gates {
-            let mut process = self.gates[nth].process.take().unwrap();
-            let ended = tokio::task::spawn_blocking(move || process.wait());
-            assert!(ended.await.unwrap().unwrap().success());
+            let process = self.gates[nth].process.take().unwrap();
+            assert!(process.wait(STOPS_WITHIN).await.unwrap().success());
         }
     }
 
-    pub fn gate_pid(&self, nth: usize) -> u32 {
-        self.gates[nth].process.as_ref().unwrap().id()
+    /// Starts all gates, which reach each other through proxies, and waits until they are ready.
+    pub async fn start_gates_behind(&mut self, proxies: &Proxies) {
+        self.preloaded = Some(self.cluster.compile(OWN_ADDRESS));
+        for nth in 0..self.gates.len() {
+            let own = format!("127.0.0.1:{}", self.gate(nth).port);
+            let proxy = proxies.add(server(nth), &own).unwrap();
+            self.reconfigure(nth, |config| format!("advertise = '{proxy}'\n{config}"));
+            self.spawn_gate(nth);
+        }
+        for nth in 0..self.gates.len() {
+            self.wait_until_ready(nth).await;
+        }
     }
 
     /// Gives a stopped gate the name of another one.
@@ -303,7 +323,11 @@ impl Site {
 
     /// Gives a stopped gate keys that no other gate has.
     pub fn give_other_keys(&self, nth: usize) {
-        std::fs::write(self.cluster.file("other-keys"), new_key()).unwrap();
+        std::fs::write(
+            self.cluster.file("other-keys"),
+            testkit::preau(&["key", "new"]).ok(),
+        )
+        .unwrap();
         self.reconfigure(nth, |config| config.replace("/keys\"", "/other-keys\""));
     }
 
@@ -328,33 +352,9 @@ impl Site {
     }
 }
 
-impl Drop for Site {
-    fn drop(&mut self) {
-        for gate in &mut self.gates {
-            if let Some(process) = &mut gate.process {
-                kill(process);
-            }
-        }
-        if std::thread::panicking() {
-            for nth in 0..self.gates.len() {
-                let log = std::fs::read_to_string(self.gate_file(nth, "log")).unwrap_or_default();
-                let lines: Vec<_> = log.lines().collect();
-                let last = lines[lines.len().saturating_sub(15)..].join("\n  ");
-                eprintln!("last lines of gate {nth}'s log:\n  {last}");
-            }
-        }
-    }
-}
-
-fn new_key() -> Vec<u8> {
-    let key = preau().args(["key", "new"]).output().unwrap();
-    assert!(key.status.success(), "{}", said(&key));
-    key.stdout
-}
-
 /// Starts a cluster with TLS, and returns it with the setting by which gates call it.
-pub async fn secure_cluster() -> (Cluster, String) {
-    let cluster = Cluster::start_secure(&[]).await;
+pub async fn secure_cluster(nodes: u64) -> (Cluster, String) {
+    let cluster = Cluster::start_secure(nodes).await;
     cluster.new_cert(&["gate"]);
     let grant = ["access", "grant", "gate", "front-end"];
     cluster.run_eventually(&grant).await;
@@ -364,12 +364,6 @@ pub async fn secure_cluster() -> (Cluster, String) {
         cluster,
         format!("tls = {{ ca = '{certs}/ca.pem', {files} }}\n"),
     )
-}
-
-/// Kills a process, which may have ended already.
-pub fn kill(process: &mut Child) {
-    let _ = process.kill();
-    let _ = process.wait();
 }
 
 /// A crowd of users who stay in the portal for less than a second, and then leave.

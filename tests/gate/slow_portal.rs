@@ -6,9 +6,9 @@ use api::v1;
 use axum::http::Method;
 use bytes::Bytes;
 use crowd::Crowd;
+use testkit::{eventually, within};
 use tokio::time::sleep;
 
-use crate::harness::{eventually, said};
 use crate::site::{POOL, REGION, Site, crowd};
 use crate::user::{BROWSER, User};
 
@@ -60,7 +60,7 @@ async fn region_admits_as_many_users_as_a_slow_portal_can_serve() {
     set(&site, &["--portal-slots", "auto"]);
     let is_healthy = |region: &v1::RegionStatus, slow| region.held < CARRIED * 5 / 4 && slow <= 10;
     until(&site, "a portal that answers in time", is_healthy).await;
-    let status = said(&site.cluster.preau(&["status"]));
+    let status = site.cluster.preau(&["status"]).to_string();
     let limited = format!("the portal of region \"{REGION}\" limits it to ");
     assert!(status.contains(&limited), "{status}");
     // The limit rises until the portal is slow again, and falls. One cycle takes about a minute.
@@ -94,6 +94,7 @@ async fn region_admits_as_many_users_as_a_slow_portal_can_serve() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for limits"]
 async fn a_user_counts_once_per_second_and_only_by_opening_pages() {
     let site = Site::start(CAPACITY, 1).await;
     let mut user = User::new(site.gate(0).port);
@@ -118,17 +119,16 @@ fn set(site: &Site, flags: &[&str]) {
 
 /// Waits until a region is as expected, with this share of slow answers in per cent.
 async fn until(site: &Site, what: &str, is_so: impl Fn(&v1::RegionStatus, u64) -> bool) {
-    let began = Instant::now();
-    loop {
+    let reached = within(PATIENCE, what, async || {
         let (region, slow) = look(site).await;
-        let (held, waited) = (region.held, began.elapsed());
-        let found = format!("{what}: {held} slots, {slow} % slow after {waited:.0?}");
+        let found = format!("{} slots, {slow} % slow", region.held);
         if is_so(&region, slow) {
-            return println!("{found}");
+            Ok(found)
+        } else {
+            Err(found)
         }
-        assert!(waited < PATIENCE, "{found}");
-        sleep(Duration::from_secs(1)).await;
-    }
+    });
+    println!("{what}: {}", reached.await.unwrap());
 }
 
 /// Returns the region, and how many of the portal's last answers were slow, in per cent.

@@ -1,15 +1,14 @@
 //! An ENT with single sign-on behind nginx and three gates, in Chromium. The steps are in
 //! `tests/browser/sso.mjs`, and the servers in `tests/sso`.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
+use testkit::{Cluster, Process, eventually, free_port};
 use tokio::time::sleep;
 
-use crate::browser::{Server, browser_scripts, run_script};
-use crate::harness::{Cluster, eventually, free_port};
+use crate::browser::{browser_scripts, run_script};
 use crate::proxy_process::{Proxy, ProxyProcess};
 use crate::site::{Site, run};
 use crate::user::User;
@@ -74,7 +73,7 @@ struct Ent {
     /// The folder and the ports, as the servers and the browser's script read them.
     env: Vec<(String, String)>,
     _nginx: ProxyProcess,
-    _servers: Vec<Server>,
+    _servers: Vec<Process>,
 }
 
 impl Ent {
@@ -87,7 +86,7 @@ impl Ent {
         let (binary, scripts) = (Proxy::Nginx.find_or_skip().await?, browser_scripts().await?);
         let pool = format!("[pool.session]\nmax_s = {SESSION_S}");
         let settings = format!("grace_s = {GRACE_S}\n{GUIDE}");
-        let mut site = Site::start_with(Cluster::start(&[]).await, &pool, &settings, 1, 3).await;
+        let mut site = Site::start_with(Cluster::start(1).await, &pool, &settings, 1, 3).await;
         site.wait_until_met().await;
         // The browser's script listens here, and counts the users.
         site.portal.port = free_port();
@@ -112,14 +111,11 @@ impl Ent {
         env.extend(numbers.map(|(name, number)| (name.to_owned(), number.to_string())));
         env.extend(ports.map(|(name, port)| (name.to_uppercase() + "_PORT", port.to_string())));
         let servers = ports.map(|(name, port)| {
-            let server = Command::new(SERVE)
+            let mut server = Command::new(SERVE);
+            server
                 .args([name, &port.to_string()])
-                .envs(env.iter().cloned())
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(File::create(dir.join(format!("{name}.log"))).unwrap())
-                .spawn();
-            Server(server.unwrap())
+                .envs(env.iter().cloned());
+            Process::start(&mut server, &dir.join(format!("{name}.log"))).unwrap()
         });
         for (name, port) in ports {
             eventually(&format!("{name} answers"), || async {

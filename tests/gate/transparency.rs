@@ -20,6 +20,7 @@ rules = [
 ]"#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: every kind of request"]
 async fn gate_changes_no_request_and_lets_no_waiting_user_browse() {
     let site = Site::with_defaults(50, "", RULES).await;
     check(&site, &[("gate".into(), site.gate(0).port)]).await;

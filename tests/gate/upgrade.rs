@@ -1,13 +1,13 @@
 //! A site is upgraded from each release, with users in and waiting, a pass and a calendar.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
 use serde_json::Value;
+use testkit::paths::program;
+use testkit::{Cluster, eventually, releases};
 
-use crate::harness::{Cluster, eventually, preau};
-use crate::releases;
 use crate::site::{POOL, Site, run};
 use crate::user::{BROWSER, User};
 
@@ -18,7 +18,7 @@ const RULES: &str = "[[pool.calendar]]\nname = 'exam'\nat = '2100-06-15 08:00'\n
 #[ignore = "long: builds the release"]
 async fn all_that_the_last_release_has_stored_works_after_an_upgrade() {
     if let Some(old) = releases::last() {
-        upgrade(&old, 2).await;
+        upgrade(&old.program, old.cluster_version).await;
     }
 }
 
@@ -26,13 +26,13 @@ async fn all_that_the_last_release_has_stored_works_after_an_upgrade() {
 #[ignore = "long: builds the releases"]
 async fn all_that_older_releases_have_stored_works_after_an_upgrade() {
     for old in releases::older() {
-        upgrade(&old, 1).await;
+        upgrade(&old.program, old.cluster_version).await;
     }
 }
 
 /// `version` is the newest cluster version of the release.
 async fn upgrade(old: &Path, version: u8) {
-    let new = PathBuf::from(preau().get_program());
+    let new = program();
     let cluster = Cluster::start_program(old).await;
     let mut site = Site::start_with(cluster, RULES, "", 1, 1).await;
     let by_old = |cluster: &Cluster, args: &[&str]| -> Value {
@@ -110,7 +110,7 @@ async fn upgrade(old: &Path, version: u8) {
 
 async fn wait_for_version(cluster: &Cluster, version: u8) {
     eventually("the cluster version", || async {
-        let found = cluster.json(&["status"])?["cluster_version"].take();
+        let found = cluster.try_json(&["status"])?["cluster_version"].take();
         (found == version).then_some(()).ok_or(found.to_string())
     })
     .await;

@@ -1,16 +1,16 @@
 //! Three gates of a release are upgraded one by one, before a full portal.
 
 use std::cell::Cell;
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::Duration;
 
+use testkit::paths::program;
+use testkit::{Cluster, eventually, releases};
 use tokio::time::sleep;
 
 use crate::full::{Full, SLOTS};
-use crate::harness::{Cluster, eventually, preau};
 use crate::portal::id;
 use crate::proxy_process::Proxy;
-use crate::releases;
 use crate::site::Site;
 use crate::user::{BROWSER, User};
 
@@ -20,10 +20,16 @@ const ADMISSIONS: usize = 6;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: builds the release"]
 async fn gates_of_the_last_release_are_upgraded_one_by_one_while_users_come_and_go() {
-    let (Some(old), Some(haproxy)) = (releases::last(), Proxy::Haproxy.find_or_skip().await) else {
+    if let Some(old) = releases::last() {
+        upgrade_while_users_come_and_go(&old.program).await;
+    }
+}
+
+async fn upgrade_while_users_come_and_go(old: &Path) {
+    let Some(haproxy) = Proxy::Haproxy.find_or_skip().await else {
         return;
     };
-    let mut full = Full::on(Cluster::start_program(&old).await).await;
+    let mut full = Full::on(Cluster::start_program(old).await).await;
     let balancer = Proxy::Haproxy.start(&haproxy, &full.site).await;
     full.ports = vec![balancer.port];
     full.check_unnoticed(3).await;
@@ -96,7 +102,11 @@ async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>, port: u16) -> us
 #[ignore = "long: builds the releases"]
 async fn gates_of_older_releases_are_upgraded_one_by_one() {
     for old in releases::older() {
-        let mut full = Full::on(Cluster::start_program(&old).await).await;
+        if old.version != "0.1.0" {
+            upgrade_while_users_come_and_go(&old.program).await;
+            continue;
+        }
+        let mut full = Full::on(Cluster::start_program(&old.program).await).await;
         upgrade_nodes(&mut full.site).await;
         // Until the last gate of 0.1.0 is upgraded, each user stays with their gate.
         for nth in 0..3 {
@@ -118,7 +128,7 @@ async fn gates_of_older_releases_are_upgraded_one_by_one() {
 
 /// Gates that start afterwards run today's program too.
 async fn upgrade_nodes(site: &mut Site) {
-    let new = PathBuf::from(preau().get_program());
+    let new = program();
     for id in 1..=3 {
         site.cluster.upgrade(id, &new, &[]).await;
     }

@@ -7,19 +7,20 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::extract::ConnectInfo;
+use testkit::{Cluster, Process, eventually, free_port};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
-use crate::harness::{Cluster, eventually, free_port};
-use crate::site::{Site, kill, run};
+use crate::site::{Site, run};
 use crate::user::{BROWSER, User};
 
 async fn prepare(settings: &str) -> Site {
-    Site::prepare(Cluster::start(&[]).await, "", settings, 1, 1).await
+    Site::prepare(Cluster::start(1).await, "", settings, 1, 1).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: thousands of requests"]
 async fn idle_connections_lock_no_one_out_of_a_gate_with_few_open_files() {
     preau::test_support::make_room(2_000);
     for settings in ["", "trusted_proxies = []"] {
@@ -127,15 +128,10 @@ async fn portal_with_a_private_authority_is_trusted_as_the_book_says_and_the_sea
     User::new(site.gate(0).port).queue().await;
 
     let line = format!("s_server -www -accept 127.0.0.1:{port} -cert tls.pem -key tls.key");
-    let mut portal = openssl(&line).stdout(Stdio::null()).spawn().unwrap();
-    let reached = tokio::spawn(async move {
-        eventually("the portal's page", || async {
-            let status = pupil.clone().get("/", BROWSER).await?.status;
-            (status == 200).then_some(()).ok_or(status.to_string())
-        })
-        .await;
-    });
-    let reached = reached.await;
-    kill(&mut portal);
-    reached.unwrap();
+    let _portal = Process::spawn(openssl(&line).stdout(Stdio::null())).unwrap();
+    eventually("the portal's page", || async {
+        let status = pupil.clone().get("/", BROWSER).await?.status;
+        (status == 200).then_some(()).ok_or(status.to_string())
+    })
+    .await;
 }

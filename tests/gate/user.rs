@@ -1,15 +1,12 @@
 //! A user without a browser. Tests can examine every answer that the user gets.
 
-use std::time::Duration;
-
-use axum::http::header::{CONTENT_TYPE, COOKIE, LOCATION, SET_COOKIE};
-use axum::http::{HeaderMap, Method, Request, StatusCode};
+use axum::http::Method;
+use axum::http::header::{COOKIE, LOCATION};
 use bytes::Bytes;
 use client::tokens::Kind;
-use http_body_util::{BodyExt as _, Full};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use testkit::http::Client;
+pub use testkit::http::{Answer, BROWSER};
+use testkit::{TIMEOUT, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -17,13 +14,8 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
-use crate::harness::eventually;
 use crate::site::COOKIE_NAME;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Headers of a browser that opens a page.
-pub const BROWSER: &[(&str, &str)] = &[("accept", "text/html"), ("sec-fetch-mode", "navigate")];
 /// Headers of an app.
 pub const APP: &[(&str, &str)] = &[("accept", "application/json")];
 /// Headers of a browser that loads an image within a page.
@@ -37,42 +29,16 @@ pub const IMAGE: &[(&str, &str)] = &[
 #[derive(Debug, Clone)]
 pub struct User {
     port: u16,
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Client,
     /// Value of the cookie.
     pub token: Option<String>,
-}
-
-/// A complete response.
-#[derive(Debug)]
-pub struct Answer {
-    pub status: StatusCode,
-    pub headers: HeaderMap,
-    pub body: Bytes,
-}
-
-impl Answer {
-    pub fn header(&self, name: &str) -> &str {
-        let value = self.headers.get(name);
-        value.map_or("", |value| value.to_str().unwrap())
-    }
-
-    /// Values that the answer sets for a cookie.
-    pub fn set_cookies(&self, name: &str) -> Vec<String> {
-        let values = self.headers.get_all(SET_COOKIE).iter();
-        let pairs = values.filter_map(|value| value.to_str().unwrap().split(';').next());
-        pairs
-            .filter_map(|pair| pair.split_once('='))
-            .filter(|(own, _)| *own == name)
-            .map(|(_, value)| value.to_owned())
-            .collect()
-    }
 }
 
 impl User {
     pub fn new(port: u16) -> Self {
         Self {
             port,
-            client: Client::builder(TokioExecutor::new()).build_http(),
+            client: Client::default(),
             token: None,
         }
     }
@@ -110,33 +76,20 @@ impl User {
         headers: &[(&str, &str)],
         body: Bytes,
     ) -> Result<Answer, String> {
-        let mut request = Request::builder()
-            .method(method)
-            .uri(format!("http://127.0.0.1:{}{path}", self.port));
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        if let Some(token) = &self.token {
-            request = request.header(COOKIE, format!("other=1; {COOKIE_NAME}={token}"));
-        }
+        let url = format!("http://127.0.0.1:{}{path}", self.port);
+        let cookie = self
+            .token
+            .as_ref()
+            .map(|token| format!("other=1; {COOKIE_NAME}={token}"));
+        let mut headers = headers.to_vec();
+        headers.extend(cookie.as_deref().map(|cookie| ("cookie", cookie)));
         if !body.is_empty() {
-            request = request.header(CONTENT_TYPE, "application/octet-stream");
+            headers.push(("content-type", "application/octet-stream"));
         }
-        let request = request.body(Full::from(body)).unwrap();
-        let complete = async {
-            let answer = self.client.request(request).await;
-            let (head, body) = answer.map_err(|e| format!("{path}: {e:?}"))?.into_parts();
-            let body = body.collect().await.map_err(|e| format!("{path}: {e:?}"))?;
-            Ok::<_, String>((head, body.to_bytes()))
-        };
-        let (head, body) = timeout(TIMEOUT, complete)
-            .await
-            .map_err(|_| format!("{path}: no answer within {TIMEOUT:?}"))??;
-        let answer = Answer {
-            status: head.status,
-            headers: head.headers,
-            body,
-        };
+        let answer = self
+            .client
+            .send(method.as_str(), &url, &headers, body)
+            .await?;
         if let Some(token) = answer.set_cookies(COOKIE_NAME).into_iter().next() {
             self.token = Some(token).filter(|token| !token.is_empty());
         }

@@ -2,14 +2,14 @@
 //! `tests/browser`.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
+use testkit::{Cluster, Process, eventually, free_port};
 use tokio::time::sleep;
 
-use crate::browser::{Server, browser_scripts, nginx, run_script};
+use crate::browser::{browser_scripts, nginx, run_script};
 use crate::connected_portal::{install, settings, start};
-use crate::harness::{Cluster, eventually, free_port};
 use crate::site::{Site, run};
 use crate::user::User;
 
@@ -43,7 +43,7 @@ async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
     let Some(scripts) = scripts_for_wiki().await else {
         return;
     };
-    let mut site = Site::start_with(Cluster::start(&[]).await, "", RULES, 1, 3).await;
+    let mut site = Site::start_with(Cluster::start(1).await, "", RULES, 1, 3).await;
     let dir = site.cluster.file("wiki");
     site.portal.port = free_port();
     let _wiki = start_wiki(&dir, site.portal.port).await;
@@ -75,11 +75,10 @@ async fn pupils_of_a_full_wiki_notice_neither_stopped_nor_killed_gates() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts DokuWiki and Chromium"]
 async fn wiki_with_the_connector_needs_no_proxy_and_loses_no_work() {
-    let (Some(scripts), Some(dir)) = (scripts_for_wiki().await, install("wiki-connector").await)
-    else {
+    let (Some(scripts), Some(dir)) = (scripts_for_wiki().await, install().await) else {
         return;
     };
-    let (cluster, port) = (Cluster::start(&[]).await, free_port());
+    let (cluster, port) = (Cluster::start(1).await, free_port());
     // Another site than the waiting page, which therefore gets none of the wiki's cookies.
     let base = format!("http://localhost:{port}");
     let settings = settings(&cluster, "", &[("wiki", base.clone())]);
@@ -108,7 +107,7 @@ async fn write_essay(capacity: usize, case: &str, gates: usize) {
     let Some(scripts) = scripts_for_wiki().await else {
         return;
     };
-    let (cluster, pool) = (Cluster::start(&[]).await, "[pool.session]\nidle_s = 8");
+    let (cluster, pool) = (Cluster::start(1).await, "[pool.session]\nidle_s = 8");
     let mut site = Site::start_with(cluster, pool, RULES, capacity, gates).await;
     let dir = site.cluster.file("wiki");
     site.portal.port = free_port();
@@ -126,7 +125,7 @@ async fn write_essay(capacity: usize, case: &str, gates: usize) {
 }
 
 /// Starts a wiki that keeps its settings and data in `dir`. Only `eleve` may write.
-async fn start_wiki(dir: &Path, port: u16) -> Server {
+async fn start_wiki(dir: &Path, port: u16) -> Process {
     let folders = "attic cache index locks log media media_attic media_meta meta pages tmp";
     for folder in folders.split(' ') {
         std::fs::create_dir_all(dir.join(folder)).unwrap();
@@ -151,8 +150,8 @@ async fn start_wiki(dir: &Path, port: u16) -> Server {
     ] {
         std::fs::write(dir.join(name), text).unwrap();
     }
-    let php = Command::new("php")
-        .arg(format!("-dauto_prepend_file={}/start.php", dir.display()))
+    let mut php = Command::new("php");
+    php.arg(format!("-dauto_prepend_file={}/start.php", dir.display()))
         .arg(format!("-dsession.save_path={}/tmp", dir.display()))
         .args([
             "-dupload_max_filesize=8M",
@@ -160,11 +159,8 @@ async fn start_wiki(dir: &Path, port: u16) -> Server {
             DOKUWIKI,
             "-S",
             &format!("127.0.0.1:{port}"),
-        ])
-        .stdout(Stdio::null())
-        .stderr(std::fs::File::create(dir.join("requests.log")).unwrap())
-        .spawn();
-    let server = Server(php.unwrap());
+        ]);
+    let server = Process::start(&mut php, &dir.join("requests.log")).unwrap();
     eventually("the wiki answers", || async {
         User::new(port).get("/doku.php", &[]).await
     })

@@ -117,6 +117,7 @@ fn one_slot_is_never_held_twice() {
 }
 
 #[test]
+#[ignore = "long: explores every interleaving"]
 fn a_cap_below_the_seats_in_use_binds_while_users_leave_and_enter() {
     fn go_and_come(world: &World, counter: &SeatCounter) {
         world.release(counter);
@@ -147,6 +148,7 @@ fn a_cap_above_the_seats_in_use_binds_while_users_enter() {
 }
 
 #[test]
+#[ignore = "long: explores every interleaving"]
 fn seats_above_a_lowered_limit_drain_and_a_higher_limit_opens_their_slots_again() {
     explore(
         3,
@@ -193,6 +195,7 @@ fn a_slot_of_one_grant_is_never_used_with_the_deadline_of_a_later_one() {
 }
 
 #[test]
+#[ignore = "long: explores every interleaving"]
 fn no_user_is_refused_while_a_slot_is_free() {
     // Two slots, and two threads that hold one seat each at most.
     fn come_and_go(world: &World, counter: &SeatCounter) {

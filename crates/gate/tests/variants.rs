@@ -4,9 +4,6 @@
 
 use std::process::Command;
 
-#[path = "../../../tests/browser/scripts.rs"]
-mod scripts;
-
 #[allow(dead_code)]
 #[path = "../examples/variants/main.rs"]
 mod variants;
@@ -14,7 +11,7 @@ mod variants;
 #[test]
 #[ignore = "long: opens a hundred pages in Chromium"]
 fn every_variant_of_the_page_is_accessible() {
-    let Some(scripts) = scripts::prepare() else {
+    let Some(scripts) = testkit::browser::prepare() else {
         return;
     };
     let pages = tempfile::tempdir().unwrap();

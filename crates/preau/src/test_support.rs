@@ -1,17 +1,14 @@
 //! Parts of this crate that tests use.
 //!
-//! `tests/bench` uses clusters on this machine, tables and signals. `tests/cluster` uses the load of `preau dev`. Another test
-//! writes the commands and settings into the book.
+//! `tests/bench` uses leaders, tables and signals. `tests/cluster` uses the load of `preau dev`.
+//! Another test writes the commands and settings into the book.
 
 use clap::CommandFactory as _;
 
 pub use crate::bench::calls::{Answer, Request, call};
 pub use crate::bench::holder::Holder;
 pub use crate::dev::simulate;
-pub use crate::local::children::Children;
 pub use crate::local::leader::{Leader, Leaders};
-pub use crate::local::processes::Processes;
-pub use crate::local::{Home, Ports, free};
 pub use crate::open_files::make_room;
 pub use crate::serve::settings::{DEFAULT_LISTEN, SETTINGS, Setting, Value};
 pub use crate::signals::Signals;

@@ -1,10 +1,11 @@
 //! Runs `preau bench` as a user does. The command starts its own cluster, and the tests check its
 //! figures.
 
-use crate::common::{number, preau};
 use serde_json::Value;
+use testkit::{number, preau};
 
 #[test]
+#[ignore = "long: a cluster under full load"]
 fn bench_starts_its_own_cluster_and_its_figures_add_up() {
     let ways: [&[&str]; 3] = [&[], &["--group-commands", "1"], &["--report", "128"]];
     for way in ways {
@@ -44,6 +45,7 @@ fn bench_starts_its_own_cluster_and_its_figures_add_up() {
 }
 
 #[test]
+#[ignore = "long: a cluster under full load"]
 fn record_contains_every_call_and_keep_leaves_the_leases() {
     let dir = tempfile::tempdir().unwrap();
     let record = dir.path().join("calls.jsonl");

@@ -1,7 +1,6 @@
 //! `preau apply`, `pool`, `region`, `lease`, `holder`, `status` and `watch`, on a real node.
 
-use crate::common::cluster::{Cluster, eventually};
-use crate::common::preau_with;
+use testkit::{Cluster, preau_with, until};
 
 const FILE: &str = r#"
 [[pool]]
@@ -18,16 +17,16 @@ ceiling = 800
 weight = 2
 "#;
 
-#[test]
-fn apply_prints_the_difference_and_makes_it_once() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn apply_prints_the_difference_and_makes_it_once() {
+    let cluster = Cluster::start(1).await;
     let added = "\
 + pool \"ent\": capacity 1,000, ttl_ms 3,600,000, drift_ppm 10,000
 + region \"a\" of pool \"ent\": nominal 400, weight 1
 + region \"b\" of pool \"ent\": nominal 300, ceiling 800, weight 2
 ";
     let dry = cluster
-        .run_with(&["apply", "-f", "-", "--dry-run"], FILE)
+        .preau_with(&["apply", "-f", "-", "--dry-run"], FILE)
         .ok();
     assert_eq!(
         dry,
@@ -35,7 +34,7 @@ fn apply_prints_the_difference_and_makes_it_once() {
     );
     assert_eq!(cluster.terms(), "[0]");
 
-    let made = cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+    let made = cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     assert_eq!(
         made,
         format!("{added}applied; the budget is at revision 1\n")
@@ -45,7 +44,7 @@ fn apply_prints_the_difference_and_makes_it_once() {
         terms,
         r#"[1,"ent",1000,3600000,10000,"a",400,null,1,"b",300,800,2]"#
     );
-    let again = cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+    let again = cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     assert_eq!(again, "nothing to change; the budget is at revision 1\n");
     assert_eq!(cluster.terms(), terms);
 
@@ -59,14 +58,14 @@ fn apply_prints_the_difference_and_makes_it_once() {
 ~ region \"b\" of pool \"ent\": ceiling 800 -> none, weight 2 -> 3
 ";
     let dry = cluster
-        .run_with(&["apply", "-f", "-", "--dry-run"], &other)
+        .preau_with(&["apply", "-f", "-", "--dry-run"], &other)
         .ok();
     assert_eq!(
         dry,
         format!("{changes}{left}dry run, nothing was changed; the budget is at revision 1\n")
     );
     let pruned = cluster
-        .run_with(&["apply", "-f", "-", "--prune"], &other)
+        .preau_with(&["apply", "-f", "-", "--prune"], &other)
         .ok();
     assert_eq!(
         pruned,
@@ -77,7 +76,7 @@ fn apply_prints_the_difference_and_makes_it_once() {
         r#"[2,"ent",1000,3600000,10000,"b",300,null,3,"c",100,null,1]"#
     );
     let diff = cluster
-        .run_with(&["apply", "-f", "-", "--dry-run", "--output", "json"], FILE)
+        .preau_with(&["apply", "-f", "-", "--dry-run", "--output", "json"], FILE)
         .json();
     assert_eq!(diff["applied"], false);
     assert_eq!(diff["left_alone"][0]["region"], "c");
@@ -88,13 +87,11 @@ fn apply_prints_the_difference_and_makes_it_once() {
     );
 }
 
-#[test]
-fn an_apply_that_fails_changes_nothing() {
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
-    cluster
-        .run(&["lease", "take", "ent", "a", "h", "--wanted", "5"])
-        .ok();
+#[tokio::test]
+async fn an_apply_that_fails_changes_nothing() {
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
+    cluster.run(&["lease", "take", "ent", "a", "h", "--wanted", "5"]);
     let terms = cluster.terms();
     let cases = [
         // Wrong files.
@@ -124,7 +121,7 @@ fn an_apply_that_fails_changes_nothing() {
     for (code, file, expected) in cases {
         for dry in [&["--dry-run"][..], &[]] {
             let err = cluster
-                .run_with(&[&["apply", "-f", "-"], dry].concat(), file)
+                .preau_with(&[&["apply", "-f", "-"], dry].concat(), file)
                 .failed(code);
             assert!(err.contains(expected), "{err}\nexpected: {expected}");
         }
@@ -133,11 +130,11 @@ fn an_apply_that_fails_changes_nothing() {
     let without =
         "[[pool]]\nname = \"ent\"\ncapacity = 1000\n[[pool.region]]\nname = \"b\"\nnominal = 200";
     let err = cluster
-        .run_with(&["apply", "-f", "-", "--prune"], without)
+        .preau_with(&["apply", "-f", "-", "--prune"], without)
         .failed(1);
     assert!(err.contains("region \"a\" of pool \"ent\" can't be removed: front-ends hold 5 of its slots\nhint: Set its nominal and ceiling to 0"), "{err}");
     let err = cluster
-        .run_with(&["apply", "-f", "-", "--prune", "--allow-empty"], "")
+        .preau_with(&["apply", "-f", "-", "--prune", "--allow-empty"], "")
         .failed(1);
     assert!(
         err.contains(
@@ -148,55 +145,41 @@ fn an_apply_that_fails_changes_nothing() {
     assert_eq!(cluster.terms(), terms);
 }
 
-#[test]
-fn pools_and_regions_are_set_by_flags_and_wrong_values_are_refused() {
-    let cluster = Cluster::of(1);
-    let err = cluster.run(&["pool", "set", "ent"]).failed(2);
+#[tokio::test]
+async fn pools_and_regions_are_set_by_flags_and_wrong_values_are_refused() {
+    let cluster = Cluster::start(1).await;
+    let err = cluster.preau(&["pool", "set", "ent"]).failed(2);
     assert!(
         err.contains(
             "--capacity: nothing given, expected a number of slots, because pool \"ent\" is new"
         ),
         "{err}"
     );
-    let set = cluster
-        .run(&["pool", "set", "ent", "--capacity", "100"])
-        .ok();
+    let set = cluster.run(&["pool", "set", "ent", "--capacity", "100"]);
     assert_eq!(set, "pool \"ent\" set; the budget is at revision 1\n");
-    let same = cluster
-        .run(&["pool", "set", "ent", "--capacity", "100"])
-        .ok();
+    let same = cluster.run(&["pool", "set", "ent", "--capacity", "100"]);
     assert_eq!(same, "nothing to change; the budget is at revision 1\n");
-    cluster
-        .run(&["pool", "set", "ent", "--ttl-ms", "3600000"])
-        .ok();
-    cluster
-        .run(&[
-            "region",
-            "set",
-            "ent",
-            "a",
-            "--nominal",
-            "60",
-            "--ceiling",
-            "90",
-        ])
-        .ok();
-    cluster
-        .run(&["region", "set", "ent", "a", "--weight", "7"])
-        .ok();
+    cluster.run(&["pool", "set", "ent", "--ttl-ms", "3600000"]);
+    cluster.run(&[
+        "region",
+        "set",
+        "ent",
+        "a",
+        "--nominal",
+        "60",
+        "--ceiling",
+        "90",
+    ]);
+    cluster.run(&["region", "set", "ent", "a", "--weight", "7"]);
     assert_eq!(
         cluster.terms(),
         r#"[4,"ent",100,3600000,10000,"a",60,90,7]"#
     );
-    cluster
-        .run(&["region", "set", "ent", "a", "--no-ceiling"])
-        .ok();
+    cluster.run(&["region", "set", "ent", "a", "--no-ceiling"]);
     let terms = cluster.terms();
     assert_eq!(terms, r#"[5,"ent",100,3600000,10000,"a",60,null,7]"#);
 
-    cluster
-        .run(&["lease", "take", "ent", "a", "h", "--wanted", "80"])
-        .ok();
+    cluster.run(&["lease", "take", "ent", "a", "h", "--wanted", "80"]);
     let refused: [(&[&str], i32, &str); 12] = [
         (
             &["pool", "set", "ent", "--capacity", "59"],
@@ -252,20 +235,18 @@ fn pools_and_regions_are_set_by_flags_and_wrong_values_are_refused() {
         ),
     ];
     for (args, code, expected) in refused {
-        let err = cluster.run(args).failed(code);
+        let err = cluster.preau(args).failed(code);
         assert!(err.contains(expected), "{args:?}: {err}");
     }
     assert_eq!(
         cluster
-            .run(&["region", "set", "ent", "a", "--weight", "0"])
+            .preau(&["region", "set", "ent", "a", "--weight", "0"])
             .code,
         2
     );
     assert_eq!(cluster.terms(), terms);
 
-    let drains = cluster
-        .run(&["pool", "set", "ent", "--capacity", "70"])
-        .ok();
+    let drains = cluster.run(&["pool", "set", "ent", "--capacity", "70"]);
     assert!(
         drains.contains("pool \"ent\" holds 10 slots above its capacity"),
         "{drains}"
@@ -275,27 +256,24 @@ fn pools_and_regions_are_set_by_flags_and_wrong_values_are_refused() {
         (region["held"].as_u64(), region["target"].as_u64()),
         (Some(80), Some(70))
     );
-    let shown = cluster.run(&["pool", "show", "ent"]).ok();
+    let shown = cluster.run(&["pool", "show", "ent"]);
     assert!(
         shown.contains("POOL") && shown.contains("REGION"),
         "{shown}"
     );
-    assert!(cluster.run(&["region", "list"]).ok().contains("ent   a"));
-    cluster
-        .run(&["pool", "set", "spare", "--capacity", "1"])
-        .ok();
+    assert!(cluster.run(&["region", "list"]).contains("ent   a"));
+    cluster.run(&["pool", "set", "spare", "--capacity", "1"]);
     assert!(
         cluster
             .run(&["pool", "remove", "spare"])
-            .ok()
             .starts_with("pool \"spare\" removed")
     );
 }
 
-#[test]
-fn leases_are_taken_renewed_and_returned() {
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+#[tokio::test]
+async fn leases_are_taken_renewed_and_returned() {
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     let take = [
         "lease", "take", "ent", "a", "h", "--wanted", "700", "--epoch", "5",
     ];
@@ -356,12 +334,12 @@ fn leases_are_taken_renewed_and_returned() {
         (&["holder", "remove", "none"], "[NO_SUCH_HOLDER]"),
     ];
     for (args, expected) in refused {
-        let err = cluster.run(args).failed(1);
+        let err = cluster.preau(args).failed(1);
         assert!(err.contains(expected), "{args:?}: {err}");
     }
     assert_eq!(
         cluster
-            .run(&["lease", "take", "ent", "a", "h", "--wanted", "-1"])
+            .preau(&["lease", "take", "ent", "a", "h", "--wanted", "-1"])
             .code,
         2
     );
@@ -370,12 +348,10 @@ fn leases_are_taken_renewed_and_returned() {
         200
     );
 
-    let returned = cluster.run(&["lease", "return", &id]).ok();
+    let returned = cluster.run(&["lease", "return", &id]);
     assert_eq!(returned, format!("lease {id} returned with 200 slots\n"));
-    cluster
-        .run(&["lease", "take", "ent", "b", "gone", "--wanted", "9"])
-        .ok();
-    let removed = cluster.run(&["holder", "remove", "gone"]).ok();
+    cluster.run(&["lease", "take", "ent", "b", "gone", "--wanted", "9"]);
+    let removed = cluster.run(&["holder", "remove", "gone"]);
     assert_eq!(
         removed,
         "holder \"gone\" removed; its leases expire, which frees 9 slots\n"
@@ -384,42 +360,39 @@ fn leases_are_taken_renewed_and_returned() {
     assert_eq!(state, "closing");
 }
 
-#[test]
-fn status_and_watch_show_the_budget() {
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
-    cluster
-        .run(&["lease", "take", "ent", "a", "h", "--wanted", "500"])
-        .ok();
+#[tokio::test]
+async fn status_and_watch_show_the_budget() {
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
+    cluster.run(&["lease", "take", "ent", "a", "h", "--wanted", "500"]);
     let status = cluster.json(&["status"]);
     assert_eq!(status["budget"]["pools"][0]["regions"][0]["borrowed"], 100);
     assert_eq!(status["nodes"][0]["role"], "leader");
     assert!(status["nodes"][0]["disk_bytes"].as_u64().unwrap() > 0);
-    let looks = cluster
-        .run(&[
-            "watch",
-            "--interval-ms",
-            "100",
-            "--count",
-            "3",
-            "--output",
-            "json",
-        ])
-        .ok();
+    let looks = cluster.run(&[
+        "watch",
+        "--interval-ms",
+        "100",
+        "--count",
+        "3",
+        "--output",
+        "json",
+    ]);
     assert_eq!(looks.lines().count(), 3);
     for look in looks.lines() {
         let look: serde_json::Value = serde_json::from_str(look).unwrap();
         assert_eq!(look["pools"][0]["held"], 500);
     }
-    let line = cluster.run(&["watch", "--count", "1"]).ok();
+    let line = cluster.run(&["watch", "--count", "1"]);
     assert!(
         line.contains("ent (open): held 500 of 1,000, wanted 500, short 0, queued 0"),
         "{line}"
     );
-    eventually("stale reads catch up", || {
+    until("stale reads catch up", async || {
         let read = cluster.json(&["pool", "show", "ent", "--stale"]);
         read["held"].as_u64() == Some(500)
-    });
+    })
+    .await;
 }
 
 #[test]
@@ -483,36 +456,35 @@ fn without_a_node_every_command_fails_with_a_hint() {
     }
 }
 
-#[test]
-fn backup_is_restored_on_a_new_cluster_and_replaces_no_budget_by_mistake() {
-    let lost = Cluster::of(1);
-    lost.run_with(&["apply", "-f", "-"], FILE).ok();
-    lost.run(&["access", "grant", "marie", "viewer"]).ok();
-    lost.run(&["pool", "pause", "ent", "--region", "a", "--reason", "Later"])
-        .ok();
-    let file = lost.dir.path().join("ent.backup");
+#[tokio::test]
+async fn backup_is_restored_on_a_new_cluster_and_replaces_no_budget_by_mistake() {
+    let lost = Cluster::start(1).await;
+    lost.preau_with(&["apply", "-f", "-"], FILE).ok();
+    lost.run(&["access", "grant", "marie", "viewer"]);
+    lost.run(&["pool", "pause", "ent", "--region", "a", "--reason", "Later"]);
+    let file = lost.file("ent.backup");
     let file = file.to_str().unwrap();
-    let written = lost.run(&["backup", file]).ok();
+    let written = lost.run(&["backup", file]);
     let content = "1 pool, 2 regions and 1 role, as of ";
     assert!(written.contains(content), "{written}");
 
-    let new = Cluster::of(1);
-    let restored = new.run(&["restore", file]).ok();
+    let new = Cluster::start(1).await;
+    let restored = new.run(&["restore", file]);
     assert!(restored.contains(content), "{restored}");
     let terms = |cluster: &Cluster| {
         let terms = cluster.terms();
         terms.split_once(',').unwrap().1.to_owned()
     };
     assert_eq!(terms(&new), terms(&lost));
-    let regions = new.run(&["region", "list"]).ok();
+    let regions = new.run(&["region", "list"]);
     assert!(regions.contains("paused"), "{regions}");
-    assert!(new.run(&["access", "list"]).ok().contains("marie"));
+    assert!(new.run(&["access", "list"]).contains("marie"));
 
-    let twice = new.run(&["restore", file]).failed(1);
+    let twice = new.preau(&["restore", file]).failed(1);
     assert!(twice.contains("would lose it: pool \"ent\""), "{twice}");
     assert!(twice.contains("pass --replace"), "{twice}");
-    new.run(&["restore", file, "--replace"]).ok();
-    let none = new.run_with(&["restore", "/dev/stdin"], "no backup");
+    new.run(&["restore", file, "--replace"]);
+    let none = new.preau_with(&["restore", "/dev/stdin"], "no backup");
     let none = none.failed(2);
     assert!(none.contains("/dev/stdin: "), "{none}");
 }
@@ -531,11 +503,12 @@ fn hours(action: &str, more: &str) -> String {
     text
 }
 
-#[test]
-fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
-    let cluster = Cluster::of(1);
-    let apply = |file: &str| cluster.run_with(&["apply", "-f", "-"], file).ok();
-    let run = |words: &str| cluster.run(&words.split(' ').collect::<Vec<_>>()).ok();
+#[tokio::test]
+#[ignore = "long: waits for the calendar"]
+async fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
+    let cluster = Cluster::start(1).await;
+    let apply = |file: &str| cluster.preau_with(&["apply", "-f", "-"], file).ok();
+    let run = |words: &str| cluster.run(&words.split(' ').collect::<Vec<_>>());
     let shown = |field: &str| cluster.json(&["pool", "show", "ent"])[field].clone();
     let closed = hours("'close'\nreason = 'classe'", "");
     assert!(apply(&closed).contains("open -> closed by the calendar"));
@@ -565,7 +538,7 @@ fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
         ("closed".into(), &"open".into())
     );
     let until = ["pool", "pause", "ent", "--reason", "x", "--until", "11h"];
-    assert!(cluster.run(&until).failed(2).contains("11h00"));
+    assert!(cluster.preau(&until).failed(2).contains("11h00"));
 
     // The capacity is below the nominals, as only a calendar's can be.
     let lower = hours("'capacity'\ncapacity = 50", "");
@@ -579,17 +552,18 @@ fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
     assert_eq!(shown("capacity"), 50);
 
     run("pool open ent --everyone --until 3s");
-    eventually("the override ends", || {
+    testkit::until("the override ends", async || {
         shown("overrides") == serde_json::json!([])
-    });
+    })
+    .await;
     assert_eq!(shown("capacity"), 50);
     assert_eq!(shown("regions")[1]["ceiling"], 800);
     assert_eq!(run("audit --since 1h"), run("audit"), "the end has a time");
 }
 
-#[test]
-fn the_diagnosis_names_forgotten_overrides_and_a_school_calendar_that_has_ended() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn the_diagnosis_names_forgotten_overrides_and_a_school_calendar_that_has_ended() {
+    let cluster = Cluster::start(1).await;
     let file = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../fuzz/corpus/holidays/public.csv"
@@ -602,11 +576,9 @@ fn the_diagnosis_names_forgotten_overrides_and_a_school_calendar_that_has_ended(
     let budget = hours("'open'\nschool_days = true", "school_calendar = 'off.csv'");
     let path = dir.path().join("budget.toml");
     std::fs::write(&path, budget).unwrap();
-    cluster.run(&["apply", "-f", path.to_str().unwrap()]).ok();
-    cluster
-        .run(&["pool", "open", "ent", "--region", "a", "--slots", "5"])
-        .ok();
-    let found = cluster.run(&["doctor"]).out;
+    cluster.run(&["apply", "-f", path.to_str().unwrap()]);
+    cluster.run(&["pool", "open", "ent", "--region", "a", "--slots", "5"]);
+    let found = cluster.preau(&["doctor"]).out;
     for words in [
         "pool \"ent\" ends with 2025-12-31",
         "preau pool reset ent --region a",

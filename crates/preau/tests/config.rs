@@ -1,6 +1,6 @@
 //! `preau config check`: a node's settings, from the file, the environment and flags.
 
-use crate::common::{Ran, command, preau, preau_with};
+use testkit::{Ran, command, preau, preau_with};
 
 const GOOD: &str = "node_id = 1\ndata_dir = \"/var/lib/preau\"\nlisten = \"0.0.0.0:4501\"\nadvertise = \"node-1:4501\"\ninsecure = true\n";
 

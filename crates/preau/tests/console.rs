@@ -1,12 +1,11 @@
 //! `preau console`: who may use it, and what its changes do. `tests/browser/console.mjs` opens its page.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
-use std::process::{Child, Stdio};
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 
-use crate::common::cluster::Cluster;
-use crate::common::command;
 use serde_json::{Value, json};
+use testkit::http::{Answer, Client};
+use testkit::{Cluster, Process, command};
 
 const BUDGET: &str = "[[pool]]\nname = \"ent\"\ncapacity = 100\n\
     [[pool.region]]\nname = \"normandie\"\nnominal = 60\n\
@@ -15,32 +14,31 @@ const BUDGET: &str = "[[pool]]\nname = \"ent\"\ncapacity = 100\n\
 /// A console before a cluster of one node. Dropping it ends both.
 struct Console {
     cluster: Cluster,
-    process: Child,
+    _process: Process,
     /// 127.0.0.1 with the port.
     host: String,
     secret: String,
 }
 
-struct Answer {
-    status: u16,
-    /// In lower case.
-    head: String,
-    body: String,
-}
-
 impl Console {
-    fn start() -> Self {
-        let cluster = Cluster::of(1);
-        cluster.run_with(&["apply", "-f", "-"], BUDGET).ok();
-        let mut process = command()
-            .args(["console", "--port", "0", "--nodes", &cluster.addresses()])
+    async fn start() -> Self {
+        let cluster = Cluster::start(1).await;
+        cluster.preau_with(&["apply", "-f", "-"], BUDGET).ok();
+        let mut console = command();
+        console
+            .args([
+                "console",
+                "--port",
+                "0",
+                "--nodes",
+                &cluster.addresses().join(","),
+            ])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+            .stderr(Stdio::null());
+        let mut process = Process::spawn(&mut console).unwrap();
         let mut line = String::new();
-        let mut out = BufReader::new(process.stdout.take().unwrap());
+        let mut out = BufReader::new(process.child.stdout.take().unwrap());
         out.read_line(&mut line).unwrap();
         let address = line.trim().strip_prefix("http://").unwrap();
         let (host, secret) = address.split_once("/#").unwrap();
@@ -48,31 +46,19 @@ impl Console {
             host: host.into(),
             secret: secret.into(),
             cluster,
-            process,
+            _process: process,
         }
     }
 
     /// Sends a request with exactly these headers.
-    fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
-        let mut request = format!("{method} {path} HTTP/1.1\r\nconnection: close\r\n");
-        for (name, value) in headers {
-            request += &format!("{name}: {value}\r\n");
-        }
-        request += &format!("content-length: {}\r\n\r\n{body}", body.len());
-        let mut stream = TcpStream::connect(&self.host).unwrap();
-        stream.write_all(request.as_bytes()).unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        Answer {
-            status: head.split(' ').nth(1).unwrap().parse().unwrap(),
-            head: head.to_lowercase(),
-            body: body.into(),
-        }
+    async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+        let (client, url) = (Client::default(), format!("http://{}{path}", self.host));
+        let answer = client.send(method, &url, headers, body.to_owned().into());
+        answer.await.unwrap()
     }
 
     /// Sends JSON as the page does.
-    fn post(&self, path: &str, body: &Value) -> Answer {
+    async fn post(&self, path: &str, body: &Value) -> Answer {
         let secret = format!("Bearer {}", self.secret);
         let headers = [
             ("host", self.host.as_str()),
@@ -80,24 +66,26 @@ impl Console {
             ("origin", &format!("http://{}", self.host)),
             ("content-type", "application/json"),
         ];
-        self.send("POST", path, &headers, &body.to_string())
+        self.send("POST", path, &headers, &body.to_string()).await
     }
 }
 
-impl Drop for Console {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+/// Returns all headers in lower case, one a line.
+fn head(answer: &Answer) -> String {
+    let lines = answer
+        .headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {}\n", value.to_str().unwrap()));
+    String::from_iter(lines).to_lowercase()
 }
 
-#[test]
-fn only_the_operator_can_use_the_console() {
-    let console = Console::start();
+#[tokio::test]
+async fn only_the_operator_can_use_the_console() {
+    let console = Console::start().await;
     let (host, secret) = (console.host.as_str(), format!("Bearer {}", console.secret));
     let port = host.rsplit_once(':').unwrap().1;
 
-    let page = console.send("GET", "/", &[("host", host)], "");
+    let page = console.send("GET", "/", &[("host", host)], "").await;
     assert_eq!(page.status, 200);
     for header in [
         "x-frame-options: deny",
@@ -106,10 +94,10 @@ fn only_the_operator_can_use_the_console() {
         "cross-origin-resource-policy: same-origin",
         "cache-control: no-store",
     ] {
-        assert!(page.head.contains(header), "{header}: {}", page.head);
+        assert!(head(&page).contains(header), "{header}: {}", head(&page));
     }
-    assert!(!page.head.contains("unsafe-inline"), "{}", page.head);
-    assert!(!page.body.contains(&console.secret));
+    assert!(!head(&page).contains("unsafe-inline"), "{}", head(&page));
+    assert!(!page.text().contains(&console.secret));
     // A website whose name leads here: DNS rebinding.
     for other in [
         "evil.example",
@@ -117,35 +105,40 @@ fn only_the_operator_can_use_the_console() {
         "127.0.0.1",
         "",
     ] {
-        let answer = console.send("GET", "/", &[("host", other)], "");
+        let answer = console.send("GET", "/", &[("host", other)], "").await;
         assert_eq!(answer.status, 421, "host {other:?}");
         let headers = [("host", other), ("authorization", &secret)];
-        let answer = console.send("GET", "/api/picture", &headers, "");
+        let answer = console.send("GET", "/api/picture", &headers, "").await;
         assert_eq!(answer.status, 421, "host {other:?}");
     }
 
-    let picture = |headers: &[(&str, &str)]| {
+    let picture = async |headers: &[(&str, &str)]| {
         let headers = [&[("host", host)], headers].concat();
-        console.send("GET", "/api/picture", &headers, "")
+        console.send("GET", "/api/picture", &headers, "").await
     };
-    assert_eq!(picture(&[]).status, 401);
-    assert_eq!(picture(&[("authorization", "Bearer ")]).status, 401);
-    assert_eq!(picture(&[("authorization", "Bearer x")]).status, 401);
-    assert_eq!(picture(&[("cookie", &secret)]).status, 401);
+    assert_eq!(picture(&[]).await.status, 401);
+    assert_eq!(picture(&[("authorization", "Bearer ")]).await.status, 401);
+    assert_eq!(picture(&[("authorization", "Bearer x")]).await.status, 401);
+    assert_eq!(picture(&[("cookie", &secret)]).await.status, 401);
     let answer = picture(&[
         ("authorization", &secret),
         ("origin", "http://evil.example"),
-    ]);
+    ])
+    .await;
     assert_eq!(answer.status, 200);
-    assert!(!answer.head.contains("access-control"), "{}", answer.head);
-    let picture: Value = serde_json::from_str(&answer.body).unwrap();
+    assert!(
+        !head(&answer).contains("access-control"),
+        "{}",
+        head(&answer)
+    );
+    let picture: Value = serde_json::from_str(answer.text()).unwrap();
     assert_eq!(picture["budget"]["pools"][0]["name"], "ent");
     assert_eq!(picture["problems"], json!([]));
 }
 
-#[test]
-fn another_website_can_change_nothing() {
-    let console = Console::start();
+#[tokio::test]
+async fn another_website_can_change_nothing() {
+    let console = Console::start().await;
     let before = console.cluster.terms();
     let order = json!({ "pool": "ent", "action": { "capacity": 1 }, "reason": "x" }).to_string();
     let secret = format!("Bearer {}", console.secret);
@@ -177,39 +170,48 @@ fn another_website_can_change_nothing() {
         ),
     ] {
         let headers = [vec![("host", console.host.as_str())], headers].concat();
-        let answer = console.send("POST", "/api/change", &headers, &order);
-        assert_eq!(answer.status, status, "{headers:?}: {}", answer.body);
+        let answer = console.send("POST", "/api/change", &headers, &order).await;
+        assert_eq!(answer.status, status, "{headers:?}: {}", answer.text());
     }
-    let answer = console.send("OPTIONS", "/api/change", &[("host", &console.host)], "");
+    let answer = console
+        .send("OPTIONS", "/api/change", &[("host", &console.host)], "")
+        .await;
     assert_eq!(answer.status, 401);
-    assert!(!answer.head.contains("access-control"), "{}", answer.head);
+    assert!(
+        !head(&answer).contains("access-control"),
+        "{}",
+        head(&answer)
+    );
     assert_eq!(console.cluster.terms(), before);
 }
 
-#[test]
-fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
-    let console = Console::start();
+#[tokio::test]
+async fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
+    let console = Console::start().await;
     let order = |action: Value, revision: u64| {
         json!({ "pool": "ent", "region": "normandie", "action": action, "revision": revision,
                 "reason": "Le portail est en panne" })
     };
-    let forecast = console.post("/api/forecast", &order(json!("pause"), 0));
-    assert_eq!(forecast.status, 200, "{}", forecast.body);
-    let forecast: Value = serde_json::from_str(&forecast.body).unwrap();
+    let forecast = console
+        .post("/api/forecast", &order(json!("pause"), 0))
+        .await;
+    assert_eq!(forecast.status, 200, "{}", forecast.text());
+    let forecast: Value = serde_json::from_str(forecast.text()).unwrap();
     assert_eq!(forecast["regions"][0]["name"], "normandie");
     assert_eq!(forecast["regions"][0]["mode"], "paused");
     let revision = forecast["revision"].as_u64().unwrap();
 
     // Someone else is faster.
-    console
-        .cluster
-        .run(&["pool", "capacity", "ent", "200"])
-        .ok();
-    let late = console.post("/api/change", &order(json!("pause"), revision));
-    assert_eq!(late.status, 409, "{}", late.body);
+    console.cluster.run(&["pool", "capacity", "ent", "200"]);
+    let late = console
+        .post("/api/change", &order(json!("pause"), revision))
+        .await;
+    assert_eq!(late.status, 409, "{}", late.text());
 
-    let done = console.post("/api/change", &order(json!("pause"), revision + 1));
-    assert_eq!(done.status, 200, "{}", done.body);
+    let done = console
+        .post("/api/change", &order(json!("pause"), revision + 1))
+        .await;
+    assert_eq!(done.status, 200, "{}", done.text());
     let region = console
         .cluster
         .json(&["region", "show", "ent", "normandie"]);
@@ -222,8 +224,10 @@ fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
     );
     assert_eq!(audit["records"][0]["comment"], "Le portail est en panne");
 
-    let limited = console.post("/api/change", &order(json!({ "capacity": 7 }), 0));
-    assert_eq!(limited.status, 200, "{}", limited.body);
+    let limited = console
+        .post("/api/change", &order(json!({ "capacity": 7 }), 0))
+        .await;
+    assert_eq!(limited.status, 200, "{}", limited.text());
     let region = console
         .cluster
         .json(&["region", "show", "ent", "normandie"]);
@@ -233,19 +237,23 @@ fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
     );
 
     for (typed, slots) in [("1\u{202f}200", 1_200), ("1.300", 1_300), (" 1,400", 1_400)] {
-        console.post("/api/change", &order(json!({ "capacity": typed }), 0));
+        console
+            .post("/api/change", &order(json!({ "capacity": typed }), 0))
+            .await;
         let show = ["region", "show", "ent", "normandie"];
         assert_eq!(console.cluster.json(&show)["ceiling"], slots);
     }
-    let unreadable = console.post("/api/change", &order(json!({ "capacity": "2.5" }), 0));
-    assert_eq!(unreadable.status, 422, "{}", unreadable.body);
+    let unreadable = console
+        .post("/api/change", &order(json!({ "capacity": "2.5" }), 0))
+        .await;
+    assert_eq!(unreadable.status, 422, "{}", unreadable.text());
 
     let too_much = json!({ "capacity": 1_000_000_000_001_u64 });
-    let refused = console.post("/api/change", &order(too_much, 0));
-    assert_eq!(refused.status, 400, "{}", refused.body);
+    let refused = console.post("/api/change", &order(too_much, 0)).await;
+    assert_eq!(refused.status, 400, "{}", refused.text());
     assert!(
-        refused.body.contains("capacity: 1000000000001 given"),
+        refused.text().contains("capacity: 1000000000001 given"),
         "{}",
-        refused.body
+        refused.text()
     );
 }

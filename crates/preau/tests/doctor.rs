@@ -1,12 +1,12 @@
 //! `preau doctor` beside a real cluster.
 
-use crate::common::cluster::{Cluster, eventually};
-use rustix::process::Signal;
+use testkit::{Cluster, until};
 
-#[test]
-fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
-    let mut cluster = Cluster::of(3);
-    let well = cluster.run(&["doctor"]);
+#[tokio::test]
+#[ignore = "long: waits for elections and timeouts"]
+async fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
+    let mut cluster = Cluster::start(3).await;
+    let well = cluster.preau(&["doctor"]);
     // Whether this machine's clock is synchronised is no matter of this test.
     assert!(
         well.out.starts_with("No problem found. Checked: ") && well.out.contains("no budget")
@@ -16,34 +16,33 @@ fn doctor_names_a_dead_node_and_a_full_set_of_healthy_ones() {
         "{well:?}"
     );
 
-    let dead = cluster.nodes[2].address.clone();
-    cluster.nodes[2].signal(Signal::KILL);
-    cluster.nodes[2].wait();
-    eventually("doctor finds it", || {
-        let ran = cluster.run(&["doctor"]);
+    let dead = cluster.address(3).to_owned();
+    cluster.kill(3);
+    until("doctor finds it", async || {
+        let ran = cluster.preau(&["doctor"]);
         ran.code == 1
             && ran.out.starts_with(&format!(
                 "ERROR: node 3 ({dead}) can't be reached from here: "
             ))
-    });
+    })
+    .await;
 
-    cluster.nodes[1].signal(Signal::KILL);
-    cluster.nodes[1].wait();
-    let alone = cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
+    cluster.kill(2);
+    let alone = cluster.preau(&["pool", "set", "ent", "--capacity", "5"]);
     assert!(
         alone.code != 0 && !alone.err.contains("no node answered"),
         "{alone:?}"
     );
 }
 
-#[test]
-fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {
-    let mut cluster = Cluster::of(1);
-    let node = &cluster.nodes[0];
-    let settings = cluster.dir.path().join("node.toml");
+#[tokio::test]
+async fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {
+    let mut cluster = Cluster::start(1).await;
+    let settings = cluster.file("node.toml");
     let text = format!(
         "node_id = 1\ndata_dir = {:?}\nlisten = {:?}\nfirst_admin = \"marie\"\n",
-        node.dir, node.address
+        cluster.data(1),
+        cluster.address(1)
     );
     std::fs::write(&settings, text).unwrap();
     let set = [
@@ -55,8 +54,8 @@ fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {
         "--comment",
         "for marie",
     ];
-    cluster.run(&set).ok();
-    let bundle = cluster.dir.path().join("report.json");
+    cluster.run(&set);
+    let bundle = cluster.file("report.json");
     let args = [
         "doctor",
         "--config",
@@ -64,7 +63,7 @@ fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {
         "--bundle",
         bundle.to_str().unwrap(),
     ];
-    let ran = cluster.run(&[&args[..], &["--output", "json"]].concat());
+    let ran = cluster.preau(&[&args[..], &["--output", "json"]].concat());
     let checked = ran.json()["checked"].to_string();
     for what in ["settings", "disk sync (", "open files (", "1 node"] {
         assert!(checked.contains(what), "{what}: {checked}");
@@ -75,9 +74,8 @@ fn doctor_checks_the_node_of_a_settings_file_and_packs_no_secret() {
     }
     assert!(!packed.contains("marie"), "{packed}");
 
-    cluster.nodes[0].signal(Signal::KILL);
-    cluster.nodes[0].wait();
-    let ran = cluster.run(&args);
+    cluster.kill(1);
+    let ran = cluster.preau(&args);
     assert_eq!(ran.code, 1, "{ran:?}");
     assert!(ran.out.starts_with("ERROR: "), "{ran:?}");
 }

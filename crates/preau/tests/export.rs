@@ -1,6 +1,6 @@
 //! `preau export`, and `preau apply` of what it writes.
 
-use crate::common::cluster::Cluster;
+use testkit::Cluster;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const EVERY_KEY: &str = r#"
@@ -42,18 +42,21 @@ regions = ["corse"]
 "#;
 
 fn check_round_trip(cluster: &Cluster) -> String {
-    let file = cluster.run(&["export"]).ok();
+    let file = cluster.run(&["export"]);
     let said = cluster
-        .run_with(&["apply", "-f", "-", "--prune"], &file)
+        .preau_with(&["apply", "-f", "-", "--prune"], &file)
         .ok();
     assert!(said.starts_with("nothing to change"), "{said}\n{file}");
     file
 }
 
-#[test]
-fn every_budget_of_the_repository_comes_back_unchanged() {
-    let (cluster, mut folders, mut count) =
-        (Cluster::of(1), vec![format!("{ROOT}/deploy").into()], 0);
+#[tokio::test]
+async fn every_budget_of_the_repository_comes_back_unchanged() {
+    let (cluster, mut folders, mut count) = (
+        Cluster::start(1).await,
+        vec![format!("{ROOT}/deploy").into()],
+        0,
+    );
     while let Some(folder) = folders.pop() {
         for path in std::fs::read_dir::<std::path::PathBuf>(folder).unwrap() {
             let path = path.unwrap().path();
@@ -63,9 +66,7 @@ fn every_budget_of_the_repository_comes_back_unchanged() {
             } else if path.extension().is_some_and(|it| it == "toml")
                 && text.lines().any(|it| it == "[[pool]]")
             {
-                cluster
-                    .run(&["apply", "-f", path.to_str().unwrap(), "--prune"])
-                    .ok();
+                cluster.run(&["apply", "-f", path.to_str().unwrap(), "--prune"]);
                 check_round_trip(&cluster);
                 count += 1;
             }
@@ -74,44 +75,44 @@ fn every_budget_of_the_repository_comes_back_unchanged() {
     assert!(count > 0);
 }
 
-#[test]
-fn every_key_comes_back_also_in_an_emergency() {
-    let (cluster, pool) = (Cluster::of(1), "l'école \"1\"");
+#[tokio::test]
+async fn every_key_comes_back_also_in_an_emergency() {
+    let (cluster, pool) = (Cluster::start(1).await, "l'école \"1\"");
     let budget = EVERY_KEY.replace("FILES", &format!("{ROOT}/fuzz/corpus/holidays"));
-    cluster.run_with(&["apply", "-f", "-"], &budget).ok();
+    cluster.preau_with(&["apply", "-f", "-"], &budget).ok();
     assert!(check_round_trip(&cluster).contains("\"2025-12-20..2026-01-04\","));
     for flags in [&["--slots", "7"][..], &["--slots", "90"], &["--everyone"]] {
-        cluster.run(&[&["pool", "open", pool], flags].concat()).ok();
+        cluster.run(&[&["pool", "open", pool], flags].concat());
         check_round_trip(&cluster);
-        assert!(cluster.run(&["export"]).err.contains("has overrides"));
+        assert!(cluster.preau(&["export"]).err.contains("has overrides"));
     }
 }
 
-#[test]
-fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_at_once() {
-    let cluster = Cluster::of(1);
-    let apply = |file: &str| cluster.run_with(&["apply", "-f", "-"], file);
+#[tokio::test]
+async fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_at_once() {
+    let cluster = Cluster::start(1).await;
+    let apply = |file: &str| cluster.preau_with(&["apply", "-f", "-"], file);
     apply("[[pool]]\nname = 'ent'\ncapacity = 50\nregion = [{ name = 'a', nominal = 50 }]").ok();
-    cluster.run(&["pool", "capacity", "ent", "30"]).ok();
+    cluster.run(&["pool", "capacity", "ent", "30"]);
     let file = check_round_trip(&cluster).replace("capacity = 30", "capacity = 20")
         + "[[pool.calendar]]\nname = 'x'\ndays = 'mon-sun'\ntime = '1:00'\n"
         + "action = 'close'\nreason = 'x'";
     apply(&file).ok();
     let pool = cluster
-        .run(&["pool", "show", "ent", "--output", "json"])
+        .preau(&["pool", "show", "ent", "--output", "json"])
         .json();
     assert!(pool["mode"] == "closed" && pool["capacity"] == 20, "{pool}");
 
-    cluster.run(&["pool", "open", "ent", "--everyone"]).ok();
-    let file = cluster.run(&["export"]).ok();
-    cluster.run(&["pool", "reset", "ent"]).ok();
+    cluster.run(&["pool", "open", "ent", "--everyone"]);
+    let file = cluster.run(&["export"]);
+    cluster.run(&["pool", "reset", "ent"]);
     assert!(apply(&file).err.contains("has no limit with this file"));
 }
 
-#[test]
-fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
-    let (cluster, name) = (Cluster::of(1), "a\u{202e}b\u{200f}c");
-    cluster.run(&["pool", "set", name, "--capacity", "1"]).ok();
+#[tokio::test]
+async fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
+    let (cluster, name) = (Cluster::start(1).await, "a\u{202e}b\u{200f}c");
+    cluster.run(&["pool", "set", name, "--capacity", "1"]);
     let pause = ["pool", "pause", name, "--reason", name, "--comment", name];
     for command in [
         &pause[..],
@@ -121,28 +122,32 @@ fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
         &["export"],
     ] {
         for output in ["table", "json"] {
-            let said = cluster.run(&[command, &["--output", output]].concat()).ok();
+            let said = cluster.run(&[command, &["--output", output]].concat());
             assert!(!said.contains(['\u{202e}', '\u{200f}']), "{said}");
         }
     }
-    let shown = cluster.run(&["pool", "show", name, "--output", "json"]);
+    let shown = cluster.preau(&["pool", "show", name, "--output", "json"]);
     assert_eq!(shown.json()["reason"], name);
 }
 
-#[test]
-fn apply_warns_when_sessions_would_no_longer_end() {
-    let (cluster, pool) = (Cluster::of(1), "[[pool]]\nname = 'ent'\ncapacity = 5\n");
+#[tokio::test]
+async fn apply_warns_when_sessions_would_no_longer_end() {
+    let (cluster, pool) = (
+        Cluster::start(1).await,
+        "[[pool]]\nname = 'ent'\ncapacity = 5\n",
+    );
     let warns = |session: &str| {
-        let ran = cluster.run_with(&["apply", "-f", "-"], &format!("{pool}{session}"));
+        let ran = cluster.preau_with(&["apply", "-f", "-"], &format!("{pool}{session}"));
         ran.err.contains("no longer end")
     };
     let files = ["", "session.idle_s = 9", "session.max_s = 9", ""];
     assert_eq!(files.map(warns), [false, false, false, true]);
 }
 
-#[test]
-fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions() {
-    let (cluster, files) = (Cluster::of(1), tempfile::tempdir().unwrap());
+#[tokio::test]
+#[ignore = "long: the largest calendar"]
+async fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions() {
+    let (cluster, files) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
     let year = jiff::tz::TimeZone::UTC
         .to_datetime(jiff::Timestamp::now())
         .year();
@@ -184,7 +189,7 @@ fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_regions
         std::fs::write(files.path().join(name), text).unwrap();
     }
     let path = files.path().join("b.toml");
-    cluster.run(&["apply", "-f", path.to_str().unwrap()]).ok();
+    cluster.run(&["apply", "-f", path.to_str().unwrap()]);
     let file = check_round_trip(&cluster);
     for kept in ["2099-05-07".into(), format!("{}-05-08", year + 1)] {
         assert_eq!(file.matches(&kept).count(), 180 * 16, "{kept}");

@@ -1,6 +1,6 @@
 //! Tests of the commands, which run the `preau` binary.
 //!
-//! They are one program, because each program compiles and links `common` again.
+//! They are one program, because each program takes seconds to link.
 
 #![allow(
     clippy::unwrap_used,
@@ -11,7 +11,6 @@
 
 mod bench;
 mod budget;
-mod common;
 mod config;
 mod console;
 mod doctor;

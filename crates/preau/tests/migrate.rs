@@ -1,32 +1,35 @@
 //! `preau migrate`, with files that the build of commit 64cb931 wrote: the `state` file of its data
 //! directory, and the output of its `pool list` while a holder had 500 slots.
 
-use crate::common::cluster::{Cluster, Node};
 use serde_json::{Value, json};
+use testkit::Cluster;
 
 const STATE: &[u8] = include_bytes!("format-2/state");
 const POOLS: &str = include_str!("format-2/pools.json");
 
-#[test]
-fn old_directory_is_left_alone_and_the_error_names_the_migration() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut node = Node::new(1, dir.path());
-    std::fs::create_dir_all(node.dir.join("log")).unwrap();
+#[tokio::test]
+async fn old_directory_is_left_alone_and_the_error_names_the_migration() {
+    let mut cluster = Cluster::empty();
+    let data = cluster.data(1);
+    std::fs::create_dir_all(data.join("log")).unwrap();
     for (name, bytes) in [("state", STATE), ("lock", b""), ("journal", b"entries")] {
-        std::fs::write(node.dir.join(name), bytes).unwrap();
+        std::fs::write(data.join(name), bytes).unwrap();
     }
-    let contents = |node: &Node| {
-        let paths = std::fs::read_dir(&node.dir).unwrap();
+    let contents = || {
+        let paths = std::fs::read_dir(&data).unwrap();
         let paths = paths.map(|entry| entry.unwrap().path());
         let mut all = Vec::from_iter(paths.map(|path| (std::fs::read(&path).ok(), path)));
         all.sort();
         all
     };
-    let before = contents(&node);
-    node.start_with(&[]);
-    let (code, log) = node.wait();
-    assert!(code != 0 && log.contains("preau migrate --help"), "{log}");
-    assert_eq!(contents(&node), before);
+    let before = contents();
+    cluster.add(1);
+    let (status, log) = (cluster.wait_for_exit(1).await, cluster.log(1));
+    assert!(
+        !status.success() && log.contains("preau migrate --help"),
+        "{log}"
+    );
+    assert_eq!(contents(), before);
 }
 
 #[track_caller]
@@ -44,12 +47,12 @@ fn pairs<'a>(old: &'a Value, new: &'a Value, list: &str) -> Vec<(&'a Value, &'a 
     old.iter().zip(new).collect()
 }
 
-#[test]
-fn budget_is_carried_over_and_old_leases_stay_counted() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn budget_is_carried_over_and_old_leases_stay_counted() {
+    let cluster = Cluster::start(1).await;
     // Otherwise the calendar would catch up on all days since the export.
     let export = POOLS.replace("next_unix_s", "was_next_unix_s");
-    cluster.run_with(&["migrate", "-"], &export).ok();
+    cluster.preau_with(&["migrate", "-"], &export).ok();
     let (old, new) = (POOLS.parse().unwrap(), cluster.json(&["pool", "list"]));
     for (old, new) in pairs(&old, &new, "pools") {
         assert_same(old, new, "name capacity ttl_ms drift_ppm mode reason");
@@ -76,6 +79,6 @@ fn budget_is_carried_over_and_old_leases_stay_counted() {
     let taken = cluster.json(&Vec::from_iter(take.split(' ')));
     assert_eq!(taken["slots"], json!(0), "{taken}");
 
-    let again = cluster.run_with(&["migrate", "-"], POOLS).failed(1);
+    let again = cluster.preau_with(&["migrate", "-"], POOLS).failed(1);
     assert!(again.contains("has pools already"), "{again}");
 }

@@ -1,33 +1,34 @@
 //! `preau serve`, `init`, `member`, `leader` and `status`, on real nodes.
 
-use crate::common::cluster::{Cluster, Node, eventually};
-use crate::common::{command, preau};
 use rustix::process::Signal;
+use testkit::{Cluster, Node, Ran, command, preau, until};
 
-#[test]
-fn members_are_added_and_removed_and_leadership_moves() {
-    let mut cluster = Cluster::of(3);
+#[tokio::test]
+async fn members_are_added_and_removed_and_leadership_moves() {
+    let mut cluster = Cluster::start(3).await;
     let members = cluster.json(&["member", "list"]);
     assert_eq!(members["members"].as_array().unwrap().len(), 3);
-    assert_eq!(members["leader_id"], cluster.leader());
+    assert_eq!(members["leader_id"], cluster.leader().await);
 
-    let to = cluster.leader() % 3 + 1;
+    let to = cluster.leader().await % 3 + 1;
     let moved = cluster.json(&["leader", "transfer", "--to", &to.to_string()]);
     assert_eq!(moved["leader_id"], to);
     // A new leader can only choose a node that has answered it.
     let mut next = None;
-    eventually("leadership moves on", || {
-        let ran = cluster.run(&["leader", "transfer", "--output", "json"]);
+    until("leadership moves on", async || {
+        let ran = cluster.preau(&["leader", "transfer", "--output", "json"]);
         next = (ran.code == 0).then(|| ran.json()["leader_id"].as_u64().unwrap());
         next.is_some()
-    });
+    })
+    .await;
     assert_ne!(next, Some(to));
 
-    let fourth = Node::start(4, cluster.dir.path());
+    cluster.add(4);
+    cluster.wait_until_up(4).await;
     let said = "no cluster yet; create one with: preau init\n";
-    assert_eq!(fourth.run(&["member", "list"]).ok(), said);
-    let member = format!("4={}", fourth.address);
-    let added = cluster.run(&["member", "add", &member]).ok();
+    assert_eq!(cluster.preau_at(4, &["member", "list"]).ok(), said);
+    let member = format!("4={}", cluster.address(4));
+    let added = cluster.run(&["member", "add", &member]);
     assert_eq!(added, "node 4 added as a learner\n");
     let role = |cluster: &Cluster| {
         let listed = cluster.json(&["member", "list"]);
@@ -38,9 +39,10 @@ fn members_are_added_and_removed_and_leadership_moves() {
             .map(|m| m["voter"] == true)
     };
     assert_eq!(role(&cluster), Some(false));
-    eventually("the learner is promoted", || {
-        cluster.run(&["member", "promote", "4"]).code == 0
-    });
+    until("the learner is promoted", async || {
+        cluster.preau(&["member", "promote", "4"]).code == 0
+    })
+    .await;
     assert_eq!(role(&cluster), Some(true));
 
     let refused: [(&[&str], &str); 4] = [
@@ -53,15 +55,13 @@ fn members_are_added_and_removed_and_leadership_moves() {
         (&["init"], "a cluster is made once"),
     ];
     for (args, expected) in refused {
-        let err = cluster.run(args).failed(1);
+        let err = cluster.preau(args).failed(1);
         assert!(err.contains(expected), "{args:?}: {err}");
     }
 
-    let gone = cluster.nodes.remove(0);
-    cluster.nodes.push(fourth);
-    let removed = cluster.run(&["member", "remove", "1"]).ok();
+    let removed = cluster.preau_at(2, &["member", "remove", "1"]).ok();
     assert_eq!(removed, "node 1 removed\n");
-    drop(gone);
+    cluster.remove(1);
     let ids = |cluster: &Cluster| {
         let listed = cluster.json(&["member", "list"]);
         let ids = listed["members"].as_array().unwrap().clone();
@@ -72,47 +72,36 @@ fn members_are_added_and_removed_and_leadership_moves() {
     assert_eq!(ids(&cluster), [2, 3, 4]);
 
     // With one of three nodes down, the others serve, and `status` names the missing one.
-    let leader = cluster.leader();
-    let away = cluster
-        .nodes
-        .iter()
-        .position(|node| node.id != leader)
-        .unwrap();
-    let id = cluster.nodes[away].id;
-    cluster.nodes[away].signal(Signal::KILL);
-    cluster.nodes[away].wait();
+    let leader = cluster.leader().await;
+    let id = if leader == 2 { 3 } else { 2 };
+    cluster.kill(id);
     let status = cluster.json(&["status"]);
     let nodes = status["nodes"].as_array().unwrap();
     assert_eq!(nodes.len(), 3);
     for node in nodes {
         assert_eq!(node["reachable"], node["node_id"] != id, "{node}");
     }
-    cluster.run(&["pool", "set", "ent", "--capacity", "5"]).ok();
-    cluster.nodes[away].restart();
-    eventually("it has caught up", || {
-        let read = cluster.nodes[away].run(&["pool", "list", "--stale"]);
+    cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
+    cluster.spawn(id);
+    until("it has caught up", async || {
+        let read = cluster.preau_at(id, &["pool", "list", "--stale"]);
         read.code == 0 && read.out.contains("ent")
-    });
+    })
+    .await;
 }
 
-#[test]
-fn the_audit_trail_shows_who_changed_what_and_why() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn the_audit_trail_shows_who_changed_what_and_why() {
+    let cluster = Cluster::start(1).await;
     let set = |capacity, comment| {
         let capacity = ["pool", "set", "ent", "--capacity", capacity];
-        cluster
-            .run(&[&capacity[..], &["--comment", comment]].concat())
-            .ok();
+        cluster.run(&[&capacity[..], &["--comment", comment]].concat());
     };
     set("4000000", "new school year");
     set("2600000", "one data centre is down");
-    cluster
-        .run(&["pool", "set", "other", "--capacity", "5"])
-        .ok();
+    cluster.run(&["pool", "set", "other", "--capacity", "5"]);
 
-    let text = cluster
-        .run(&["audit", "--since", "1h", "--pool", "ent"])
-        .ok();
+    let text = cluster.run(&["audit", "--since", "1h", "--pool", "ent"]);
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].starts_with("WHEN "), "{text}");
     let expected = [
@@ -128,7 +117,7 @@ fn the_audit_trail_shows_who_changed_what_and_why() {
     assert_eq!(lines.len(), 3, "{text}");
 
     // Log collectors rely on the target and the fields.
-    let log = cluster.nodes[0].logged();
+    let log = cluster.log(1);
     let line = log.lines().find(|line| line.contains("2600000"));
     let line = line.unwrap_or_else(|| panic!("no line in {log}"));
     let set_pool =
@@ -154,26 +143,26 @@ fn the_audit_trail_shows_who_changed_what_and_why() {
     assert_eq!(*capacity, expected);
     let before = cluster.json(&["audit", "--until", "2020-01-01 08:00"]);
     assert_eq!(before["records"], serde_json::json!([]));
-    let err = cluster.run(&["audit", "--since", "yesterday"]).failed(2);
+    let err = cluster.preau(&["audit", "--since", "yesterday"]).failed(2);
     assert!(err.contains("expected an age such as 90s"), "{err}");
 }
 
-#[test]
-fn a_node_stops_gracefully_and_keeps_its_data() {
-    let mut cluster = Cluster::of(1);
-    cluster.run(&["pool", "set", "ent", "--capacity", "5"]).ok();
+#[tokio::test]
+async fn a_node_stops_gracefully_and_keeps_its_data() {
+    let mut cluster = Cluster::start(1).await;
+    cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
     let terms = cluster.terms();
     for signal in [Signal::TERM, Signal::INT] {
-        cluster.nodes[0].signal(signal);
-        let (code, err) = cluster.nodes[0].wait();
-        assert_eq!(code, 0, "{err}");
+        cluster.signal(1, signal);
+        let (status, err) = (cluster.wait_for_exit(1).await, cluster.log(1));
+        assert!(status.success(), "{err}");
         assert!(!err.contains("panicked"), "{err}");
-        cluster.nodes[0].restart();
-        cluster.leader();
+        cluster.spawn(1);
+        cluster.leader().await;
         assert_eq!(cluster.terms(), terms);
     }
     // A node refuses the directory of another node, and a directory in use.
-    let dir = cluster.nodes[0].dir.to_str().unwrap().to_owned();
+    let dir = cluster.data(1).to_str().unwrap().to_owned();
     let flags = [
         "serve",
         "--listen",
@@ -189,8 +178,7 @@ fn a_node_stops_gracefully_and_keeps_its_data() {
             "{err}"
         );
     }
-    cluster.nodes[0].signal(Signal::TERM);
-    assert_eq!(cluster.nodes[0].wait().0, 0);
+    assert!(cluster.terminate(1).await.success());
     let ran = preau(&[&flags[..], &["2"]].concat());
     assert_eq!(ran.code, 1, "{}", ran.err);
     assert!(ran.err.contains("node 2 can't start"), "{}", ran.err);
@@ -207,7 +195,7 @@ fn serve_refuses_wrong_settings_and_creates_nothing() {
         command
             .args(["serve", "--node-id", "1", "--data-dir"])
             .arg(&data);
-        crate::common::Ran::from(command.args(flags).output().unwrap())
+        Ran::from(command.args(flags).output().unwrap())
     };
     let err = serve(&["--listen", &listen]).failed(1);
     assert!(
@@ -239,43 +227,48 @@ fn serve_refuses_wrong_settings_and_creates_nothing() {
     assert!(!data.exists(), "the data directory was created");
 }
 
-#[test]
-fn without_a_majority_status_works_and_a_second_signal_stops_a_node() {
-    let mut cluster = Cluster::of(3);
-    cluster.run(&["pool", "set", "ent", "--capacity", "5"]).ok();
-    let leader = cluster.leader();
-    for node in cluster.nodes.iter_mut().filter(|node| node.id != leader) {
-        node.signal(Signal::KILL);
-        node.wait();
+#[tokio::test]
+#[ignore = "long: waits for elections and timeouts"]
+async fn without_a_majority_status_works_and_a_second_signal_stops_a_node() {
+    let mut cluster = Cluster::start(3).await;
+    cluster.run(&["pool", "set", "ent", "--capacity", "5"]);
+    let leader = cluster.leader().await;
+    for id in (1..=3).filter(|&id| id != leader) {
+        cluster.kill(id);
     }
-    let at = cluster.nodes.iter().position(|node| node.id == leader);
-    let node = &mut cluster.nodes[at.unwrap()];
     // The node waits for another leader, which can't be elected, so there is time for a second signal.
-    node.signal(Signal::TERM);
+    cluster.signal(leader, Signal::TERM);
     std::thread::sleep(std::time::Duration::from_millis(300));
-    node.signal(Signal::TERM);
-    let (code, err) = node.wait();
-    assert_eq!(code, 1, "{err}");
+    cluster.signal(leader, Signal::TERM);
+    let (status, err) = (cluster.wait_for_exit(leader).await, cluster.log(leader));
+    assert_eq!(status.code(), Some(1), "{err}");
     let said =
         format!("error: node {leader} stopped before it had finished, because of a second SIGTERM");
     assert!(err.contains(&said), "{err}");
 
-    node.restart();
+    cluster.spawn(leader);
+    cluster.wait_until_up(leader).await;
     let brief = ["--timeout-ms", "1000", "--output", "json"];
-    let status = node.run(&[&["status"][..], &brief].concat()).json();
+    let status = cluster
+        .preau_at(leader, &[&["status"][..], &brief].concat())
+        .json();
     assert_eq!(status["stale"], true);
     assert_eq!(status["budget"]["pools"][0]["capacity"], 5);
-    let table = node.run(&["status", "--timeout-ms", "1000"]).ok();
+    let table = cluster
+        .preau_at(leader, &["status", "--timeout-ms", "1000"])
+        .ok();
     assert!(
         table.starts_with("NO MAJORITY: 1 of 3 nodes answer"),
         "{table}"
     );
     let set = ["pool", "set", "ent", "--capacity", "6"];
-    node.run(&[&set[..], &brief].concat()).failed(3);
+    cluster
+        .preau_at(leader, &[&set[..], &brief].concat())
+        .failed(3);
 }
 
-#[test]
-fn certificates_secure_a_node_and_name_its_callers() {
+#[tokio::test]
+async fn certificates_secure_a_node_and_name_its_callers() {
     let dir = tempfile::tempdir().unwrap();
     let certs = dir.path().join("certs");
     let certs = certs.to_str().unwrap();
@@ -312,12 +305,16 @@ fn certificates_secure_a_node_and_name_its_callers() {
     let err = preau(&[&["config", "check"], &flags[..], &wrong_host].concat()).failed(2);
     assert!(err.contains("tls.cert: "), "{err}");
     let mut node = Node::new(1, dir.path());
-    node.start_with(&flags);
+    node.flags.extend(flags.into_iter().map(str::to_owned));
+    node.start(command(), |_| {}).unwrap();
     let run = |args: &[&str], tls: &[&str]| {
         let at = ["--nodes", &node.address, "--timeout-ms", "2000"];
         preau(&[args, tls, &at].concat())
     };
-    eventually("the node answers", || run(&["status"], &marie).code == 0);
+    until("the node answers", async || {
+        run(&["status"], &marie).code == 0
+    })
+    .await;
     let status = run(&["status"], &marie).ok();
     assert!(
         status.contains("The certificate of node 1 expires in "),
@@ -325,9 +322,10 @@ fn certificates_secure_a_node_and_name_its_callers() {
     );
     let member = format!("1={}", node.address);
     run(&["init", "--member", &member], &marie).ok();
-    eventually("it leads", || {
+    until("it leads", async || {
         run(&["pool", "set", "ent", "--capacity", "5"], &marie).code == 0
-    });
+    })
+    .await;
     let listed = run(&["pool", "list", "--output", "json"], &marie).json();
     assert_eq!(listed["pools"][0]["name"], "ent");
     let audit = ["audit", "--who", "marie", "--output", "json"];

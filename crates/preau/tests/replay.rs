@@ -1,7 +1,7 @@
 //! `preau replay`: its JSON output, its report and its errors.
 
-use crate::common::preau;
 use serde_json::Value;
+use testkit::preau;
 
 const QUIET: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -18,6 +18,7 @@ fn replay(more: &[&str]) -> Value {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn the_reference_explains_every_figure() {
     let page = include_str!("../../../docs/src/reference/replay.md");
     let figures = replay(&["--policy", "preau"]);

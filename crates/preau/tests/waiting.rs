@@ -1,11 +1,10 @@
 //! Rules for the queue, modes, reserves, the calendar and tokens, on a real node.
 
-use crate::common::cluster::{Cluster, eventually};
-use crate::common::preau;
 use client::keys::Keys;
 use client::tokens::{Scope, SeatTerm, Token};
 use jiff::Timestamp;
 use serde_json::json;
+use testkit::{Cluster, preau, until};
 
 const FILE: &str = r#"
 [[pool]]
@@ -50,9 +49,9 @@ name = "b"
 nominal = 300
 "#;
 
-#[test]
-fn apply_sets_rules_reserves_and_the_calendar() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn apply_sets_rules_reserves_and_the_calendar() {
+    let cluster = Cluster::start(1).await;
     let added = "\
 + pool \"ent\":
     capacity 1,000
@@ -74,14 +73,14 @@ fn apply_sets_rules_reserves_and_the_calendar() {
 + region \"b\" of pool \"ent\": nominal 300, weight 1
 ";
     let dry = cluster
-        .run_with(&["apply", "-f", "-", "--dry-run"], FILE)
+        .preau_with(&["apply", "-f", "-", "--dry-run"], FILE)
         .ok();
     assert_eq!(
         dry,
         format!("{added}dry run, nothing was changed; the budget is at revision 0\n")
     );
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
-    let again = cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
+    let again = cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     assert_eq!(again, "nothing to change; the budget is at revision 1\n");
 
     let pool = cluster.json(&["pool", "show", "ent"]);
@@ -111,7 +110,7 @@ fn apply_sets_rules_reserves_and_the_calendar() {
     let next = calendar[0]["next"].as_str().unwrap();
     assert!(next.ends_with("08:45:00 Indian/Reunion"), "{next}");
     assert_eq!(calendar[2]["next"], "Wed 2099-07-01 22:00:00 Europe/Paris");
-    let shown = cluster.run(&["pool", "show", "ent"]).ok();
+    let shown = cluster.run(&["pool", "show", "ent"]);
     for part in [
         "teachers",
         "portal-1",
@@ -139,7 +138,7 @@ fn apply_sets_rules_reserves_and_the_calendar() {
 Wed 2099-07-01 23:00:00 Europe/Paris: pause, \"repairs\"
 ~ region \"a\" of pool \"ent\": reserve 20 -> none, reserve of \"portal-1\" 5 -> none
 ";
-    let made = cluster.run_with(&["apply", "-f", "-"], &less).ok();
+    let made = cluster.preau_with(&["apply", "-f", "-"], &less).ok();
     assert_eq!(
         made,
         format!("{changes}applied; the budget is at revision 2\n")
@@ -147,26 +146,28 @@ Wed 2099-07-01 23:00:00 Europe/Paris: pause, \"repairs\"
     assert_eq!(cluster.json(&["pool", "show", "ent"])["reserved"], 0);
     // Removing a region removes its calendar entries too.
     let (one, _) = less.rsplit_once("[[pool.region]]").unwrap();
-    let pruned = cluster.run_with(&["apply", "-f", "-", "--prune"], one).ok();
+    let pruned = cluster
+        .preau_with(&["apply", "-f", "-", "--prune"], one)
+        .ok();
     assert!(
         pruned.contains("- region \"b\" of pool \"ent\""),
         "{pruned}"
     );
 }
 
-#[test]
-fn a_class_has_a_mode_of_its_own() {
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+#[tokio::test]
+async fn a_class_has_a_mode_of_its_own() {
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     let close = ["pool", "close", "ent", "--class", "everyone"];
-    let closed = cluster.run(&[&close[..], &["--reason", "from 17:30"]].concat());
+    let closed = cluster.preau(&[&close[..], &["--reason", "from 17:30"]].concat());
     let closed = closed.ok();
     assert!(
         closed.starts_with("class \"everyone\" of pool \"ent\" is closed;"),
         "{closed}"
     );
     for shown in [&["pool", "show", "ent"][..], &["status"]] {
-        let shown = cluster.run(shown).ok();
+        let shown = cluster.run(shown);
         assert!(
             shown.contains("class \"everyone\" is closed: from 17:30"),
             "{shown}"
@@ -176,36 +177,32 @@ fn a_class_has_a_mode_of_its_own() {
     assert_eq!(pool["mode"], "open");
     let own = json!([{"class": "everyone", "mode": "closed", "reason": "from 17:30"}]);
     assert_eq!(pool["class_modes"], own);
-    let audit = cluster.run(&["audit"]).ok();
+    let audit = cluster.run(&["audit"]);
     assert!(audit.contains("class \"everyone\" closed"), "{audit}");
 
-    let opened = cluster.run(&["pool", "open", "ent", "--region", "a"]).ok();
+    let opened = cluster.run(&["pool", "open", "ent", "--region", "a"]);
     let hint =
         "class \"everyone\" is still closed; to open it: preau pool open ent --class everyone\n";
     assert!(opened.ends_with(hint), "{opened}");
-    let opened = cluster.run(&["pool", "open", "ent", "--class", "everyone"]);
+    let opened = cluster.preau(&["pool", "open", "ent", "--class", "everyone"]);
     let opened = opened.ok();
     assert!(
         opened.starts_with("class \"everyone\" of pool \"ent\" is open;"),
         "{opened}"
     );
     let drain = ["pool", "drain", "ent", "--class", "everyone"];
-    let refused = cluster.run(&[&drain[..], &["--reason", "x"]].concat());
+    let refused = cluster.preau(&[&drain[..], &["--reason", "x"]].concat());
     let refused = refused.failed(1);
     assert!(refused.contains("open, paused or closed"), "{refused}");
 }
 
-#[test]
-fn modes_apply_to_a_pool_or_a_region() {
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
-    let set = cluster
-        .run(&["pool", "pause", "ent", "--reason", "repairs until 9"])
-        .ok();
+#[tokio::test]
+async fn modes_apply_to_a_pool_or_a_region() {
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
+    let set = cluster.run(&["pool", "pause", "ent", "--reason", "repairs until 9"]);
     assert_eq!(set, "pool \"ent\" is paused; the budget is at revision 2\n");
-    let same = cluster
-        .run(&["pool", "pause", "ent", "--reason", "repairs until 9"])
-        .ok();
+    let same = cluster.run(&["pool", "pause", "ent", "--reason", "repairs until 9"]);
     assert_eq!(same, "nothing to change; the budget is at revision 2\n");
     let modes = [
         ("freeze", "frozen"),
@@ -214,7 +211,7 @@ fn modes_apply_to_a_pool_or_a_region() {
     ];
     for (verb, mode) in modes {
         let args = ["pool", verb, "ent", "--region", "a", "--reason", "why"];
-        let set = cluster.run(&args).ok();
+        let set = cluster.run(&args);
         assert!(
             set.starts_with(&format!("region \"a\" of pool \"ent\" is {mode};")),
             "{set}"
@@ -230,14 +227,14 @@ fn modes_apply_to_a_pool_or_a_region() {
         (region["mode"].as_str(), region["reason"].as_str()),
         (Some("closed"), Some("why"))
     );
-    let shown = cluster.run(&["pool", "show", "ent"]).ok();
+    let shown = cluster.run(&["pool", "show", "ent"]);
     assert!(
         shown.contains("pool \"ent\" is paused: repairs until 9\nregion \"a\" is closed: why"),
         "{shown}"
     );
-    let watched = cluster.run(&["watch", "--count", "1"]).ok();
+    let watched = cluster.run(&["watch", "--count", "1"]);
     assert!(watched.contains("ent (paused): held 0"), "{watched}");
-    let opened = cluster.run(&["pool", "open", "ent"]).ok();
+    let opened = cluster.run(&["pool", "open", "ent"]);
     assert!(
         opened.ends_with(
             "region \"a\" is still closed; to open it: preau pool open ent --region a\n"
@@ -246,7 +243,7 @@ fn modes_apply_to_a_pool_or_a_region() {
     );
     assert_eq!(cluster.json(&["pool", "show", "ent"])["mode"], "open");
 
-    let cut = cluster.run(&["pool", "capacity", "ent", "350"]).ok();
+    let cut = cluster.run(&["pool", "capacity", "ent", "350"]);
     assert!(
         cut.starts_with("pool \"ent\" has a capacity of 350 slots (before: "),
         "{cut}"
@@ -254,7 +251,7 @@ fn modes_apply_to_a_pool_or_a_region() {
     assert_eq!(cluster.json(&["pool", "show", "ent"])["capacity"], 350);
     let capacity = |slots, region: &[&str]| {
         let args = ["pool", "capacity", "ent", slots];
-        cluster.run(&[&args, region].concat()).ok()
+        cluster.run(&[&args, region].concat())
     };
     let cut = capacity("7", &["--region", "a"]);
     assert!(
@@ -350,37 +347,33 @@ fn modes_apply_to_a_pool_or_a_region() {
         ),
     ];
     for (args, code, expected) in refused {
-        let err = cluster.run(args).failed(code);
+        let err = cluster.preau(args).failed(code);
         assert!(err.contains(expected), "{args:?}: {err}");
     }
     assert_eq!(cluster.json(&["pool", "list"])["revision"], revision);
 
-    cluster.run(&["pool", "capacity", "ent", "1000"]).ok();
-    cluster
-        .run(&[
-            "pool",
-            "set",
-            "ent",
-            "--class",
-            "exams,weight=3,priority=first",
-            "--session-idle-s",
-            "60",
-            "--reclaim",
-            "wait",
-        ])
-        .ok();
-    cluster
-        .run(&[
-            "region",
-            "set",
-            "ent",
-            "b",
-            "--zone",
-            "Indian/Mayotte",
-            "--holder-reserve",
-            "p=3",
-        ])
-        .ok();
+    cluster.run(&["pool", "capacity", "ent", "1000"]);
+    cluster.run(&[
+        "pool",
+        "set",
+        "ent",
+        "--class",
+        "exams,weight=3,priority=first",
+        "--session-idle-s",
+        "60",
+        "--reclaim",
+        "wait",
+    ]);
+    cluster.run(&[
+        "region",
+        "set",
+        "ent",
+        "b",
+        "--zone",
+        "Indian/Mayotte",
+        "--holder-reserve",
+        "p=3",
+    ]);
     let pool = cluster.json(&["pool", "show", "ent"]);
     assert_eq!(
         pool["rules"]["classes"],
@@ -397,9 +390,9 @@ fn modes_apply_to_a_pool_or_a_region() {
     assert_eq!(pool["regions"][1]["reserved"], 3);
 }
 
-#[test]
-fn a_calendar_entry_takes_effect_once_and_never_for_the_past() {
-    let cluster = Cluster::of(1);
+#[tokio::test]
+async fn a_calendar_entry_takes_effect_once_and_never_for_the_past() {
+    let cluster = Cluster::start(1).await;
     let now = Timestamp::now().as_second();
     let soon = Timestamp::from_second(now + 2).unwrap();
     let past = Timestamp::from_second(now - 60).unwrap();
@@ -408,10 +401,11 @@ fn a_calendar_entry_takes_effect_once_and_never_for_the_past() {
          [[pool.calendar]]\nname = \"cut\"\nat = \"{soon}\"\naction = \"capacity\"\ncapacity = 600\n\
          [[pool.calendar]]\nname = \"old\"\nat = \"{past}\"\naction = \"pause\"\nreason = \"over\"\n"
     );
-    cluster.run_with(&["apply", "-f", "-"], &file).ok();
-    eventually("the capacity is cut", || {
+    cluster.preau_with(&["apply", "-f", "-"], &file).ok();
+    until("the capacity is cut", async || {
         cluster.json(&["pool", "show", "ent"])["capacity"] == 600
-    });
+    })
+    .await;
     let pool = cluster.json(&["pool", "show", "ent"]);
     assert_eq!(pool["calendar"][0]["last_unix_s"], now + 2);
     assert_eq!(pool["calendar"][0]["next"], serde_json::Value::Null);
@@ -421,8 +415,8 @@ fn a_calendar_entry_takes_effect_once_and_never_for_the_past() {
     assert_eq!(cluster.json(&["pool", "list"])["revision"], 2);
 }
 
-#[test]
-fn a_token_is_shown_only_if_it_is_valid() {
+#[tokio::test]
+async fn a_token_is_shown_only_if_it_is_valid() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("keys");
     let line = preau(&["key", "new", "--id", "7"]).ok();
@@ -475,8 +469,8 @@ valid seat, expires in 25 s
     assert!(err.contains("/nowhere"), "{err}");
 
     // Without --now, the cluster tells the time and the names of the classes.
-    let cluster = Cluster::of(1);
-    cluster.run_with(&["apply", "-f", "-"], FILE).ok();
+    let cluster = Cluster::start(1).await;
+    cluster.preau_with(&["apply", "-f", "-"], FILE).ok();
     let pools = cluster.json(&["pool", "list"]);
     let now_s = u32::try_from(pools["cluster_time_ms"].as_u64().unwrap() / 1_000).unwrap();
     let fresh = Token {

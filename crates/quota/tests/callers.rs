@@ -249,6 +249,7 @@ proptest! {
     #![proptest_config(cases(300))]
 
     #[test]
+    #[ignore = "long: hundreds of stories"]
     fn callers_change_only_what_they_may(
         steps in prop::collection::vec((any::<Index>(), step()), 1..80),
     ) {

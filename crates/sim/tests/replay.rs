@@ -22,6 +22,7 @@ fn replay(morning: &Morning, policy: PolicyKind) -> Results {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn same_seed_gives_an_identical_report_and_another_seed_does_not() {
     let page = |seed| {
         let morning = morning("2021-04-06.toml", 0.001, seed);
@@ -41,6 +42,7 @@ fn same_seed_gives_an_identical_report_and_another_seed_does_not() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn every_user_is_admitted_or_gives_up_under_every_policy() {
     let morning = morning("2021-04-06.toml", 0.001, 1);
     for policy in PolicyKind::ALL {
@@ -283,6 +285,7 @@ fn is_about(real: f64, ideal: f64, part: f64) -> bool {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn preau_comes_close_to_the_ideal_queue() {
     let (real, ideal) = replay_with_ideal("2021-04-06.toml");
     for time in ["09:15", "09:30"] {
@@ -302,6 +305,7 @@ fn preau_comes_close_to_the_ideal_queue() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn users_wait_about_as_long_as_they_are_told() {
     for name in ["2021-04-06.toml", "front-end-killed.toml", "waves.toml"] {
         let run = replay_once(name);
@@ -315,6 +319,7 @@ fn users_wait_about_as_long_as_they_are_told() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn late_teachers_overtake_users_who_have_waited_for_minutes() {
     let (real, ideal) = replay_with_ideal("teachers-late.toml");
     let of = |run: &Results| run.wait_p90_s_by_class["teachers"];
@@ -349,6 +354,7 @@ fn pupils_wait_less_if_parents_come_later_or_go_last() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn hardly_anyone_waits_if_each_school_level_has_its_hour() {
     let run = replay(&morning("school-hours.toml", 0.01, 1), PolicyKind::Preau);
     assert_eq!(run.max_over_budget, 0, "{run:?}");
@@ -356,6 +362,7 @@ fn hardly_anyone_waits_if_each_school_level_has_its_hour() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn leader_loss_does_not_lengthen_the_wait() {
     let (real, ideal) = replay_with_ideal("leader-lost.toml");
     assert!(
@@ -366,6 +373,7 @@ fn leader_loss_does_not_lengthen_the_wait() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn a_region_that_is_cut_off_loses_no_session_and_admits_others() {
     let (real, ideal) = replay_with_ideal("region-cut-off.toml");
     assert_eq!(real.lost, 0, "{real:?}");
@@ -376,6 +384,7 @@ fn a_region_that_is_cut_off_loses_no_session_and_admits_others() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn the_country_loses_no_session_and_admits_others_without_any_node() {
     let (real, ideal) = replay_with_ideal("nodes-lost.toml");
     assert_eq!(real.lost, 0, "{real:?}");
@@ -386,6 +395,7 @@ fn the_country_loses_no_session_and_admits_others_without_any_node() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn preau_stays_within_budget_after_a_capacity_cut() {
     let (real, ideal) = replay_with_ideal("capacity-cut.toml");
     assert!(
@@ -395,6 +405,7 @@ fn preau_stays_within_budget_after_a_capacity_cut() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn gates_lose_no_session_in_a_cut_or_if_one_dies() {
     let load = |name| Scenario::load(&file(name)).unwrap();
     let killed = |freed_after_s| Fault::FrontEndsKilled {
@@ -422,6 +433,7 @@ fn gates_lose_no_session_in_a_cut_or_if_one_dies() {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn users_of_a_killed_front_end_keep_their_place() {
     let (real, ideal) = replay_with_ideal("front-end-killed.toml");
     assert_eq!(real.lost, 0, "{real:?}");

@@ -15,6 +15,7 @@ fn portals(name: &str) -> Vec<PortalFigures> {
 }
 
 #[test]
+#[ignore = "long: replays whole mornings"]
 fn regions_that_follow_their_portals_serve_more_users_with_fewer_failed_pages() {
     let fixed = portals("slow-portals-unwatched.toml");
     let following = portals("slow-portals.toml");

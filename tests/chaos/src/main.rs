@@ -1,8 +1,8 @@
 //! `preau-chaos`: breaks a real cluster of Préau while front-ends use it, and checks every answer.
 //!
 //! - **Running**: three or five `preau serve` processes, each with its own network and disk where the machine
-//!   allows it (`environment`, `network`, `cluster`). Simulated front-ends lease slots, and an operator changes
-//!   the budget (`load`).
+//!   allows it (`environment`, `cluster`). Simulated front-ends lease slots, and an operator
+//!   changes the budget (`load`).
 //! - **Broken on purpose**: the nemesis kills and pauses nodes, cuts and slows their network, fills and freezes
 //!   their disks, damages their files, moves their wall clocks and replaces members (`nemesis`).
 //! - **Checked**: the history of all requests and answers goes to the checkers in `tests/check`. No pool may be
@@ -14,12 +14,10 @@ mod cluster;
 mod environment;
 mod load;
 mod nemesis;
-mod network;
 mod options;
 mod recorder;
 mod report;
 mod run;
-mod shell;
 
 use std::process::ExitCode;
 

@@ -36,6 +36,9 @@ pub struct Options {
     /// How long to inject faults, in minutes (0.1 to 10,000).
     #[arg(long, default_value_t = 2.0, value_parser = minutes)]
     pub minutes: f64,
+    /// Rounds of faults to inject, however long they take. Replaces --minutes.
+    #[arg(long, conflicts_with = "minutes", value_parser = clap::value_parser!(u32).range(1..))]
+    pub rounds: Option<u32>,
     /// Seed that selects the faults, their targets and their durations.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,

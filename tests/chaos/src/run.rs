@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use check::Limits;
 use check::history::{Answer, Moment, Record};
+use testkit::certificates::Certificates;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
-use crate::cluster::{Certificates, Cluster, Connections, Monitor, convergence, membership};
+use crate::cluster::{Cluster, Connections, Monitor, convergence, membership};
 use crate::environment::Environment;
 use crate::environment::sandbox::Sandbox;
 use crate::load::{self, Load, Operator, POOLS, TTL_MS};
@@ -104,7 +105,12 @@ async fn break_and_check(options: &Options, sandbox: &Sandbox) -> Result<Summary
     };
     let mut schedule = Schedule::new(faults);
     let end = Instant::now() + Duration::from_secs_f64(options.minutes * 60.0);
-    while Instant::now() < end {
+    let goes_on = |&done: &u32| {
+        options
+            .rounds
+            .map_or(Instant::now() < end, |all| done < all)
+    };
+    for _ in (0..).take_while(goes_on) {
         let faults = schedule.next_round(&mut nemesis.rng);
         round(&mut nemesis, &faults, options.fault_seconds).await?;
     }

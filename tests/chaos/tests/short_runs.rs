@@ -1,9 +1,10 @@
 //! Short runs of the program with a few faults each. Longer runs by hand cover all faults.
+//!
+//! They need `cargo test --workspace`, which also builds `preau`.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
 
 use check::history::{Answer, Record};
 
@@ -13,39 +14,42 @@ const AS_ROOT: &str = "kill,isolate-leader,partition,loss,io-error,bit-flip,disk
 const ANYWHERE: &str = "kill,pause,bit-flip,rolling-restart,transfer,churn";
 const ON_LOOPBACK: &str = "isolate-leader,one-way,loss,kill";
 
-/// Lets only one cluster run at a time. Two would slow each other down, past their time limits.
-static ONE_CLUSTER: Mutex<()> = Mutex::new(());
+#[test]
+fn cluster_keeps_its_guarantees_through_a_kill_and_a_freeze() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = ["--rounds", "2", "--fault-seconds", "2", "--loopback"];
+    let (status, output) = run("kill,pause", &options, dir.path());
+    let history = passed(status, &output, dir.path());
+    for kind in ["kill", "pause"] {
+        let is_it = |record: &Record| matches!(record, Record::Fault(it) if it.kind == kind);
+        assert!(history.iter().any(is_it), "no {kind}: {output}");
+    }
+    assert!(grants(&history) > 16, "hardly any load: {output}");
+}
 
 #[test]
 #[ignore = "long: a minute of faults"]
 fn cluster_keeps_its_guarantees_under_a_mix_of_faults() {
-    let _one = ONE_CLUSTER.lock();
-    let preau = preau();
     let dir = tempfile::tempdir().unwrap();
-    let as_root = run(&preau, AS_ROOT, &["--minutes", "0.8"], dir.path());
+    let as_root = run(AS_ROOT, &["--minutes", "0.8"], dir.path());
     let (status, output) = match as_root {
         (Some(2), output) if output.contains("this run can't make") => {
             needs::skip(&output);
-            run(&preau, ANYWHERE, &["--minutes", "0.8"], dir.path())
+            run(ANYWHERE, &["--minutes", "0.8"], dir.path())
         }
         done => done,
     };
     let history = passed(status, &output, dir.path());
-    let grants = history.iter().filter(|record| {
-        matches!(record, Record::Operation(operation)
-            if matches!(operation.answer, Answer::Granted(_)))
-    });
-    let grants = grants.count();
+    let grants = grants(&history);
     assert!(grants > 200, "hardly any load: {grants} grants");
 }
 
 #[test]
 #[ignore = "long: 40 s of faults"]
 fn isolated_leader_is_replaced_on_loopback() {
-    let _one = ONE_CLUSTER.lock();
     let dir = tempfile::tempdir().unwrap();
     let options = ["--minutes", "0.4", "--loopback"];
-    let (status, output) = run(&preau(), ON_LOOPBACK, &options, dir.path());
+    let (status, output) = run(ON_LOOPBACK, &options, dir.path());
     let history = passed(status, &output, dir.path());
     assert!(output.contains("network: loopback"), "{output}");
     assert!(
@@ -77,27 +81,26 @@ fn isolated_leader_is_replaced_on_loopback() {
 #[test]
 #[ignore = "long: faults of 15 s each"]
 fn diagnosis_names_faults_that_last_and_is_clean_after_the_repair() {
-    let _one = ONE_CLUSTER.lock();
     let dir = tempfile::tempdir().unwrap();
     let options = ["--minutes", "0.7", "--fault-seconds", "15"];
-    let (status, output) = run(&preau(), "pause,isolate-leader", &options, dir.path());
+    let (status, output) = run("pause,isolate-leader", &options, dir.path());
     passed(status, &output, dir.path());
     assert!(output.matches("doctor: [\"").count() >= 2, "{output}");
+}
+
+fn grants(history: &[Record]) -> usize {
+    let grants = history.iter().filter(|record| {
+        matches!(record, Record::Operation(operation)
+            if matches!(operation.answer, Answer::Granted(_)))
+    });
+    grants.count()
 }
 
 /// Checks that a run has passed, and returns its history. Prints the nodes' logs if it has not.
 fn passed(status: Option<i32>, output: &str, dir: &Path) -> Vec<Record> {
     println!("{output}");
     if status != Some(0) {
-        for entry in std::fs::read_dir(dir.join("chaos-files")).unwrap() {
-            let path = entry.unwrap().path();
-            if path.extension().is_some_and(|e| e == "log") {
-                let text = std::fs::read_to_string(&path).unwrap();
-                let lines: Vec<_> = text.lines().collect();
-                let last = lines[lines.len().saturating_sub(10)..].join("\n  ");
-                println!("{}:\n  {last}", path.display());
-            }
-        }
+        testkit::process::print_logs(&dir.join("chaos-files"));
     }
     assert_eq!(status, Some(0), "{output}");
     let page = std::fs::read_to_string(dir.join("chaos.html")).unwrap();
@@ -106,13 +109,13 @@ fn passed(status: Option<i32>, output: &str, dir: &Path) -> Vec<Record> {
 }
 
 /// Runs the program, and returns its exit status and output.
-fn run(preau: &Path, faults: &str, options: &[&str], dir: &Path) -> (Option<i32>, String) {
+fn run(faults: &str, options: &[&str], dir: &Path) -> (Option<i32>, String) {
     let ran = Command::new(env!("CARGO_BIN_EXE_preau-chaos"))
         .args(["run", "--nodes", "3", "--seed", "1", "--holders", "16"])
         .args(options)
         .args(["--faults", faults])
         .arg("--preau")
-        .arg(preau)
+        .arg(testkit::paths::program())
         .arg("--report")
         .arg(dir.join("chaos.html"))
         .stdin(Stdio::null())
@@ -121,29 +124,4 @@ fn run(preau: &Path, faults: &str, options: &[&str], dir: &Path) -> (Option<i32>
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     let output = text(&ran.stderr) + &text(&ran.stdout);
     (ran.status.code(), output)
-}
-
-/// Builds the `preau` binary in this test's profile, and returns its path.
-fn preau() -> std::path::PathBuf {
-    let mut build = Command::new(env!("CARGO"));
-    // Tests of a program need it. Built for them, and with the whole workspace, it is the one that `cargo test --workspace`
-    // has already built.
-    build.args(["test", "--quiet", "--workspace", "--no-run"]);
-    build.args(["--test", "commands"]);
-    build.args((!cfg!(debug_assertions)).then_some("--release"));
-    // Cargo sets these for the test's own package. Passed on, they would make it rebuild others.
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        let prefixes = [
-            "CARGO_PKG_",
-            "CARGO_MANIFEST_",
-            "CARGO_BIN_",
-            "CARGO_CRATE_",
-        ];
-        if prefixes.iter().any(|prefix| text.starts_with(prefix)) {
-            build.env_remove(name);
-        }
-    }
-    assert!(build.status().unwrap().success());
-    needs::program(Path::new(env!("CARGO_BIN_EXE_preau-chaos")).with_file_name("preau"))
 }

@@ -22,6 +22,7 @@ const LIMITS: Limits = Limits {
 };
 
 #[test]
+#[ignore = "long: searches many orders"]
 fn correct_histories_have_no_violations() {
     for seed in 0..60 {
         let found = judge(&world::run(seed, Bug::Nothing, 4, 15_000), &LIMITS);
@@ -43,6 +44,7 @@ fn broken_by(bug: Bug) -> BTreeSet<Rule> {
 }
 
 #[test]
+#[ignore = "long: searches many orders"]
 fn planted_bugs_break_the_expected_rules() {
     use Rule::*;
     let expected: [(Bug, &[Rule]); 8] = [

@@ -137,6 +137,7 @@ fn three_holders() -> Vec<Record> {
 }
 
 #[test]
+#[ignore = "long: searches many orders"]
 fn pool_totals_may_include_renewals_with_unknown_outcomes() {
     let with = |record| {
         let mut records = three_holders();

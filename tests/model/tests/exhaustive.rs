@@ -54,6 +54,7 @@ fn guarantees_hold_with_longer_leases_and_an_indivisible_slot() {
 }
 
 #[test]
+#[ignore = "long: explores every state"]
 fn guarantees_hold_with_three_holders() {
     assert_eq!(
         all_states_are_right(bounds(&[(1, 1), (1, 1), (1, 2)], 2, 2)),
@@ -62,6 +63,7 @@ fn guarantees_hold_with_three_holders() {
 }
 
 #[test]
+#[ignore = "long: explores every state"]
 fn guarantees_hold_when_the_capacity_is_lowered() {
     let bounds = Bounds {
         lowered: 1,
@@ -109,6 +111,7 @@ fn broken_by(bug: Bug) -> Option<(&'static str, usize)> {
 }
 
 #[test]
+#[ignore = "long: explores every state"]
 fn guarantees_hold_when_slots_are_reclaimed() {
     // The capacity is lowered, or another holder wants its share.
     for (holders, lowered) in [(&[(1, 6)][..], 1), (&[(2, 3)], 1), (&[(1, 3), (1, 1)], 2)] {

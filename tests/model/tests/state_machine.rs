@@ -240,6 +240,7 @@ fn every_step(bounds: &Bounds) -> (usize, usize) {
 }
 
 #[test]
+#[ignore = "long: explores every state"]
 fn state_machine_matches_every_coordinator_step_of_the_model() {
     for (holders, lowered) in [
         ([(1, 2), (2, 1)], 2),

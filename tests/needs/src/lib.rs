@@ -80,9 +80,3 @@ pub fn python(dir: &Path, packages: &[&str]) -> Result<PathBuf, String> {
         run(pip.args(packages)).map(drop)
     })
 }
-
-/// Returns the `preau` program to test: the one that cargo has built for the test, unless
-/// `TEST_PROGRAM` names another. `.ci/release` tests the `dist` build that way.
-pub fn program(built: impl Into<PathBuf>) -> PathBuf {
-    std::env::var_os("TEST_PROGRAM").map_or_else(|| built.into(), PathBuf::from)
-}

@@ -2,7 +2,6 @@
 
 use std::io::Write as _;
 use std::process::{Command, Output};
-use std::time::SystemTime;
 
 fn sim(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_preau-sim"))
@@ -46,14 +45,18 @@ fn fixed_seeds_have_no_violations() {
     clean(0, 4, &[]);
 }
 
-/// Runs other seeds every day, so that CI covers many over time. A failure names its seed.
+/// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
+/// doesn't depend on the date. A failure names its seed.
 #[test]
-#[ignore = "long: other seeds every day"]
+#[ignore = "long: a whole cluster, twice"]
 fn todays_seeds_have_no_violations() {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    let day = now.expect("the clock is past 1970").as_secs() / 86_400;
+    let first = std::env::var("TODAYS_SEED").map_or(Ok(1_000_000), |seed| seed.parse());
     // Both runs may have short queues. The fixed seeds show that enough admissions are judged.
-    clean(1_000_000 + 2 * day, 2, &["--min-judged", "0"]);
+    clean(
+        first.expect("TODAYS_SEED is a number"),
+        2,
+        &["--min-judged", "0"],
+    );
 }
 
 #[test]

@@ -359,6 +359,7 @@ async fn browsers_get_http_2_and_go_back_to_http_1_for_a_login_of_the_connection
 }
 
 #[tokio::test]
+#[ignore = "long: holds locks for seconds"]
 async fn seated_user_passes_while_another_thread_holds_the_locks_that_all_share() {
     let setup = start_with(|it| it.observe = false).await;
     // A front-end with a lease file needs no node.

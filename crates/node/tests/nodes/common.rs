@@ -11,9 +11,7 @@ use api::v1::lease_service_client::LeaseServiceClient;
 use futures_util::future::select_all;
 use node::{Config, Node};
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
@@ -31,7 +29,11 @@ pub struct Cluster {
 
 pub fn config(dir: &TempDir, node_id: u64) -> Config {
     let data: PathBuf = dir.path().join(format!("node-{node_id}"));
-    Config::new(node_id, data, SocketAddr::from(([127, 0, 0, 1], 0)))
+    Config::new(
+        node_id,
+        data,
+        SocketAddr::from(([127, 0, 0, 1], testkit::free_port())),
+    )
 }
 
 impl Cluster {
@@ -93,16 +95,9 @@ impl Cluster {
     /// Asks a node on its address for metrics and health checks. Returns the status code and the text.
     pub async fn get(&self, at: usize, path: &str) -> (u16, String) {
         let admin = self.nodes[at].as_ref().and_then(Node::admin);
-        let mut stream = TcpStream::connect(admin.expect("an address"))
-            .await
-            .expect("a connection");
-        let request = format!("GET {path} HTTP/1.1\r\nHost: node\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
-        let (head, text) = answer.split_once("\r\n\r\n").expect("headers");
-        let code = head.split(' ').nth(1).and_then(|code| code.parse().ok());
-        (code.expect("a status"), text.into())
+        let url = format!("http://{}{path}", admin.expect("an address"));
+        let answer = testkit::http::get(&url, &[]).await.expect("an answer");
+        (answer.status.as_u16(), answer.text().into())
     }
 
     pub fn channel(&self, at: usize) -> Channel {
@@ -131,8 +126,7 @@ impl Cluster {
 
     /// Waits until all running nodes know the same leader, and returns it.
     pub async fn leader(&self) -> usize {
-        let end = Instant::now() + PATIENCE;
-        loop {
+        testkit::eventually("one leader", async || {
             let mut leaders = Vec::new();
             for at in self.up() {
                 let status = self.cluster(at).status(v1::StatusRequest {}).await;
@@ -144,12 +138,12 @@ impl Cluster {
                 .and_then(|id| id.checked_sub(1));
             match led {
                 Some(at) if leaders.iter().all(|id| *id == leader) && self.nodes[at].is_some() => {
-                    return at;
+                    Ok(at)
                 }
-                _ => assert!(Instant::now() < end, "no leader: {leaders:?}"),
+                _ => Err(format!("{leaders:?}")),
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        })
+        .await
     }
 
     /// Returns a node that does not lead.

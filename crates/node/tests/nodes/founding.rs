@@ -28,6 +28,7 @@ async fn cluster_id(cluster: &Cluster, at: usize) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: waits for rounds of founding"]
 async fn nodes_that_list_each_other_form_one_cluster() {
     let cluster = start().await;
     let id = cluster_id(&cluster, 0).await;
@@ -65,16 +66,19 @@ async fn lose_founder(lists: impl FnOnce(&NewCluster, String) -> Vec<String>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: waits for rounds of founding"]
 async fn node_that_returns_with_an_empty_disk_founds_no_second_cluster() {
     lose_founder(|listed, _| listed.nodes.clone()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: waits for rounds of founding"]
 async fn node_that_began_a_cluster_alone_founds_no_second_one() {
     lose_founder(|_, own| vec![own]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: waits for rounds of founding"]
 async fn nodes_with_different_lists_form_no_cluster() {
     let mut cluster = Cluster::start_apart(2, |_| {}).await;
     let nodes = [0, 1].map(|at| cluster.address(at).to_owned());

@@ -37,8 +37,6 @@ pub enum Ports {
 pub struct Home {
     dir: PathBuf,
     addresses: [SocketAddr; NODES],
-    /// How to connect to the nodes.
-    options: Options,
     /// Deletes the directory when the home is dropped.
     _temporary: Option<TempDir>,
 }
@@ -66,14 +64,8 @@ impl Home {
         Ok(Self {
             dir,
             addresses,
-            options: Options::default(),
             _temporary: temporary,
         })
-    }
-
-    /// Connects to the nodes with these options. By default, connections don't use TLS.
-    pub fn with_options(self, options: Options) -> Self {
-        Self { options, ..self }
     }
 
     /// Returns the data directory of a node.
@@ -95,7 +87,7 @@ impl Home {
     pub async fn form(&self) -> Result<(), Failure> {
         let addresses = self.addresses();
         let node = |nth| {
-            Cluster::new(&addresses[nth..=nth], self.options.clone(), FORM_TIMEOUT)
+            Cluster::new(&addresses[nth..=nth], Options::default(), FORM_TIMEOUT)
                 .map_err(|e| Failure::usage(e.to_string()))
         };
         let first = node(0)?;
@@ -114,9 +106,7 @@ impl Home {
             };
             first.init(request).await?;
         }
-        Leaders::with(&addresses, &self.options)?
-            .wait(FORM_TIMEOUT)
-            .await
+        Leaders::new(&addresses)?.wait(FORM_TIMEOUT).await
     }
 }
 
@@ -177,7 +167,7 @@ fn consecutive(first: u16) -> Result<[SocketAddr; NODES], Failure> {
 }
 
 /// Returns free ports on loopback. It opens all of them at once, so that they differ.
-pub fn free<const N: usize>() -> Result<[SocketAddr; N], Failure> {
+fn free<const N: usize>() -> Result<[SocketAddr; N], Failure> {
     let no_port = |e: std::io::Error| Failure::operation(format!("no free port on loopback: {e}"));
     let mut listeners = Vec::with_capacity(N);
     for _ in 0..N {

@@ -4,6 +4,6 @@ pub mod children;
 pub mod embedded;
 mod home;
 pub mod leader;
-pub mod processes;
+mod processes;
 
-pub use home::{FIRST_PORT, Home, Ports, free};
+pub use home::{FIRST_PORT, Home, Ports};

@@ -12,8 +12,6 @@ use rustix::process::{Pid, Signal, kill_process};
 /// How long a process may take to end after SIGTERM.
 const STOP_TIMEOUT: Duration = Duration::from_secs(8);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Shorter while one process is stopped: benchmarks measure what happens from the moment it has ended.
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Lines of its log that an error shows if a process ends by itself.
 const LAST_LOG_LINES: usize = 10;
 
@@ -64,47 +62,8 @@ impl Processes {
     ///
     /// # Errors
     /// Where one has: its exit status and the last lines of its log.
-    pub fn check(&mut self) -> Result<(), Failure> {
+    fn check(&mut self) -> Result<(), Failure> {
         self.0.iter_mut().try_for_each(Process::check)
-    }
-
-    /// Returns the id of the process with this name.
-    pub fn pid(&self, name: &str) -> Option<u32> {
-        let process = self.0.iter().find(|process| process.name == name)?;
-        Some(process.child.id())
-    }
-
-    /// Asks a process to end, and waits until it has.
-    ///
-    /// # Errors
-    /// Where there is no process with this name, or it takes too long.
-    pub async fn stop(&mut self, name: &str) -> Result<(), Failure> {
-        self.end(name, Signal::TERM).await
-    }
-
-    /// Kills a process, as a crash would, and waits until it is gone.
-    ///
-    /// # Errors
-    /// As [`Processes::stop`].
-    pub async fn kill(&mut self, name: &str) -> Result<(), Failure> {
-        self.end(name, Signal::KILL).await
-    }
-
-    async fn end(&mut self, name: &str, signal: Signal) -> Result<(), Failure> {
-        let failed = |why: String| Failure::operation(format!("can't stop {name}: {why}"));
-        let at = self.0.iter().position(|process| process.name == name);
-        let at = at.ok_or_else(|| failed("it does not run".into()))?;
-        self.0[at].signal(signal);
-        let end = Instant::now() + STOP_TIMEOUT;
-        while matches!(self.0[at].child.try_wait(), Ok(None)) {
-            if Instant::now() >= end {
-                return Err(failed(format!("it still runs after {STOP_TIMEOUT:.0?}")));
-            }
-            tokio::time::sleep(STOP_POLL_INTERVAL).await;
-        }
-        // From now on `check` does not report it.
-        self.0.remove(at);
-        Ok(())
     }
 }
 

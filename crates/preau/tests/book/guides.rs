@@ -6,9 +6,12 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+
+use testkit::Process;
+use testkit::paths::repository;
 
 use crate::pages::page;
 
@@ -252,13 +255,6 @@ fn machines(commands: &str) -> Vec<String> {
     }
 }
 
-fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../..")
-        .canonicalize()
-        .unwrap()
-}
-
 /// All machines, inside the test's namespaces.
 struct Site {
     dir: tempfile::TempDir,
@@ -334,7 +330,7 @@ fn assert_printed(printed: &str, expected: &str) {
 
 /// A shell with its own processes and files.
 struct Machine {
-    shell: Child,
+    shell: Process,
     answers: BufReader<ChildStdout>,
     script: PathBuf,
     /// Process groups of its servers, by program.
@@ -348,7 +344,7 @@ impl Machine {
             std::fs::create_dir_all(dir.join(part)).unwrap();
         }
         std::os::unix::fs::symlink(repository().join("deploy"), dir.join("home/deploy")).unwrap();
-        let preau = needs::program(env!("CARGO_BIN_EXE_preau"));
+        let preau = testkit::paths::program();
         let binaries = preau.parent().unwrap();
         let path = std::env::var("PATH").unwrap();
         let path = format!("{}/bin:{}:{path}", root.display(), binaries.display());
@@ -376,13 +372,13 @@ impl Machine {
             }
         }
         let home = if page == TUTORIAL {
-            repository()
+            repository().to_owned()
         } else {
             command.env("HOME", dir.join("home"));
             dir.join("home")
         };
-        let mut shell = command.spawn().unwrap();
-        let answers = BufReader::new(shell.stdout.take().unwrap());
+        let mut shell = Process::spawn(&mut command).unwrap();
+        let answers = BufReader::new(shell.child.stdout.take().unwrap());
         let mut machine = Self {
             shell,
             answers,
@@ -398,7 +394,7 @@ impl Machine {
     }
 
     fn send(&mut self, commands: &str) {
-        writeln!(self.shell.stdin.as_mut().unwrap(), "{commands}").unwrap();
+        writeln!(self.shell.child.stdin.as_mut().unwrap(), "{commands}").unwrap();
     }
 
     /// Runs commands, and returns what they print on stdout.
@@ -463,12 +459,5 @@ impl Machine {
         let mut answer = String::new();
         self.answers.read_line(&mut answer).unwrap();
         answer.trim().to_owned()
-    }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        let _ = self.shell.kill();
-        let _ = self.shell.wait();
     }
 }

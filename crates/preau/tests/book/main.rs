@@ -94,7 +94,7 @@ fn the_worked_example_is_what_plan_prints() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("budget.toml");
     std::fs::write(file, &page.blocks("toml")[0]).unwrap();
-    let preau = needs::program(env!("CARGO_BIN_EXE_preau"));
+    let preau = testkit::paths::program();
     let ran = Command::new("/bin/sh")
         .args(["-c", &page.blocks("sh")[0]])
         .current_dir(directory.path())

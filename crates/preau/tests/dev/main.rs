@@ -2,14 +2,13 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-#[path = "../common/mod.rs"]
-mod common;
 mod run;
 
-use common::{number, preau, preau_with};
 use serde_json::Value;
+use testkit::{number, preau, preau_with};
 
 #[test]
+#[ignore = "long: a cluster under full load"]
 fn a_morning_stays_within_the_budget() {
     let summary = preau(&["dev", "--seconds", "6", "--port", "0", "--output", "json"]).json();
     let figure = |field| number(&summary, field);

@@ -5,10 +5,8 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
-
-use crate::common::cluster::eventually;
-use crate::common::web::{Browser, PAGE, free_address, portal};
-use crate::common::{Process, Ran, command, preau, preau_with};
+use testkit::http::{BROWSER, Browser, get, portal};
+use testkit::{Process, Ran, TIMEOUT, command, free_address, preau, preau_with, until};
 
 /// A running `preau run`. Dropping it is `kill -9`.
 struct School {
@@ -21,8 +19,8 @@ impl School {
         let mut run = command();
         run.env_clear().env("HOME", home).stdout(Stdio::piped());
         run.args(["run", "--admin", "127.0.0.1:0", "--output", "json"]);
-        let mut process = Process(run.args(flags).spawn().unwrap());
-        let mut out = BufReader::new(process.0.stdout.take().unwrap()).lines();
+        let mut process = Process::spawn(run.args(flags)).unwrap();
+        let mut out = BufReader::new(process.child.stdout.take().unwrap()).lines();
         let started = serde_json::from_str(&out.next().unwrap().unwrap()).unwrap();
         Self { process, started }
     }
@@ -52,43 +50,44 @@ impl School {
     }
 }
 
-#[test]
-fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
+#[tokio::test]
+async fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     let home = tempfile::tempdir().unwrap();
     let (upstream, gate, node) = (portal(), free_address(), free_address());
     let start = |more: &[&str]| {
         let flags = ["--upstream", &upstream, "--listen", &gate];
         School::start(home.path(), &[&flags, more].concat())
     };
-    let is_in = |user: &mut Browser| user.open(&gate, "/").ends_with(PAGE);
     let port = node.rsplit(':').next().unwrap();
     let console = free_address();
     let console = console.rsplit(':').next().unwrap();
     let school = start(&["--capacity", "1", "--port", port, "--console-port", console]);
     let [mut seated, mut first, mut second] = [(); 3].map(|()| Browser::default());
-    eventually("the first user is in", || is_in(&mut seated));
+    until("the first user is in", async || seated.visit(&gate).await).await;
     // The cookie comes back, which turns the borrowed slot into a session.
-    assert!(is_in(&mut seated));
-    assert!(!is_in(&mut first));
+    assert!(seated.visit(&gate).await);
+    assert!(!first.visit(&gate).await);
     // The queue is ordered by the second of arrival.
     std::thread::sleep(std::time::Duration::from_millis(1_100));
-    assert!(!is_in(&mut second));
+    assert!(!second.visit(&gate).await);
     let pool = school.run("pool show ent --output json").json();
     assert_eq!(pool["rules"]["idle_s"], 1_200, "{pool}");
     let address = school.started["console"].clone();
     let console = address.as_str().unwrap().split('/').nth(2).unwrap();
-    assert!(Browser::default().open(console, "/").contains(" 200 OK"));
+    let page = get(&format!("http://{console}/"), BROWSER).await;
+    assert_eq!(page.unwrap().status, 200);
 
     drop(school);
     let school = start(&["--capacity", "1"]);
     assert_eq!(school.started["console"], address);
-    assert!(!is_in(&mut second) && !is_in(&mut first));
-    assert!(is_in(&mut seated));
+    assert!(!second.visit(&gate).await && !first.visit(&gate).await);
+    assert!(seated.visit(&gate).await);
     school.run("pool capacity ent 2").ok();
-    eventually("the user who came first is in", || {
-        assert!(!is_in(&mut second));
-        is_in(&mut first)
-    });
+    until("the user who came first is in", async || {
+        assert!(!second.visit(&gate).await);
+        first.visit(&gate).await
+    })
+    .await;
 
     // The same flag leaves the operator's capacity alone, and another one replaces it.
     school.run("pool open ent --everyone").ok();
@@ -97,15 +96,15 @@ fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     assert_eq!(school.started["capacity"], 2);
     school.run("pool reset ent").ok();
     drop(school);
-    let mut school = start(&["--capacity", "1 000"]);
+    let school = start(&["--capacity", "1 000"]);
     assert_eq!(school.region()["nominal"], 1_000);
     assert!(school.run("status").ok().contains("led by node 1"));
-    assert_eq!(school.process.terminate(), Some(0));
+    assert!(school.process.terminate(TIMEOUT).await.unwrap().success());
 }
 
-#[test]
+#[tokio::test]
 #[ignore = "long: waits while the process is down"]
-fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
+async fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
     let (home, upstream) = (tempfile::tempdir().unwrap(), portal());
     let school = School::anywhere(home.path(), &upstream, &[]);
     school.run("pool pause ent --reason travaux").ok();
@@ -120,7 +119,9 @@ fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
         "127.0.0.1:0",
     ];
     let school = School::start(home.path(), &flags);
-    Browser::default().open(school.started["listen"].as_str().unwrap(), "/");
+    Browser::default()
+        .visit(school.started["listen"].as_str().unwrap())
+        .await;
     std::thread::sleep(std::time::Duration::from_secs(10));
     let region = school.region();
     assert!(
@@ -129,8 +130,8 @@ fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
     );
 }
 
-#[test]
-fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
+#[tokio::test]
+async fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
     let home = tempfile::tempdir().unwrap();
     let file = home.path().join("gate.toml");
     std::fs::write(&file, "observe = true\ntrial.capacity = 1").unwrap();
@@ -138,18 +139,19 @@ fn an_observer_shows_its_counts_and_that_a_pause_has_no_effect() {
     assert_eq!(school.started["observe"], true);
     let gate = school.started["listen"].as_str().unwrap();
     for mut user in [(); 5].map(|()| Browser::default()) {
-        assert!((0..2).all(|_| user.open(gate, "/").ends_with(PAGE)));
+        assert!(user.visit(gate).await && user.visit(gate).await);
     }
-    eventually("the counts have come", || {
+    until("the counts have come", async || {
         let counts = &school.run("status --output json").json()["observers"][0];
         ["peak", "would_wait", "suggested_capacity"].map(|it| counts[it].clone()) == [5, 4, 6]
-    });
+    })
+    .await;
     let paused = school.run("pool pause ent --reason travaux");
     assert!(paused.err.contains("no effect"), "{}", paused.err);
 }
 
-#[test]
-fn a_dead_portal_is_named_at_the_start_and_until_it_runs_without_any_user() {
+#[tokio::test]
+async fn a_dead_portal_is_named_at_the_start_and_until_it_runs_without_any_user() {
     let (home, address) = (tempfile::tempdir().unwrap(), free_address());
     let school = School::anywhere(home.path(), &format!("http://{address}"), &[]);
     let warnings = school.started["warnings"].to_string();
@@ -158,9 +160,9 @@ fn a_dead_portal_is_named_at_the_start_and_until_it_runs_without_any_user() {
         "{warnings}"
     );
     let fails = || school.run("status").ok().contains("the portal fails");
-    eventually("the diagnosis names the portal", fails);
+    until("the diagnosis names the portal", async || fails()).await;
     let _portal = std::net::TcpListener::bind(address).unwrap();
-    eventually("the diagnosis forgets it", || !fails());
+    until("the diagnosis forgets it", async || !fails()).await;
 }
 
 #[test]

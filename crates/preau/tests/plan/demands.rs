@@ -1,6 +1,6 @@
 //! `preau plan` with a plan file. The expected texts are those of release 0.1.0.
 
-use crate::common::{Ran, preau_with};
+use testkit::{Ran, preau_with};
 
 fn plan(input: &str) -> Ran {
     preau_with(&["plan", "-f", "-", "--output", "json"], input)

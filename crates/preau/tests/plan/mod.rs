@@ -3,8 +3,8 @@
 mod demands;
 mod school_year;
 
-use crate::common::{Ran, preau, preau_with};
 use jiff::{SignedDuration, Timestamp};
+use testkit::{Ran, preau, preau_with};
 
 const BUDGET: &str = r#"
 [[pool]]

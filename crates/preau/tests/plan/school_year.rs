@@ -4,9 +4,9 @@
 use jiff::ToSpan;
 use jiff::civil::{Date, Weekday, date};
 use jiff::tz::TimeZone;
+use testkit::{Ran, preau_with};
 
 use super::plan;
-use crate::common::{Ran, preau_with};
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus/holidays");
 

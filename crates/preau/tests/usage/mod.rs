@@ -3,7 +3,7 @@
 mod input;
 mod released;
 
-use crate::common::{command, preau, preau_with};
+use testkit::{Ran, command, preau, preau_with};
 
 /// Returns every command as its words, such as `["pool", "set"]`.
 fn commands() -> Vec<Vec<String>> {
@@ -85,7 +85,7 @@ fn wrong_flags_are_usage_errors() {
     }
     assert_eq!(preau(&["plan", "-f", "x", "--output", "xml"]).code, 2);
     let version = preau(&["--version"]).ok();
-    if crate::common::command().get_program() == env!("CARGO_BIN_EXE_preau") {
+    if command().get_program() == env!("CARGO_BIN_EXE_preau") {
         assert_eq!(version, format!("preau {}\n", env!("PREAU_VERSION")));
     }
     // An optimised build adds its commit.
@@ -94,7 +94,7 @@ fn wrong_flags_are_usage_errors() {
 }
 
 /// Checks a gate's configuration: a valid file with some lines added.
-fn check_gate(added: &str) -> crate::common::Ran {
+fn check_gate(added: &str) -> Ran {
     let file = format!("pool = \"ent\"\nregion = \"normandie\"\n{added}\n");
     let nodes = if added.contains("nodes =") {
         ""

@@ -4,14 +4,12 @@
 //! `RECORD_RELEASE=1 cargo test --workspace --test commands released`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Stdio;
 
 use serde_json::Value;
+use testkit::http::{Browser, portal};
+use testkit::{Cluster, Process, Ran, command, free_address, preau, preau_with, until};
 
 use super::commands;
-use crate::common::cluster::{Cluster, Node, eventually};
-use crate::common::web::{Browser, free_address, portal};
-use crate::common::{Process, command, preau, preau_with};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/usage/released.txt");
 const SCENARIO: &str = concat!(
@@ -114,8 +112,9 @@ impl Interface {
     fn add_all_settings(&mut self) {
         self.add_settings("config check -c -", "", &[""]);
         let tables = "|[tls]|[https]|[cookie]|[page]|[[page.links]]|[identity]|[[classes]]|\
-            [limits]|[limits.rates]";
+            [limits]|[limits.rates]|[[rules]]|[trial]|[session_api]|[[session_api.portals]]";
         self.add_settings("gate -c -", "", &tables.split('|').collect::<Vec<_>>());
+        self.add("settings of gate at the top", gate::Options::KEYS);
         let tables = "|[arrivals]|[sessions]|[patience]|[retry]|[overload]|[pages]|[rules]|\
             [front_ends]|[[class]]|[bots]|[[region]]";
         let tables: Vec<_> = tables.split('|').collect();
@@ -169,13 +168,13 @@ impl Interface {
 
     /// Runs a command, and adds the fields that it prints. `|` ends the command's name.
     fn add_json(&mut self, cluster: &Cluster, line: &str, input: &str) -> Value {
-        let dir = cluster.dir.path().to_str().unwrap();
+        let dir = cluster.file("").display().to_string();
         let words = line.split([' ', '|']).filter(|word| !word.is_empty());
-        let words: Vec<String> = words.map(|word| word.replace("DIR", dir)).collect();
+        let words: Vec<String> = words.map(|word| word.replace("DIR", &dir)).collect();
         let mut preau = command();
         preau.args(words).env("PREAU_OUTPUT", "json");
-        preau.env("PREAU_NODES", cluster.addresses());
-        let ran = crate::common::run_with(preau, input);
+        preau.env("PREAU_NODES", cluster.addresses().join(","));
+        let ran = Ran::with_input(&mut preau, input);
         // `doctor` prints its report and fails if this machine is slow.
         let json = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{line}: {ran:?}"));
         let name = line.split('|').next().unwrap();
@@ -206,6 +205,7 @@ const CHANGES: &str = "\
     pool drain|ent --reason a
     pool freeze|ent --reason a
     pool open|ent
+    pool reset|ent
     pool close|ent --class parents --reason a
     pool pause|ent --region a --class parents --reason a
     pass add|old --pool ent --class all --until 1h --most 1
@@ -218,6 +218,7 @@ const READS: &str = "\
     status
     doctor
     watch|--count 1
+    export
     member list
     pool list
     pool show|ent
@@ -229,19 +230,19 @@ const READS: &str = "\
     pass list
     audit";
 
-#[test]
-fn nothing_released_has_disappeared() {
+#[tokio::test]
+async fn nothing_released_has_disappeared() {
     let released = Interface::parse(&std::fs::read_to_string(FILE).unwrap());
     let mut today = Interface::default();
     today.add_flags();
     today.add_all_settings();
     today.add_metrics();
 
-    let dir = tempfile::tempdir().unwrap();
-    let nodes = vec![Node::start(1, dir.path())];
-    let cluster = Cluster { nodes, dir };
+    let mut cluster = Cluster::empty();
+    cluster.add(1);
+    cluster.wait_until_up(1).await;
     today.add_json(&cluster, "init", "");
-    cluster.leader();
+    cluster.leader().await;
     today.add_json(&cluster, "apply|-f -", BUDGET);
     today.add_json(&cluster, "plan|-f -", PLAN);
     today.add_json(&cluster, "plan --pool ent|-f -", BUDGET);
@@ -255,22 +256,23 @@ fn nothing_released_has_disappeared() {
         today.add_json(&cluster, &format!("lease {verb}|{}", lease["lease_id"]), "");
     }
     let key = today.add_json(&cluster, "key new", "");
-    let (keys, address) = (cluster.dir.path().join("keys"), free_address());
+    let (keys, address) = (cluster.file("keys"), free_address());
     std::fs::write(&keys, key["line"].as_str().unwrap()).unwrap();
     let mut gate = command();
     gate.args("gate --pool ent --region a --admin 127.0.0.1:0".split(' '));
     gate.args(["--listen", &address, "--upstream", &portal()]);
-    gate.args(["--nodes", &cluster.addresses(), "--keys"])
+    gate.args(["--nodes", &cluster.addresses().join(","), "--keys"])
         .arg(keys);
-    let _gate = Process(gate.stderr(Stdio::null()).spawn().unwrap());
+    let _gate = Process::start(&mut gate, &cluster.file("gate.log")).unwrap();
     let mut users = [(); 2].map(|()| Browser::default());
-    eventually("one user is in, and one waits", || {
-        users
-            .iter_mut()
-            .for_each(|user| drop(user.open(&address, "/")));
+    until("one user is in, and one waits", async || {
+        for user in &mut users {
+            user.visit(&address).await;
+        }
         let region = cluster.json(&["region", "show", "ent", "a"]);
         region["in_use"] == 1 && region["queues"][0]["waiting"] == 1
-    });
+    })
+    .await;
     let token = users[1].token();
     let show = format!("ticket show|{token} --keys DIR/keys --pool ent --region a");
     for line in READS.lines().chain([&show, "restore|DIR/backup --replace"]) {

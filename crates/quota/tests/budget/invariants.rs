@@ -54,6 +54,7 @@ proptest! {
     /// Once every holder has renewed and confirmed its target, each region has what the sharing rules give it, and no
     /// slot that a region may have is idle.
     #[test]
+    #[ignore = "long: hundreds of stories"]
     fn leases_settle_at_the_shares_of_their_regions(steps in prop::collection::vec(step(), 1..60)) {
         let mut run = Run::new();
         for step in &steps {

@@ -236,6 +236,7 @@ proptest! {
     #![proptest_config(cases(1_000))]
 
     #[test]
+    #[ignore = "long: hundreds of stories"]
     fn leases_and_reserves_fit_the_capacity(steps in prop::collection::vec(step(), 1..150)) {
         let mut run = Run::new();
         for step in &steps {

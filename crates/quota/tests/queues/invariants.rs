@@ -89,6 +89,7 @@ proptest! {
 
 /// After each event, [`FrontEnds`] checks order and budget, and that no declared gate may serve.
 #[test]
+#[ignore = "long: hundreds of stories"]
 fn budget_and_snapshots_hold_while_gates_are_declared() {
     let events = prop::collection::vec(gate_event(), 40..160);
     let runs = (events, prop::option::of(1u32..5), any::<Index>());

@@ -207,6 +207,7 @@ fn limit_of_leases_per_holder() {
 }
 
 #[test]
+#[ignore = "long: fills the state"]
 fn limit_of_all_leases() {
     let f = &mut fixture();
     for first in (0..MAX_LEASES).step_by(MAX_COMMANDS) {

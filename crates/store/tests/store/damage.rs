@@ -148,6 +148,7 @@ fn random(state: &mut u64) -> u64 {
 }
 
 #[test]
+#[ignore = "long: damages each part of the files"]
 fn damage_to_any_file_is_reported_or_harmless() {
     let original = Original::new();
     let (mut seed, mut tried, mut reported) = (1, 0, 0);
@@ -227,6 +228,7 @@ fn the_error_names_the_missing_entries() {
 
 /// In a long segment sled skips data that it can't read, and goes on after it.
 #[test]
+#[ignore = "long: damages each part of the files"]
 fn damage_to_a_long_segment_is_reported_or_harmless() {
     let scratch = tempfile::tempdir().unwrap();
     let dir = scratch.path().join("data");
@@ -286,6 +288,7 @@ fn a_read_that_finds_damage_ends_the_store() {
 
 /// After a kill, the newest entries are in the journal only.
 #[test]
+#[ignore = "long: damages each part of the files"]
 fn damage_to_the_journal_of_a_killed_store_is_reported() {
     const BLOCK: usize = 4_096;
     let scratch = tempfile::tempdir().unwrap();

@@ -19,6 +19,7 @@ fn max_log_bytes(options: &Options, kept: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "long: fills the journal"]
 fn disk_use_depends_on_the_entries_kept_and_not_on_those_written() {
     let dir = scratch();
     let options = Options {

@@ -53,6 +53,7 @@ fn killed_store_recovers_its_entries_from_the_journal() {
 }
 
 #[test]
+#[ignore = "long: fills the journal"]
 fn recovers_after_the_journal_started_over() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
@@ -76,6 +77,7 @@ fn recovers_after_the_journal_started_over() {
 }
 
 #[test]
+#[ignore = "long: fills the journal"]
 fn recovers_appends_that_do_not_fit_in_the_journal() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());

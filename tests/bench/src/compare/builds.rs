@@ -120,7 +120,7 @@ async fn measure(args: &Args, environment: &Environment, preau: &Path) -> Result
     };
     tokio::select! {
         figures = load => figures,
-        failure = cluster.children.ended() => Err(failure),
+        failure = cluster.ended() => Err(failure),
     }
 }
 

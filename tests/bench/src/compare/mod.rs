@@ -7,6 +7,7 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use preau::test_support::Failure;
 use streams::Way;
+use testkit::process::ended;
 
 use crate::environment::{self, Environment, progress};
 use crate::figures::{Figures, Rows, ratio};
@@ -182,7 +183,7 @@ impl Run<'_> {
         let load = self.load(ETCD, async |n| connector.clients(n).await);
         tokio::select! {
             loaded = load => loaded,
-            failure = processes.ended() => Err(failure),
+            why = ended(&mut processes) => Err(Failure::operation(why)),
         }
     }
 
@@ -204,7 +205,7 @@ impl Run<'_> {
         let load = self.load(sync.target(), async |n| connector.clients(n).await);
         tokio::select! {
             loaded = load => loaded,
-            failure = processes.ended() => Err(failure),
+            why = ended(&mut processes) => Err(Failure::operation(why)),
         }
     }
 
@@ -218,7 +219,7 @@ impl Run<'_> {
         let load = self.load(name, async |n| connector.callers_by(way, n).await);
         tokio::select! {
             loaded = load => loaded,
-            failure = cluster.children.ended() => Err(failure),
+            failure = cluster.ended() => Err(failure),
         }
     }
 

@@ -113,6 +113,7 @@ async fn call_returns_an_answer_or_the_servers_error() {
 }
 
 #[tokio::test]
+#[ignore = "long: thousands of calls"]
 async fn calls_beyond_the_servers_limit_wait() {
     let client = client().await;
     let mut callers = JoinSet::new();
@@ -154,6 +155,7 @@ async fn stream_sends_requests_while_answers_arrive() {
 }
 
 #[tokio::test]
+#[ignore = "long: thousands of calls"]
 async fn stream_ends_after_the_last_answer() {
     const REQUESTS: i64 = 100_000;
     let mut client = client().await;

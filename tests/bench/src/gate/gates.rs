@@ -2,12 +2,14 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use preau::test_support::{Failure, Processes, free};
+use preau::test_support::Failure;
+use testkit::process::ended;
+use testkit::{Process, free_address, within};
 
 use super::http::{Connection, Request, failed};
-use super::{LOOK_EVERY, POOL, REGION};
+use super::{POOL, REGION};
 use crate::process::usage;
 
 const START_WITHIN: Duration = Duration::from_secs(30);
@@ -15,7 +17,8 @@ const START_WITHIN: Duration = Duration::from_secs(30);
 /// Running gates, and the servers beside them. Idle connections stay open for the whole run.
 #[derive(Default)]
 pub struct Gates {
-    pub processes: Processes,
+    processes: Vec<Process>,
+    servers: Vec<Process>,
     /// Address of each gate.
     pub addresses: Vec<String>,
     /// The address that `API` stands for in the settings of each gate.
@@ -36,7 +39,7 @@ impl Gates {
         write(&keys, &key)?;
         let mut gates = Self::default();
         for nth in 0..count {
-            let ([listen, admin, api], name) = (free::<3>()?, name(nth));
+            let ([listen, admin, api], name) = ([(); 3].map(|()| free_address()), name(nth));
             let settings = settings.replace("'API'", &format!("'{api}'"));
             let file = dir.join(&name).with_extension("toml");
             let config = format!(
@@ -49,10 +52,12 @@ impl Gates {
             command.args(["gate", "--log-filter", "warn", "--config"]);
             command.arg(&file);
             let log = file.with_extension("log");
-            gates.processes.start(name, command, log)?;
-            gates.addresses.push(listen.to_string());
-            gates.apis.push(api.to_string());
-            gates.admins.push(admin.to_string());
+            gates
+                .processes
+                .push(Process::start(&mut command, &log).map_err(Failure::operation)?);
+            gates.addresses.push(listen);
+            gates.apis.push(api);
+            gates.admins.push(admin);
         }
         for admin in &gates.admins.clone() {
             gates.wait_for(admin, "/readyz", |_| true).await?;
@@ -83,7 +88,8 @@ impl Gates {
         let mut command = Command::new("nginx");
         command.args(["-e", "stderr", "-c"]).arg(&file);
         let log = file.with_extension("log");
-        self.processes.start(name, command, log)?;
+        let nginx = Process::start(&mut command, &log).map_err(Failure::operation)?;
+        self.servers.push(nginx.with_workers());
         self.wait_for(address, "/let", |_| true).await
     }
 
@@ -94,20 +100,28 @@ impl Gates {
         path: &str,
         is_right: impl Fn(&str) -> bool,
     ) -> Result<(), Failure> {
-        let (end, mut connection) = (Instant::now() + START_WITHIN, Connection::new(address));
-        loop {
-            let answer = connection.send(get(path)).await.ok();
-            let answer = answer.filter(|answer| answer.status < 300);
-            if answer.is_some_and(|answer| is_right(&String::from_utf8_lossy(&answer.body))) {
-                return Ok(());
-            }
-            self.processes.check()?;
-            if Instant::now() > end {
-                let why = format!("{address}{path} is not ready after {START_WITHIN:.0?}");
-                return Err(Failure::operation(why));
-            }
-            tokio::time::sleep(LOOK_EVERY).await;
+        let url = format!("http://{address}{path}");
+        let ready = within(START_WITHIN, &url, async || {
+            let answer = testkit::http::get(&url, &[]).await?;
+            let is_ready =
+                answer.status.is_success() && is_right(&String::from_utf8_lossy(&answer.body));
+            is_ready.then_some(()).ok_or("not ready".to_owned())
+        });
+        tokio::select! {
+            ready = ready => ready.map_err(Failure::operation),
+            why = ended(self.all()) => Err(Failure::operation(why)),
         }
+    }
+
+    fn all(&mut self) -> impl Iterator<Item = &mut Process> {
+        self.processes.iter_mut().chain(&mut self.servers)
+    }
+
+    /// Checks that no process has ended by itself.
+    pub fn check(&mut self) -> Result<(), Failure> {
+        self.all()
+            .try_for_each(Process::check)
+            .map_err(Failure::operation)
     }
 
     /// Returns a metric of a gate.
@@ -122,7 +136,7 @@ impl Gates {
 
     /// Returns the process ID of a gate.
     pub fn pid(&self, nth: usize) -> Result<u32, Failure> {
-        let pid = self.processes.pid(&name(nth));
+        let pid = self.processes.get(nth).map(|gate| gate.child.id());
         pid.ok_or_else(|| Failure::operation("the gate is not running"))
     }
 
@@ -135,9 +149,9 @@ impl Gates {
     }
 
     /// Kills the last gate.
-    pub async fn kill_last(&mut self) -> Result<(), Failure> {
+    pub fn kill_last(&mut self) {
         self.addresses.pop();
-        self.processes.kill(&name(self.addresses.len())).await
+        self.processes.pop();
     }
 }
 

@@ -133,7 +133,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     report.busy_before_percent.push(busy_percent().await);
     let dir = environment.dir()?;
     let mut cluster = start_cluster(&environment, dir.path(), args.seats, TTL_S).await?;
-    let addresses = cluster.children.addresses();
+    let addresses = cluster.addresses();
     let mut servers = Servers::start(&environment.preau, dir.path(), &addresses).await?;
     let pid = servers.gates.pid(0)?;
 
@@ -167,8 +167,8 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             }
         }
         runs.push(run);
-        servers.gates.processes.check()?;
-        cluster.children.check()?;
+        servers.gates.check()?;
+        cluster.check()?;
         bar.inc(1);
     }
     bar.finish_and_clear();

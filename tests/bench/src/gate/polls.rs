@@ -26,7 +26,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let mut report = Report::new("gate-polls", "Polls at three gates", &environment.machine);
     let dir = environment.dir()?;
     let cluster = start_cluster(&environment, dir.path(), 1, DEFAULT_TTL_MS / 1_000).await?;
-    let nodes = cluster.children.addresses();
+    let nodes = cluster.addresses();
     let gates = Gates::start((&environment.preau, dir.path()), &nodes, 3, "").await?;
     seat(&gates.addresses, 1).await?;
     let mut by_issuer = BTreeMap::<_, Vec<_>>::new();

@@ -82,10 +82,10 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let dir = environment.dir()?;
     let ttl_s = DEFAULT_TTL_MS / 1_000;
     let cluster = start_cluster(&environment, dir.path(), args.seats, ttl_s).await?;
-    let nodes = cluster.children.addresses();
+    let nodes = cluster.addresses();
     let mut gates = Gates::start((&environment.preau, dir.path()), &nodes, 3, "").await?;
     let measured = measure(args, &mut gates).await?;
-    gates.processes.check()?;
+    gates.check()?;
     report.keep(&measured)?;
     fill(&mut report, &measured);
     report.finish(&environment.out)
@@ -118,7 +118,7 @@ async fn measure(args: &Args, gates: &mut Gates) -> Result<Measured, Failure> {
     let (waiting, polls) = work(&gates.addresses, waiting, paced, time, Priority::Normal).await?;
     let (polled_s, with_all) = gates.usage()?;
 
-    gates.kill_last().await?;
+    gates.kill_last();
     let known_at = Instant::now() + KNOWN_AFTER;
     let visits = Round::share(seated, Visit::Page, known_at);
     let places = async {

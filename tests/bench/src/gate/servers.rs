@@ -4,7 +4,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use preau::test_support::{Failure, free};
+use preau::test_support::Failure;
+use testkit::free_address;
 
 use super::gates::{Gates, KEEP_ALIVE};
 
@@ -24,7 +25,7 @@ impl Servers {
     /// Starts both in `dir`.
     pub async fn start(preau: &Path, dir: &Path, nodes: &[String]) -> Result<Self, Failure> {
         let mut gates = Gates::start((preau, dir), nodes, 1, "").await?;
-        let [nginx, empty] = free::<2>()?.map(|address| address.to_string());
+        let [nginx, empty] = [(); 2].map(|()| free_address());
         // One worker is enough, because next to the load the gate has one core at best.
         let (main, http) = (
             "master_process off;",

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use preau::test_support::{Failure, free, thousands};
+use preau::test_support::{Failure, thousands};
 use quota::limits::DEFAULT_TTL_MS;
+use testkit::free_address;
 
 use super::crowd::seat;
 use super::gates::{Gates, KEEP_ALIVE};
@@ -37,11 +38,8 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let mut report = Report::new("gate-speed", "A gate beside nginx", &environment.machine);
     let dir = environment.dir()?;
     let cluster = start_cluster(&environment, dir.path(), 1_000, DEFAULT_TTL_MS / 1_000).await?;
-    let [portal, nginx] = free::<2>()?.map(|address| address.to_string());
-    let (nodes, upstream) = (
-        cluster.children.addresses(),
-        format!("upstream = 'http://{portal}'"),
-    );
+    let [portal, nginx] = [(); 2].map(|()| free_address());
+    let (nodes, upstream) = (cluster.addresses(), format!("upstream = 'http://{portal}'"));
     let mut gates = Gates::start((&environment.preau, dir.path()), &nodes, 3, &upstream).await?;
     add_nginx(&mut gates, dir.path(), &portal, &nginx).await?;
 

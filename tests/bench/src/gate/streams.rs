@@ -5,8 +5,9 @@ use std::net::{TcpListener, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use preau::test_support::{Failure, free};
+use preau::test_support::Failure;
 use quota::limits::DEFAULT_TTL_MS;
+use testkit::free_address;
 
 use super::crowd::seat;
 use super::gates::Gates;
@@ -41,17 +42,14 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         Failure::operation(e.to_string())
     });
     let cluster = start_cluster(&environment, dir.path(), 1_000, DEFAULT_TTL_MS / 1_000).await?;
-    let [portal, nginx] = free::<2>()?.map(|address| address.to_string());
+    let [portal, nginx] = [(); 2].map(|()| free_address());
     let listener = TcpListener::bind(&portal).map_err(failed)?;
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             thread::spawn(|| serve(stream));
         }
     });
-    let (nodes, upstream) = (
-        cluster.children.addresses(),
-        format!("upstream = 'http://{portal}'"),
-    );
+    let (nodes, upstream) = (cluster.addresses(), format!("upstream = 'http://{portal}'"));
     let mut gates = Gates::start((&environment.preau, dir.path()), &nodes, 1, &upstream).await?;
     // Without temporary files and with large buffers, nginx is at its fastest.
     let http = format!(

@@ -7,6 +7,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use preau::test_support::Failure;
+use testkit::process::ended;
 
 use self::stand_in::{APPEND, Pair, append};
 use crate::environment::{Args, Environment, progress};
@@ -62,7 +63,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             IDEAL,
             tokio::select! {
                 ideal = ideal => ideal?,
-                failure = processes.ended() => return Err(failure),
+                why = ended(&mut processes) => return Err(Failure::operation(why)),
             },
         );
         drop(processes);
@@ -85,7 +86,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
             GRANT,
             tokio::select! {
                 grant = grant => grant?,
-                failure = cluster.children.ended() => return Err(failure),
+                failure = cluster.ended() => return Err(failure),
             },
         );
     }

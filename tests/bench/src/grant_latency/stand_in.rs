@@ -6,9 +6,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use preau::test_support::{Failure, Processes, free};
+use preau::test_support::Failure;
+use testkit::process::ended;
+use testkit::{Process, free_address, within};
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
@@ -25,7 +27,6 @@ mod pb {
 pub const APPEND: [u8; 256] = [7; 256];
 /// Timeout for starting the servers.
 const START_WITHIN: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Options of `stand-in`, which `grant-latency` starts.
 #[derive(Debug, clap::Args)]
@@ -100,7 +101,7 @@ pub fn append(file: &mut File) -> std::io::Result<()> {
 
 /// Two stand-ins. The second is the peer of the first.
 pub struct Pair {
-    pub processes: Processes,
+    pub processes: Vec<Process>,
     pub client: PairClient,
 }
 
@@ -114,24 +115,24 @@ impl Pair {
     pub async fn start(dir: &Path) -> Result<Self, Failure> {
         let program = std::env::current_exe()
             .map_err(|e| Failure::operation(format!("can't find this program's file: {e}")))?;
-        let [first, second] = free::<2>()?;
-        let mut processes = Processes::default();
+        let [first, second] = [(); 2].map(|()| free_address());
+        let mut processes = Vec::new();
         let mut client = None;
         // The second starts first, because the first connects to it.
-        for (name, address, peer) in [("second", second, None), ("first", first, Some(second))] {
+        for (name, address, peer) in [("second", &second, None), ("first", &first, Some(&second))] {
             let mut command = Command::new(&program);
             command
-                .args(["stand-in", "--listen", &address.to_string()])
+                .args(["stand-in", "--listen", address])
                 .arg("--file")
                 .arg(dir.join(name));
             if let Some(peer) = peer {
-                command.args(["--peer", &peer.to_string()]);
+                command.args(["--peer", peer]);
             }
             let log = dir.join(format!("{name}.log"));
-            processes.start(format!("the {name} stand-in"), command, log)?;
+            processes.push(Process::start(&mut command, &log).map_err(Failure::operation)?);
             client = tokio::select! {
                 connection = up(address) => Some(StandInClient::new(connection?)),
-                failure = processes.ended() => return Err(failure),
+                why = ended(&mut processes) => return Err(Failure::operation(why)),
             };
         }
         let client = client.ok_or_else(|| Failure::operation("no stand-in was started"))?;
@@ -141,16 +142,11 @@ impl Pair {
 }
 
 /// Connects as soon as the server listens.
-async fn up(address: SocketAddr) -> Result<Connection, Failure> {
-    let end = Instant::now() + START_WITHIN;
-    loop {
-        match Connection::open(&address.to_string()).await {
-            Ok(connection) => return Ok(connection),
-            Err(failure) if Instant::now() > end => return Err(failure),
-            Err(_) => {}
-        }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
+async fn up(address: &str) -> Result<Connection, Failure> {
+    let open = async || Connection::open(address).await.map_err(|e| e.to_string());
+    within(START_WITHIN, address, open)
+        .await
+        .map_err(Failure::operation)
 }
 
 impl PairClient {

@@ -331,13 +331,13 @@ struct Snapshot {
 }
 
 async fn snapshot(cluster: &mut Cluster) -> Result<Snapshot, Failure> {
-    cluster.children.check()?;
+    cluster.check()?;
     let applied = cluster.leader().await?.applied;
     let (at, mut nodes) = (Instant::now(), BTreeMap::new());
     for id in cluster.ids() {
-        let pid = cluster.children.pid(id);
+        let pid = cluster.node(id)?.pid();
         let pid = pid.ok_or_else(|| Failure::operation(format!("node {id} is not running")))?;
-        nodes.insert(id, (usage(pid)?, disk(&cluster.children.data(id))));
+        nodes.insert(id, (usage(pid)?, disk(&cluster.node(id)?.data)));
     }
     Ok(Snapshot {
         at,

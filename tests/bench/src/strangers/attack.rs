@@ -10,11 +10,12 @@ use std::time::Duration;
 use api::connect::Stream;
 use preau::test_support::{Failure, make_room, print_line};
 use serde::{Deserialize, Serialize};
+use testkit::certificates;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
-use crate::targets::certificates::{Certificates, STRANGER};
+use crate::targets::cluster::STRANGER;
 
 /// How long a stranger with another attack than idling uses a connection before opening the next. Nodes
 /// give callers this time to show a certificate.
@@ -119,7 +120,7 @@ struct Shared {
 pub async fn run(args: &Args) -> Result<(), Failure> {
     let failed = |e: io::Error| Failure::operation(format!("can't begin a TLS handshake: {e}"));
     make_room(u64::from(args.idle) + 3 * u64::from(args.active));
-    let tls = Certificates::in_dir(&args.certificates).client(STRANGER)?;
+    let tls = certificates::load(&args.certificates, STRANGER).map_err(Failure::operation)?;
     let mut garbage = vec![0; GARBAGE];
     fastrand::fill(&mut garbage);
     let shared = Arc::new(Shared {
@@ -253,8 +254,8 @@ mod tests {
     #[tokio::test]
     async fn hello_is_one_whole_handshake_record() {
         let dir = tempfile::tempdir().unwrap();
-        let certificates = Certificates::new(dir.path().to_owned()).unwrap();
-        let tls = certificates.client(STRANGER).unwrap();
+        let certificates = certificates::Certificates::new(dir.path().to_owned()).unwrap();
+        let tls = certificates.for_caller(STRANGER).unwrap().tls.unwrap();
         let hello = hello(&tls, "127.0.0.1:1".parse().unwrap()).await.unwrap();
         // A handshake record with a ClientHello.
         assert_eq!((hello[0], hello[5]), (22, 1));

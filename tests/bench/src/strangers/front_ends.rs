@@ -14,8 +14,8 @@ use tonic::{Code, Status};
 use super::Args;
 use crate::figures::{Figures, Latencies};
 use crate::load::{lazily, micros};
-use crate::targets::certificates::FRONT_END;
 use crate::targets::cluster::Cluster;
+use crate::targets::cluster::FRONT_END;
 use crate::targets::error_text;
 use crate::targets::nodes::{REGIONS, region, take};
 
@@ -68,7 +68,7 @@ impl Renewals {
 /// Has all front-ends take their first leases, over connections to all nodes.
 pub async fn start(cluster: &Cluster, args: &Args) -> Result<Vec<FrontEnd>, Failure> {
     let tls = cluster.caller(FRONT_END)?;
-    let nodes = cluster.children.addresses();
+    let nodes = cluster.addresses();
     let nodes = nodes.iter().cycle().take(args.connections as usize);
     let connections = nodes.map(|address| lazily(address, tls.clone()));
     let connections: Vec<Connection> = connections.collect::<Result<_, _>>()?;

@@ -111,7 +111,7 @@ async fn measure(args: &Args, environment: &Environment) -> Result<Run, Failure>
             failed_nodes.push(format!("node {id} does not answer"));
         }
     }
-    if let Err(failure) = cluster.children.check() {
+    if let Err(failure) = cluster.check() {
         failed_nodes.push(failure.to_string());
     } else {
         cluster.leader().await?;

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use preau::test_support::{Failure, Processes};
+use preau::test_support::Failure;
+use testkit::Process;
 
 use super::Args;
 use super::attack::Attack;
@@ -11,7 +12,7 @@ use crate::targets::cluster::Cluster;
 
 /// Processes that attack the nodes.
 pub struct Strangers {
-    processes: Processes,
+    processes: Vec<Process>,
     /// Name and log of each process. It prints there what it did.
     logs: Vec<(String, PathBuf)>,
 }
@@ -24,8 +25,8 @@ impl Strangers {
         let certificates = cluster.certificates();
         let certificates =
             certificates.ok_or_else(|| Failure::operation("the nodes don't use TLS"))?;
-        let nodes = cluster.children.addresses();
-        let (mut processes, mut logs) = (Processes::default(), Vec::new());
+        let nodes = cluster.addresses();
+        let (mut processes, mut logs) = (Vec::new(), Vec::new());
         for (number, node) in (0..).zip(&nodes) {
             // The first nodes get one more if the number can't be divided.
             let share = |all: u32| (all + nodes.len() as u32 - 1 - number) / nodes.len() as u32;
@@ -37,13 +38,13 @@ impl Strangers {
                 .arg(&program)
                 .args(["attack", "--node", node])
                 .arg("--certificates")
-                .arg(certificates.dir())
+                .arg(certificates)
                 .args(["--idle", &share(args.idle).to_string()])
                 .args(["--idle-s", &args.idle_s.to_string()])
                 .args(["--active", &share(args.active).to_string()]);
             let name = format!("the strangers at {node}");
             let log = dir.join(format!("strangers-{number}.log"));
-            processes.start(name.clone(), command, log.clone())?;
+            processes.push(Process::start(&mut command, &log).map_err(Failure::operation)?);
             logs.push((name, log));
         }
         Ok(Self { processes, logs })
@@ -54,10 +55,13 @@ impl Strangers {
     /// # Errors
     /// If a process ended by itself or printed nothing.
     pub async fn stop(&mut self) -> Result<Attack, Failure> {
-        self.processes.check()?;
         let mut all = Attack::default();
-        for (name, log) in &self.logs {
-            self.processes.stop(name).await?;
+        for (mut process, (name, log)) in self.processes.drain(..).zip(&self.logs) {
+            process.check().map_err(Failure::operation)?;
+            process
+                .terminate(testkit::TIMEOUT)
+                .await
+                .map_err(Failure::operation)?;
             let text = std::fs::read_to_string(log).unwrap_or_default();
             let attack = last(&text);
             all.append(attack.ok_or_else(|| Failure::operation(format!("{name} did nothing")))?);

@@ -1,27 +1,27 @@
 //! Three Préau nodes as processes, which a benchmark can stop, kill and restart.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use api::connect::Connector;
 use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::change::Change;
 use api::v1::cluster_service_client::ClusterServiceClient;
-use client::Options;
-use preau::test_support::{Children, Failure, Home, Leader, Leaders, Ports};
+use preau::test_support::{Failure, Leader, Leaders};
+use testkit::Process;
+use testkit::certificates::{self, ADMIN, Certificates, PEER_NAME};
+use testkit::node::{Node, found};
+use testkit::process::ended;
 
-use super::certificates::{ADMIN, Certificates, FRONT_END};
 use super::{error_text, make};
 use crate::connection::Connection;
 use crate::load::{ANSWER_WITHIN, lazily};
 
-/// First port of the nodes, if it's free. It lies below the system's ports for outgoing
-/// connections. Otherwise such a connection could take the port of a node that is down.
-const FIRST_PORT: u16 = 24_501;
-/// Flag of `preau serve` that names the cluster's first admin.
-const FIRST_ADMIN: &str = "--first-admin";
+/// Name of all callers who take leases.
+pub const FRONT_END: &str = "front-end";
+/// Name of a caller without a role.
+pub const STRANGER: &str = "stranger";
 /// Timeout for finding the leader.
 const LEADER_WITHIN: Duration = Duration::from_secs(60);
 /// Timeout of a status call.
@@ -33,10 +33,10 @@ const CHANGES: usize = 4_000;
 
 /// Running cluster.
 pub struct Cluster {
-    pub children: Children,
+    preau: PathBuf,
+    nodes: Vec<Node>,
     leaders: Leaders,
-    /// Set if the nodes use TLS.
-    certificates: Option<Certificates>,
+
     /// Number of calls that changed pools or roles.
     configured: u64,
 }
@@ -45,67 +45,102 @@ impl Cluster {
     /// Starts a cluster from the binary `preau`, with its data in `dir`. Each `preau serve` gets
     /// `flags`.
     pub async fn start(preau: &Path, dir: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        Self::start_with(preau, dir, flags, None).await
+        Self::start_with(preau, dir, flags, false).await
     }
 
     /// Like [`Cluster::start`], with TLS. The caller [`FRONT_END`] may take leases.
     pub async fn start_secure(preau: &Path, dir: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        let certificates = Certificates::new(make(&dir.join("certificates"))?)?;
-        let mut flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        flags.extend(certificates.serve_flags());
-        // Older builds have no roles. There, every caller with a certificate may do everything.
-        let has_roles = has_flag(preau, FIRST_ADMIN)?;
-        if has_roles {
-            flags.extend([FIRST_ADMIN.to_owned(), ADMIN.to_owned()]);
-        }
-        let mut this = Self::start_with(preau, dir, flags, Some(certificates)).await?;
-        if has_roles {
-            let front_end = v1::AccessEntry {
-                name: FRONT_END.into(),
-                role: v1::Role::FrontEnd.into(),
-                ..v1::AccessEntry::default()
-            };
-            this.configure(vec![Change::SetAccess(front_end)]).await?;
-        }
+        let mut this = Self::start_with(preau, dir, flags, true).await?;
+        let front_end = v1::AccessEntry {
+            name: FRONT_END.into(),
+            role: v1::Role::FrontEnd.into(),
+            ..v1::AccessEntry::default()
+        };
+        this.configure(vec![Change::SetAccess(front_end)]).await?;
         Ok(this)
     }
 
     async fn start_with(
         preau: &Path,
         dir: &Path,
-        flags: Vec<String>,
-        certificates: Option<Certificates>,
+        flags: &[&str],
+        is_secure: bool,
     ) -> Result<Self, Failure> {
-        let admin = certificates.as_ref().map(|all| all.client(ADMIN));
-        let options = Options {
-            connector: Connector {
-                tls: admin.transpose()?,
-                ..Connector::default()
-            },
-            ..Options::default()
-        };
-        let home = Home::new(Some(&make(dir)?), Ports::RatherFrom(FIRST_PORT))?;
-        let home = home.with_options(options.clone());
-        let children = Children::start(preau, home, &flags).await?;
-        let leaders = Leaders::with(&children.addresses(), &options)?;
+        let dir = make(dir)?;
+        let mut nodes = Vec::from_iter((1..=3).map(|id| Node::new(id, &dir)));
+        if is_secure {
+            secure(&mut nodes, &dir).map_err(Failure::operation)?;
+        }
+        for node in &mut nodes {
+            node.flags.extend(flags.iter().map(ToString::to_string));
+            node.start(Command::new(preau), |_| {})
+                .map_err(Failure::operation)?;
+        }
+        found(nodes.iter_mut().collect())
+            .await
+            .map_err(Failure::operation)?;
+        let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.clone()));
+        let options = certificates::options(nodes[0].certificates.as_deref(), ADMIN);
         Ok(Self {
-            children,
-            leaders,
-            certificates,
+            preau: preau.to_owned(),
+            leaders: Leaders::with(&addresses, &options.map_err(Failure::operation)?)?,
+            nodes,
             configured: 0,
         })
     }
 
-    /// Returns how a caller connects, or `None` if the nodes don't use TLS.
-    pub fn caller(&self, name: &str) -> Result<Option<tls::Client>, Failure> {
-        let certificates = self.certificates.as_ref();
-        certificates.map(|all| all.client(name)).transpose()
+    pub fn node(&mut self, id: u64) -> Result<&mut Node, Failure> {
+        let node = self.nodes.iter_mut().find(|node| node.id == id);
+        node.ok_or_else(|| Failure::operation(format!("there is no node {id}")))
     }
 
-    /// Returns the certificates, if the nodes use TLS.
-    pub fn certificates(&self) -> Option<&Certificates> {
-        self.certificates.as_ref()
+    /// Starts a node that is stopped. Its log then has only this start.
+    pub fn start_node(&mut self, id: u64) -> Result<(), Failure> {
+        let (preau, node) = (Command::new(&self.preau), self.node(id)?);
+        std::fs::remove_file(&node.log).map_err(|e| Failure::operation(e.to_string()))?;
+        node.start(preau, |_| {}).map_err(Failure::operation)
+    }
+
+    /// Stops a node with SIGTERM, and waits until it has ended.
+    pub async fn stop_node(&mut self, id: u64) -> Result<(), Failure> {
+        let process = self.node(id)?.take().map_err(Failure::operation)?;
+        let stopped = process.terminate(testkit::TIMEOUT).await;
+        stopped.map(drop).map_err(Failure::operation)
+    }
+
+    /// Kills a node, as a crash would.
+    pub fn kill_node(&mut self, id: u64) -> Result<(), Failure> {
+        self.node(id)?.take().map(drop).map_err(Failure::operation)
+    }
+
+    fn processes(&mut self) -> impl Iterator<Item = &mut Process> {
+        self.nodes.iter_mut().flat_map(|node| &mut node.process)
+    }
+
+    /// Checks that no node has ended by itself.
+    pub fn check(&mut self) -> Result<(), Failure> {
+        let checked = self.processes().try_for_each(Process::check);
+        checked.map_err(Failure::operation)
+    }
+
+    /// Waits until a node ends by itself, and returns why.
+    pub async fn ended(&mut self) -> Failure {
+        Failure::operation(ended(self.processes()).await)
+    }
+
+    pub fn addresses(&self) -> Vec<String> {
+        Vec::from_iter(self.nodes.iter().map(|node| node.address.clone()))
+    }
+
+    /// Returns how a caller connects, or `None` if the nodes don't use TLS.
+    pub fn caller(&self, name: &str) -> Result<Option<tls::Client>, Failure> {
+        let client = self.certificates().map(|dir| certificates::load(dir, name));
+        client.transpose().map_err(Failure::operation)
+    }
+
+    /// Returns the folder of the certificates, if the nodes use TLS.
+    pub fn certificates(&self) -> Option<&Path> {
+        self.nodes[0].certificates.as_deref()
     }
 
     /// Returns the leader, with the highest log index that any node has applied.
@@ -121,11 +156,11 @@ impl Cluster {
     }
 
     pub fn ids(&self) -> impl Iterator<Item = u64> + use<> {
-        1..=self.children.addresses().len() as u64
+        1..=self.addresses().len() as u64
     }
 
     pub fn address(&self, id: u64) -> Result<String, Failure> {
-        let mut nodes = self.ids().zip(self.children.addresses());
+        let mut nodes = self.ids().zip(self.addresses());
         let node = nodes.find(|(known, _)| *known == id);
         let (_, address) =
             node.ok_or_else(|| Failure::operation(format!("there is no node {id}")))?;
@@ -188,7 +223,7 @@ impl Cluster {
             {
                 return Ok(began.elapsed());
             }
-            self.children.check()?;
+            self.check()?;
             tokio::time::sleep(LOOK_EVERY).await;
         }
         Err(Failure::operation(format!(
@@ -197,11 +232,17 @@ impl Cluster {
     }
 }
 
-/// Returns whether `preau serve` has a flag.
-fn has_flag(preau: &Path, flag: &str) -> Result<bool, Failure> {
-    let said = Command::new(preau).args(["serve", "--help"]).output();
-    let said = said.map_err(|e| Failure::usage(format!("can't run {}: {e}", preau.display())))?;
-    Ok(String::from_utf8_lossy(&said.stdout).contains(flag))
+/// Makes certificates for the nodes and all callers.
+fn secure(nodes: &mut [Node], dir: &Path) -> Result<(), String> {
+    let certificates = Certificates::new(dir.join("certificates"))?;
+    for name in [ADMIN, FRONT_END, STRANGER] {
+        certificates.for_caller(name)?;
+    }
+    for node in nodes {
+        certificates.for_node(node.id, &node.address, PEER_NAME)?;
+        node.certificates = Some(certificates.dir().to_owned());
+    }
+    Ok(())
 }
 
 /// Returns the changes that create a pool and its regions. Each region comes with its guaranteed

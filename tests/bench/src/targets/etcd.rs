@@ -1,13 +1,14 @@
 //! Three members of etcd, from the distribution's package.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use preau::test_support::{Failure, Processes, free};
+use preau::test_support::Failure;
 use streams::Shared;
+use testkit::process::ended;
+use testkit::{Process, free_address, within};
 
 use self::pb::lease_client::LeaseClient;
 use self::pb::maintenance_client::MaintenanceClient;
@@ -32,11 +33,10 @@ const FLAGS: [&str; 2] = ["--quota-backend-bytes", "8589934592"];
 const UNTRIED: &str = "ETCD_UNSUPPORTED_ARCH";
 /// Timeout for electing a leader.
 const FORM_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Running cluster.
 pub struct Etcd {
-    pub processes: Processes,
+    pub processes: Vec<Process>,
     pub connector: Connector,
 }
 
@@ -49,16 +49,16 @@ impl Etcd {
     /// Starts a cluster in `dir`, and waits until it has a leader.
     pub async fn start(dir: &Path) -> Result<Self, Failure> {
         let dir = make(dir)?;
-        let addresses = free::<6>()?;
-        let members: Vec<(String, SocketAddr, SocketAddr)> = (1..)
+        let addresses = [(); 6].map(|()| free_address());
+        let members: Vec<_> = (1..)
             .zip(addresses.chunks_exact(2))
-            .map(|(number, two)| (format!("member-{number}"), two[0], two[1]))
+            .map(|(number, two)| (format!("member-{number}"), &two[0], &two[1]))
             .collect();
         let cluster: Vec<String> = members
             .iter()
             .map(|(name, _, peers)| format!("{name}=http://{peers}"))
             .collect();
-        let mut processes = Processes::default();
+        let mut processes = Vec::new();
         for (name, clients, peers) in &members {
             let (clients, peers) = (format!("http://{clients}"), format!("http://{peers}"));
             let mut command = Command::new(PROGRAM);
@@ -80,12 +80,12 @@ impl Etcd {
                 }
             }
             let log = dir.join(format!("{name}.log"));
-            processes.start(format!("etcd's {name}"), command, log)?;
+            processes.push(Process::start(&mut command, &log).map_err(Failure::operation)?);
         }
         let client_addresses = members.iter().map(|(_, clients, _)| clients.to_string());
         let leader = tokio::select! {
             leader = leader(client_addresses.collect()) => leader?,
-            failure = processes.ended() => return Err(failure),
+            why = ended(&mut processes) => return Err(Failure::operation(why)),
         };
         let connector = Connector { leader };
         Ok(Self {
@@ -97,8 +97,7 @@ impl Etcd {
 
 /// Waits for a leader, and returns its address.
 async fn leader(addresses: Vec<String>) -> Result<String, Failure> {
-    let end = Instant::now() + FORM_WITHIN;
-    while Instant::now() < end {
+    let found = within(FORM_WITHIN, "a leader of etcd", async || {
         for address in &addresses {
             let Ok(connection) = Connection::open(address).await else {
                 continue;
@@ -114,10 +113,9 @@ async fn leader(addresses: Vec<String>) -> Result<String, Failure> {
                 return Ok(address.clone());
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
-    }
-    let message = format!("etcd has no leader after {FORM_WITHIN:.0?}");
-    Err(Failure::operation(message))
+        Err("none".to_owned())
+    });
+    found.await.map_err(Failure::operation)
 }
 
 impl Connector {

@@ -1,7 +1,6 @@
 //! Systems under load. Each is called by its own protocol, runs on this machine, and ends with the
 //! run.
 
-pub mod certificates;
 pub mod cluster;
 pub mod etcd;
 pub mod nodes;

@@ -8,8 +8,7 @@ use api::v1;
 use preau::test_support::Failure;
 use streams::{Leases, Request, Response, Way};
 
-use super::certificates::FRONT_END;
-use super::cluster::{Cluster, pool};
+use super::cluster::{Cluster, FRONT_END, pool};
 use super::{TTL_S, error_text};
 use crate::connection::Connection;
 use crate::load::{Client, Phase, connect};

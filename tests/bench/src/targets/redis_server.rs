@@ -2,11 +2,13 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use preau::test_support::{Failure, Processes, free};
+use preau::test_support::Failure;
 use redis::AsyncConnectionConfig;
 use redis::aio::MultiplexedConnection;
+use testkit::process::ended;
+use testkit::{Process, within};
 
 use super::redis::{Fsync, PROGRAM};
 use super::{TTL_S, make};
@@ -25,7 +27,6 @@ if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[1]) then return 0 end
 return redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[3])";
 /// Timeout for starting Redis.
 const START_WITHIN: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 impl Fsync {
     /// Returns the value for Redis's `appendfsync` option.
@@ -39,7 +40,7 @@ impl Fsync {
 
 /// Running server.
 pub struct Redis {
-    pub processes: Processes,
+    pub processes: Vec<Process>,
     pub connector: Connector,
 }
 
@@ -54,22 +55,24 @@ impl Redis {
     /// Starts a server in `dir`.
     pub async fn start(dir: &Path, sync: Fsync) -> Result<Self, Failure> {
         let dir = make(dir)?;
-        let [address] = free::<1>()?;
+        let port = testkit::free_port().to_string();
         let mut command = Command::new(PROGRAM);
         command
-            .args(["--bind", &address.ip().to_string()])
-            .args(["--port", &address.port().to_string()])
+            .args(["--bind", "127.0.0.1"])
+            .args(["--port", &port])
             .arg("--dir")
             .arg(&dir)
             .args(["--appendonly", "yes", "--appendfsync", sync.name()])
             // No snapshots: the append-only file already has everything.
             .args(["--save", ""]);
-        let mut processes = Processes::default();
-        processes.start("redis-server", command, dir.join("redis.log"))?;
-        let client = redis::Client::open(format!("redis://{address}/")).map_err(failed)?;
+        let mut processes = Vec::new();
+        processes.push(
+            Process::start(&mut command, &dir.join("redis.log")).map_err(Failure::operation)?,
+        );
+        let client = redis::Client::open(format!("redis://127.0.0.1:{port}/")).map_err(failed)?;
         let script = tokio::select! {
             script = load_script(&client) => script?,
-            failure = processes.ended() => return Err(failure),
+            why = ended(&mut processes) => return Err(Failure::operation(why)),
         };
         let connector = Connector {
             client,
@@ -89,20 +92,16 @@ fn failed(error: redis::RedisError) -> Failure {
 
 /// Loads the script once the server is up, and returns its ID there.
 async fn load_script(client: &redis::Client) -> Result<String, Failure> {
-    let end = Instant::now() + START_WITHIN;
-    loop {
+    let script = within(START_WITHIN, "redis", async || {
         let loaded = async {
             let mut connection = client.get_multiplexed_async_connection().await?;
             let mut load = redis::cmd("SCRIPT");
             load.arg("LOAD").arg(TAKE);
             load.query_async(&mut connection).await
         };
-        match loaded.await {
-            Ok(script) => return Ok(script),
-            Err(error) if Instant::now() > end => return Err(failed(error)),
-            Err(_) => tokio::time::sleep(LOOK_EVERY).await,
-        }
-    }
+        loaded.await.map_err(|error| error.to_string())
+    });
+    script.await.map_err(Failure::operation)
 }
 
 impl Connector {

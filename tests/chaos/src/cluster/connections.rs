@@ -9,10 +9,11 @@ use api::connect::{Connection, Connector};
 use api::v1;
 use api::v1::cluster_service_client::ClusterServiceClient;
 use streams::Leases;
+use testkit::certificates::Certificates;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status};
 
-use super::certificates::{Certificates, OPERATOR};
+use super::OPERATOR;
 
 pub const CALL_TIMEOUT: Duration = Duration::from_millis(1_500);
 const KEEPALIVE: Duration = Duration::from_secs(1);

@@ -2,19 +2,17 @@
 //! same last log entry.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use check::history::{Applied, Record};
-use tokio::time::sleep;
+use testkit::within;
 
-use super::certificates::OPERATOR;
+use super::OPERATOR;
 use super::connections::{Connections, request, within_timeout};
 use super::nodes::Cluster;
 use crate::recorder::Recorder;
-
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Waits until all nodes have applied the same log entry, and records their states for the checkers to compare.
 pub async fn record_states(
@@ -22,8 +20,7 @@ pub async fn record_states(
     recorder: &Recorder,
     timeout: Duration,
 ) -> Result<(), String> {
-    let deadline = Instant::now() + timeout;
-    loop {
+    within(timeout, "agreement after the load", async || {
         let mut states = Vec::new();
         for id in cluster.ids() {
             states.push(state(&cluster.connections, id).await);
@@ -38,13 +35,9 @@ pub async fn record_states(
             }
             return Ok(());
         }
-        if Instant::now() > deadline {
-            return Err(format!(
-                "nodes have not applied the same log entry {timeout:?} after the load stopped"
-            ));
-        }
-        sleep(RETRY_PAUSE).await;
-    }
+        Err("nodes have not applied the same log entry".into())
+    })
+    .await
 }
 
 /// Hashes a node's own view of all pools and leases. Returns `None` if its log grew meanwhile, or if it doesn't answer.

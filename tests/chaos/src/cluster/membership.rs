@@ -1,12 +1,12 @@
 //! Membership changes as an operator makes them, repeated until the leader shows the result.
 
 use std::future::Future;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use api::connect::Connection;
 use api::v1;
 use api::v1::cluster_service_client::ClusterServiceClient;
-use tokio::time::sleep;
+use testkit::within;
 use tonic::Status;
 
 use super::nodes::Cluster;
@@ -14,7 +14,6 @@ use super::nodes::Cluster;
 /// Time for a membership change, or for the cluster to become healthy.
 const TIMEOUT: Duration = Duration::from_secs(45);
 const CALL_TIMEOUT: Duration = Duration::from_secs(8);
-const RETRY_PAUSE: Duration = Duration::from_millis(300);
 /// Log entries by which a healthy follower may lag: under load it never has all of them.
 const MAX_LAG: u64 = 1_000;
 
@@ -97,21 +96,17 @@ where
     F: Fn(Connection) -> Fut,
     Fut: Future<Output = Result<(), Status>>,
 {
-    let deadline = Instant::now() + TIMEOUT;
     let nodes = cluster.client()?;
-    loop {
+    within(TIMEOUT, what, async || {
         if let Some(leader) = leader(cluster).await
             && is_done(&leader.members)
         {
             return Ok(());
         }
         let answer = nodes.call(CALL_TIMEOUT, &call).await;
-        if Instant::now() > deadline {
-            let why = answer.err().map(|status| status.message().to_owned());
-            return Err(format!("can't {what} within {TIMEOUT:?}: {why:?}"));
-        }
-        sleep(RETRY_PAUSE).await;
-    }
+        Err(format!("the last answer was {answer:?}"))
+    })
+    .await
 }
 
 /// Status of the leader. If two nodes believe that they lead, the higher term counts.
@@ -131,31 +126,26 @@ async fn leader(cluster: &Cluster) -> Option<v1::StatusResponse> {
 
 /// Waits until every node follows the same leader and has caught up with it.
 pub async fn wait_until_healthy(cluster: &Cluster) -> Result<(), String> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        let why = match leader(cluster).await {
-            None => "no leader".to_owned(),
-            Some(leader) => {
-                let mut behind = Vec::new();
-                for id in cluster.ids() {
-                    let status = cluster.connections.status(id).await;
-                    let follows = status.is_ok_and(|status| {
-                        status.leader_id == leader.node_id
-                            && status.applied_index + MAX_LAG >= leader.committed_index
-                    });
-                    if !follows {
-                        behind.push(id);
-                    }
-                }
-                if behind.is_empty() {
-                    return Ok(());
-                }
-                format!("nodes {behind:?} don't follow node {}", leader.node_id)
+    within(TIMEOUT, "a healthy cluster", async || {
+        let leader = leader(cluster).await.ok_or("no leader")?;
+        let mut behind = Vec::new();
+        for id in cluster.ids() {
+            let status = cluster.connections.status(id).await;
+            let follows = status.is_ok_and(|status| {
+                status.leader_id == leader.node_id
+                    && status.applied_index + MAX_LAG >= leader.committed_index
+            });
+            if !follows {
+                behind.push(id);
             }
-        };
-        if Instant::now() > deadline {
-            return Err(format!("cluster not healthy after {TIMEOUT:?}: {why}"));
         }
-        sleep(RETRY_PAUSE).await;
-    }
+        if behind.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "nodes {behind:?} don't follow node {}",
+            leader.node_id
+        ))
+    })
+    .await
 }

@@ -8,9 +8,8 @@ use std::time::Duration;
 
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
+use testkit::sh;
 use tokio::time::sleep;
-
-use crate::shell::sh;
 
 const SIZE: u64 = 384 << 20;
 const BLOCK: u64 = 1 << 12;

@@ -6,11 +6,12 @@ pub mod wall_clock;
 
 use std::path::{Path, PathBuf};
 
+use testkit::network::Network;
+use testkit::sh;
+
 use self::disk::Disk;
 use self::sandbox::Sandbox;
 use self::wall_clock::FakeTime;
-use crate::network::Network;
-use crate::shell::sh;
 
 /// Command prefix that kills a node when this program dies. Only a run without namespaces needs it.
 const DIE_WITH_PARENT: &[&str] = &["setpriv", "--pdeathsig", "KILL", "--"];
@@ -49,9 +50,7 @@ fn network(seed: u64, sandbox: &Sandbox) -> Result<Network, String> {
         .and_then(|()| Network::in_namespaces(seed))
         .or_else(|why| {
             eprintln!("NO NETWORK PER NODE: {why}");
-            // Below the kernel's range for outgoing connections, which could otherwise take a node's port.
-            let first_port = 30_000 + u16::try_from(sandbox.pid * 61 % 2_000).unwrap_or(0);
-            Network::on_loopback(seed, first_port)
+            Network::on_loopback(seed)
         })?;
     eprintln!("network: {}", network.description());
     Ok(network)

@@ -4,7 +4,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::shell::sh;
+use testkit::sh;
 
 /// Environment variable that tells the program that it runs inside the namespaces. Its value is the process id
 /// outside, which names the run's directory.
@@ -31,8 +31,6 @@ pub struct Sandbox {
     pub dir: PathBuf,
     /// Whether the run has namespaces, or why not.
     pub namespaces: Result<(), String>,
-    /// Process id outside the namespaces: unique on this machine.
-    pub pid: u32,
 }
 
 /// Starts this program again inside new namespaces, in which case this function doesn't return. It returns once
@@ -81,11 +79,7 @@ impl Sandbox {
     fn new(pid: u32, namespaces: Result<(), String>) -> Result<Self, String> {
         let dir = std::env::temp_dir().join(format!("{DIR_PREFIX}{pid}"));
         std::fs::create_dir_all(&dir).map_err(|e| format!("{}: {e}", dir.display()))?;
-        Ok(Self {
-            dir,
-            namespaces,
-            pid,
-        })
+        Ok(Self { dir, namespaces })
     }
 }
 

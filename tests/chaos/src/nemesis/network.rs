@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use testkit::network::{CLIENTS, Links, NODES};
+
 use super::fault::Fault;
-use crate::network::links::{CLIENTS, Links};
 
 /// Least delay, and the most that chance adds.
 const DELAY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_millis(100));
@@ -61,11 +62,11 @@ pub fn inject(
         }
         Fault::Delay => {
             let (least, jitter) = DELAY;
-            links.delay(least, jitter);
+            links.delay(NODES, NODES, least, jitter);
             format!("of {least:?} to {:?}", least + jitter)
         }
         _ => {
-            links.lose(LOSS_PERCENT);
+            links.lose(NODES, NODES, LOSS_PERCENT);
             format!("of {LOSS_PERCENT} %")
         }
     }

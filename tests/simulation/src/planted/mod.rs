@@ -94,8 +94,9 @@ fn test_command(program: &str, name: &str) -> Command {
     command
         .args(["test", "--locked"])
         .args(program.split(' '))
-        .args(["--", "--color=never", "--exact", name])
+        .args(["--", "--color=never", "--include-ignored", "--exact", name])
         .env("PREAU_MUTATIONS", "1")
+        .env("PREAU_GATE_SEEDS", "16")
         // The test's own output would break the line with its result.
         .env_remove("RUST_TEST_NOCAPTURE")
         // proptest would shrink the failure, and save it in the source tree.

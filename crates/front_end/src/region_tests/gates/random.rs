@@ -1,4 +1,4 @@
-//! Random users and faults, by seed. `PREAU_GATE_SEEDS=400` runs more of them.
+//! Random users and faults, by seed. `PREAU_GATE_SEEDS` runs more of them: 16 in `.ci/run`.
 
 use quota::{Rules, SessionRules};
 
@@ -11,7 +11,7 @@ const TTL_MS: u64 = 30_000;
 const MAX_GATES: usize = 7;
 
 pub fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("PREAU_GATE_SEEDS").map_or(16, |seeds| seeds.parse().unwrap())
+    0..std::env::var("PREAU_GATE_SEEDS").map_or(2, |seeds| seeds.parse().unwrap())
 }
 
 #[test]

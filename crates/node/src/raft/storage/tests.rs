@@ -37,6 +37,7 @@ impl StoreBuilder<TypeConfig, LogStorage, StateMachine, Guard> for Builder {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: opens a store for each case"]
 async fn log_and_state_machine_pass_the_suite_of_openraft() {
     Suite::test_all(Builder).await.unwrap();
 }

@@ -226,14 +226,8 @@ impl Cluster {
 }
 
 async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut f: impl FnMut() -> F) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(value) = f().await {
-            return value;
-        }
-        assert!(start.elapsed() < PATIENCE, "waited for {what} in vain");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let check = async || f().await.ok_or("not yet".to_owned());
+    testkit::within(PATIENCE, what, check).await.unwrap()
 }
 
 fn budget() -> Command {

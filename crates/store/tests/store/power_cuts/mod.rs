@@ -189,6 +189,7 @@ fn assert_same(a: &Path, b: &Path) {
 }
 
 #[test]
+#[ignore = "long: hundreds of crashes"]
 fn power_cuts_lose_no_acknowledged_write() {
     if !trace::is_available() {
         return;
@@ -268,6 +269,7 @@ fn power_cuts_in_a_long_segment_lose_no_acknowledged_write() {
 
 /// Proves that the tests above can fail.
 #[test]
+#[ignore = "long: hundreds of crashes"]
 fn a_store_without_syncs_fails_these_tests() {
     if !trace::is_available() {
         return;

@@ -145,7 +145,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let watch = Arc::new(Watch::new());
     let mut clients = JoinSet::new();
     for number in 0..args.clients as usize {
-        let nodes = client::Nodes::new(cluster.children.addresses());
+        let nodes = client::Nodes::new(cluster.addresses());
         let nodes = nodes.map_err(|e| Failure::operation(e.to_string()))?;
         clients.spawn(work(nodes, number, Arc::clone(&watch)));
     }
@@ -192,14 +192,14 @@ async fn kill(cluster: &mut Cluster, watch: &Watch) -> Result<Kill, Failure> {
     let killed = cluster.leader().await?.node_id;
     watch.forget();
     let killed_us = watch.now_us();
-    cluster.children.kill_node(killed).await?;
+    cluster.kill_node(killed)?;
     watch.is_dead();
     let until = Instant::now() + ANSWERED_WITHIN;
     let first_us = loop {
         if let Some(first_us) = watch.first_us() {
             break first_us;
         }
-        cluster.children.check()?;
+        cluster.check()?;
         if Instant::now() > until {
             return Err(Failure::operation(format!(
                 "no call succeeded within {ANSWERED_WITHIN:.0?} after node {killed} was killed"
@@ -215,7 +215,7 @@ async fn kill(cluster: &mut Cluster, watch: &Watch) -> Result<Kill, Failure> {
         }
         sleep(LOOK_EVERY).await;
     };
-    cluster.children.start_node(killed)?;
+    cluster.start_node(killed)?;
     let caught_up = cluster.applied(killed, next.applied, BACK_WITHIN).await?;
     Ok(Kill {
         killed,

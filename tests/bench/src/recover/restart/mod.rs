@@ -142,7 +142,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         entries: leader.applied,
         holders: args.holders,
         snapshot_every: args.snapshot_every,
-        disk: disk(&cluster.children.data(leader.node_id)),
+        disk: disk(&cluster.node(leader.node_id)?.data),
         filled_per_second: leader.applied as f64 / began.elapsed().as_secs_f64(),
         node: Vec::new(),
         all: Vec::new(),
@@ -192,7 +192,7 @@ async fn watch(cluster: &mut Cluster, bar: &ProgressBar) -> Failure {
     loop {
         sleep(Duration::from_millis(500)).await;
         match cluster.leader().await.and_then(|leader| {
-            cluster.children.check()?;
+            cluster.check()?;
             Ok(leader.applied)
         }) {
             Ok(applied) => bar.set_position(applied),
@@ -206,11 +206,11 @@ async fn one(cluster: &mut Cluster) -> Result<NodeBack, Failure> {
     let leads = cluster.leader().await?.node_id;
     let id = cluster.ids().find(|id| *id != leads);
     let id = id.ok_or_else(|| Failure::operation("there is no follower"))?;
-    cluster.children.stop_node(id).await?;
+    cluster.stop_node(id).await?;
     let target = cluster.leader().await?.applied;
     let address = cluster.address(id)?;
     let (since, began) = (Timestamp::now(), Instant::now());
-    cluster.children.start_node(id)?;
+    cluster.start_node(id)?;
     let read = async {
         let mut client = LeaseServiceClient::new(lazily(&address, None)?);
         let what = format!("node {id} answers no read");
@@ -224,7 +224,7 @@ async fn one(cluster: &mut Cluster) -> Result<NodeBack, Failure> {
         node_id: id,
         read_ms: millis(read?),
         caught_up_ms: millis(applied?),
-        said: Said::of(&cluster.children.log(id), since),
+        said: Said::of(&cluster.node(id)?.log, since),
     })
 }
 
@@ -232,13 +232,13 @@ async fn one(cluster: &mut Cluster) -> Result<NodeBack, Failure> {
 async fn all(cluster: &mut Cluster, run: u32) -> Result<AllBack, Failure> {
     let target = cluster.leader().await?.applied;
     for id in cluster.ids() {
-        cluster.children.kill_node(id).await?;
+        cluster.kill_node(id)?;
     }
     let (since, began) = (Timestamp::now(), Instant::now());
     for id in cluster.ids() {
-        cluster.children.start_node(id)?;
+        cluster.start_node(id)?;
     }
-    let addresses = cluster.children.addresses();
+    let addresses = cluster.addresses();
     let [first, second, third] = addresses.as_slice() else {
         return Err(Failure::operation("there are not three nodes"));
     };
@@ -248,7 +248,7 @@ async fn all(cluster: &mut Cluster, run: u32) -> Result<AllBack, Failure> {
         granted = grant(first, &request, began) => granted?,
         granted = grant(second, &request, began) => granted?,
         granted = grant(third, &request, began) => granted?,
-        failure = cluster.children.ended() => return Err(failure),
+        failure = cluster.ended() => return Err(failure),
     };
     let mut said = Said {
         opened_ms: None,
@@ -256,7 +256,7 @@ async fn all(cluster: &mut Cluster, run: u32) -> Result<AllBack, Failure> {
     };
     for id in cluster.ids() {
         cluster.applied(id, target, BACK_WITHIN).await?;
-        said = said.slowest(Said::of(&cluster.children.log(id), since));
+        said = said.slowest(Said::of(&cluster.node(id)?.log, since));
     }
     Ok(AllBack {
         said,

@@ -298,6 +298,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, max_shrink_iters: 20_000, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "long: a thousand cases"]
     fn open_seats_never_exceed_the_slots_that_the_cluster_counts(events in prop::collection::vec(event(), 1..160)) {
         let mut world = World::new();
         for event in &events {
@@ -307,6 +308,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "long: a thousand cases"]
     fn a_working_network_brings_a_lease_back_after_any_failure(
         events in prop::collection::vec(event().prop_filter("the holder keeps running", |e| !matches!(e, Event::Close)), 0..120),
     ) {

@@ -1,22 +1,25 @@
-//! The network between nodes and clients, which the nemesis can cut, delay and make lossy.
+//! Links that a test can cut, delay and make lossy, each way by itself.
 //!
-//! Each node has its own network namespace, and this program carries the packets (`tun`). Without namespaces, nodes
-//! listen on loopback and proxies of this program stand before them (`proxies`). Both obey the same `links`.
+//! [`Links`] has the faults, and two carriers obey it. [`Proxies`] stand before servers on
+//! loopback, and need no permission. [`Network::in_namespaces`] carries single packets.
 
-pub mod links;
+mod links;
 mod proxies;
 mod socket_owners;
 mod tun;
 
 use std::ffi::OsString;
 
-use self::links::Links;
-use self::proxies::Proxies;
+pub use self::links::{ALL, CLIENTS, Ends, Links, NODES};
+pub use self::proxies::{OWN_ADDRESS, Proxies};
 use self::tun::Interfaces;
+use crate::ports::free_address;
 
 const PORT: u16 = 4501;
 
+/// The network between nodes and clients, on either carrier.
 pub struct Network {
+    /// Its faults.
     pub links: Links,
     carrier: Carrier,
 }
@@ -28,23 +31,25 @@ enum Carrier {
 
 /// Addresses of a node.
 pub struct NodeAddress {
+    /// Address on which the node must listen.
     pub listen: String,
     /// Address at which others reach the node: that of its proxy, if it has one.
     pub advertise: String,
 }
 
 impl Network {
-    /// Creates a network of TUN interfaces, one in each node's namespace.
+    /// Creates a network of TUN interfaces, one in each node's namespace. The caller must have
+    /// network and mount namespaces of its own, with an empty `/run/netns`.
     pub fn in_namespaces(seed: u64) -> Result<Self, String> {
         let links = Links::new(seed);
         let carrier = Carrier::Interfaces(Interfaces::new(links.clone())?);
         Ok(Self { links, carrier })
     }
 
-    /// Creates a network of proxies on loopback. Node N listens on port `first_port + N`.
-    pub fn on_loopback(seed: u64, first_port: u16) -> Result<Self, String> {
+    /// Creates a network of proxies on loopback.
+    pub fn on_loopback(seed: u64) -> Result<Self, String> {
         let links = Links::new(seed);
-        let carrier = Carrier::Proxies(Proxies::new(links.clone(), first_port)?);
+        let carrier = Carrier::Proxies(Proxies::by_process(links.clone())?);
         Ok(Self { links, carrier })
     }
 
@@ -60,11 +65,9 @@ impl Network {
                 })
             }
             Carrier::Proxies(proxies) => {
-                let (listen, proxy) = proxies.add(node)?;
-                Ok(NodeAddress {
-                    listen: listen.to_string(),
-                    advertise: proxy.to_string(),
-                })
+                let listen = free_address();
+                let advertise = proxies.add(node, &listen)?;
+                Ok(NodeAddress { listen, advertise })
             }
         }
     }
@@ -93,11 +96,14 @@ impl Network {
 
     /// Records the process that runs a node, so that proxies recognize its connections.
     pub fn set_process(&self, node: u64, process: u32) {
-        if let Carrier::Proxies(proxies) = &self.carrier {
-            proxies.owners.insert(node, process);
+        if let Carrier::Proxies(proxies) = &self.carrier
+            && let Some(owners) = &proxies.owners
+        {
+            owners.insert(node, process);
         }
     }
 
+    /// Names the carrier, for a report.
     pub fn description(&self) -> &'static str {
         match self.carrier {
             Carrier::Interfaces(_) => "one namespace per node; faults act on packets",

@@ -1,10 +1,11 @@
-//! Prepares the browser scripts in this folder for the tests of the page (`crates/gate/tests/variants.rs`), of the whole
-//! waiting room (`tests/gate/browser.rs`) and of the console (`tests/cluster/console.rs`).
+//! Installs the scripts of `tests/browser`, which drive Chromium.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use crate::paths::{cache, repository};
 
 /// Copies the scripts into the target directory and installs their npm packages there. Returns that
 /// folder, or skips the test on a machine without a browser.
@@ -18,8 +19,7 @@ fn install() -> Result<PathBuf, String> {
     if !Path::new(&chromium).exists() {
         return Err("no Chromium at /usr/bin/chromium; set CHROMIUM to another path".to_owned());
     }
-    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/browser");
-    let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join("browser");
+    let (from, to) = (repository().join("tests/browser"), cache("browser"));
     let files = fs::read_dir(from).unwrap().map(Result::unwrap);
     let files = files.filter(|file| file.path().is_file());
     let files = files.map(|file| (file.file_name(), fs::read_to_string(file.path()).unwrap()));

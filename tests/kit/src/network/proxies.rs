@@ -1,9 +1,12 @@
-//! One proxy per node, for machines without namespaces. A proxy holds back the bytes that a link would block or lose,
-//! and sends them on late: programs on a real network see the same, because TCP retransmits lost packets.
+//! Faulty links without root: one proxy before each server. A proxy holds back the bytes that a
+//! link would block or lose, and sends them on late, as TCP does.
+//!
+//! A new connection costs a round trip. The kernel accepts it at once, so the caller's `connect`
+//! returns, and its first bytes wait instead. Only `tun` delays `connect` itself.
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,10 +15,10 @@ use futures_util::stream::FuturesOrdered;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::sleep;
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
+use tokio::time::{sleep, timeout};
 
-use super::links::Links;
+use super::links::{CLIENTS, Links};
 use super::socket_owners::SocketOwners;
 
 /// First and longest pause before lost bytes are sent again. The pause doubles each time, as in Linux's TCP. The
@@ -26,11 +29,17 @@ const CHUNK: usize = 16 << 10;
 /// Chunks in flight on a stream. The sender has to wait beyond that.
 const MAX_IN_FLIGHT: usize = 64;
 
-/// All proxies, by node.
+/// Source of a library for `LD_PRELOAD`, below `tests`. It makes a process call from the end that
+/// its variable `TEST_END` names.
+pub const OWN_ADDRESS: &str = "kit/src/network/own_address.c";
+/// The address that the library gives to end 0.
+const FIRST_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 64, 0, 0);
+
+/// All proxies, by the end of their server.
 pub struct Proxies {
-    links: Links,
-    pub owners: SocketOwners,
-    first_port: u16,
+    /// The links that they obey.
+    pub links: Links,
+    pub(super) owners: Option<SocketOwners>,
     running: Mutex<BTreeMap<u64, RunningProxy>>,
 }
 
@@ -44,23 +53,29 @@ impl Drop for RunningProxy {
 }
 
 impl Proxies {
-    /// Starts without any proxy. Fails if the kernel doesn't show which process opened a connection.
-    pub fn new(links: Links, first_port: u16) -> Result<Self, String> {
-        Ok(Self {
+    /// Starts without any proxy. Callers count as [`CLIENTS`], unless they have [`OWN_ADDRESS`].
+    pub fn new(links: Links) -> Self {
+        Self {
             links,
-            owners: SocketOwners::new()?,
-            first_port,
+            owners: None,
             running: Mutex::default(),
+        }
+    }
+
+    /// Like [`Proxies::new`], but asks the kernel which process calls. That needs no library, and
+    /// is too slow beside a crowd's sockets.
+    pub(super) fn by_process(links: Links) -> Result<Self, String> {
+        let owners = Some(SocketOwners::new()?);
+        Ok(Self {
+            owners,
+            ..Self::new(links)
         })
     }
 
-    /// Starts a node's proxy, and returns the address where the node must listen and that of the proxy.
-    pub fn add(&self, node: u64) -> Result<(SocketAddr, SocketAddr), String> {
-        let failed = |e: io::Error| format!("proxy for node {node}: {e}");
-        let port = self
-            .first_port
-            .saturating_add(u16::try_from(node).unwrap_or(u16::MAX));
-        let node_address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    /// Starts a proxy before the server of an end, and returns the proxy's address.
+    pub fn add(&self, end: u64, server: &str) -> Result<String, String> {
+        let failed = |e: io::Error| format!("proxy for {server}: {e}");
+        let server = server.parse().map_err(|e| format!("{server}: {e}"))?;
         // A blocking bind: the proxy must accept connections before others learn its address.
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(failed)?;
         listener.set_nonblocking(true).map_err(failed)?;
@@ -69,20 +84,22 @@ impl Proxies {
         let proxy = Proxy {
             links: self.links.clone(),
             owners: self.owners.clone(),
-            node,
-            node_address,
+            end,
+            server,
             proxy_address,
         };
         let serving = tokio::spawn(proxy.serve(listener));
         self.running()
-            .insert(node, RunningProxy(serving.abort_handle()));
-        Ok((node_address, proxy_address))
+            .insert(end, RunningProxy(serving.abort_handle()));
+        Ok(proxy_address.to_string())
     }
 
-    /// Stops a node's proxy and closes its connections.
-    pub fn remove(&self, node: u64) {
-        self.owners.remove(node);
-        self.running().remove(&node);
+    /// Stops a proxy and closes its connections.
+    pub fn remove(&self, end: u64) {
+        if let Some(owners) = &self.owners {
+            owners.remove(end);
+        }
+        self.running().remove(&end);
     }
 
     fn running(&self) -> MutexGuard<'_, BTreeMap<u64, RunningProxy>> {
@@ -93,9 +110,9 @@ impl Proxies {
 #[derive(Clone)]
 struct Proxy {
     links: Links,
-    owners: SocketOwners,
-    node: u64,
-    node_address: SocketAddr,
+    owners: Option<SocketOwners>,
+    end: u64,
+    server: SocketAddr,
     proxy_address: SocketAddr,
 }
 
@@ -119,27 +136,35 @@ impl Proxy {
         let Self {
             links,
             owners,
-            node: to,
-            node_address,
+            end: to,
+            server,
             proxy_address,
         } = self;
-        let lookup = tokio::task::spawn_blocking(move || owners.owner(client, proxy_address));
-        let Some(from) = lookup.await? else {
+        let from = match (owners, client.ip()) {
+            (Some(owners), _) => {
+                spawn_blocking(move || owners.owner(client, proxy_address)).await?
+            }
+            (None, IpAddr::V4(own)) if own >= FIRST_OWN_ADDRESS => {
+                Some((own.to_bits() - FIRST_OWN_ADDRESS.to_bits()).into())
+            }
+            (None, _) => Some(CLIENTS),
+        };
+        let Some(from) = from else {
             return Ok(());
         };
         let requests = Direction { links, from, to };
         let answers = requests.reversed();
         requests.carry(()).await;
         answers.carry(()).await;
-        // If the node refuses the connection, returning closes the caller's as well.
-        let node = TcpStream::connect(node_address).await?;
+        // If the server refuses the connection, returning closes the caller's as well.
+        let server = TcpStream::connect(server).await?;
         caller.set_nodelay(true)?;
-        node.set_nodelay(true)?;
+        server.set_nodelay(true)?;
         let (from_caller, to_caller) = caller.into_split();
-        let (from_node, to_node) = node.into_split();
+        let (from_server, to_server) = server.into_split();
         tokio::try_join!(
-            requests.copy(from_caller, to_node),
-            answers.copy(from_node, to_caller)
+            requests.copy(from_caller, to_server),
+            answers.copy(from_server, to_caller)
         )
         .map(drop)
     }
@@ -165,6 +190,7 @@ impl Direction {
     /// Returns the chunk once the link has let it through, retransmissions included.
     async fn carry<T>(&self, chunk: T) -> T {
         let (mut pause, longest) = RETRANSMIT;
+        let mut repairs = self.links.repairs();
         loop {
             if let Some(delay) = self.links.transit(self.from, self.to) {
                 if !delay.is_zero() {
@@ -172,7 +198,8 @@ impl Direction {
                 }
                 return chunk;
             }
-            sleep(pause).await;
+            // A fault lasts as long as the test says, and not until the next retransmission.
+            let _ = timeout(pause, repairs.changed()).await;
             pause = (pause * 2).min(longest);
         }
     }
@@ -206,30 +233,31 @@ impl Direction {
 mod tests {
     use std::time::Instant;
 
-    use tokio::time::timeout;
-
     use super::*;
-    use crate::network::links::CLIENTS;
+    use crate::Cluster;
+    use crate::network::links::{ALL, NODES};
 
     const SOON: Duration = Duration::from_millis(400);
     const LATER: Duration = Duration::from_secs(5);
 
-    /// Starts an echo server as node 1 behind its proxy, and connects to it as a client.
-    async fn connected() -> (Links, Proxies, TcpStream) {
-        let links = Links::new(1);
+    /// Starts an echo server as node 1 behind a new proxy, and returns the proxy's address.
+    async fn serve(proxies: &Proxies) -> String {
         let echo = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let port = echo.local_addr().unwrap().port();
+        let address = echo.local_addr().unwrap().to_string();
         tokio::spawn(async move {
             while let Ok((stream, _)) = echo.accept().await {
                 let (mut from, mut to) = stream.into_split();
                 tokio::spawn(async move { tokio::io::copy(&mut from, &mut to).await });
             }
         });
-        let proxies = Proxies::new(links.clone(), port - 1).unwrap();
-        let (listen, proxy) = proxies.add(1).unwrap();
-        assert_eq!(listen.to_string(), format!("127.0.0.1:{port}"));
-        let stream = TcpStream::connect(proxy).await.unwrap();
-        (links, proxies, stream)
+        proxies.add(1, &address).unwrap()
+    }
+
+    /// Connects to such a server as a client.
+    async fn connected() -> (Links, Proxies, TcpStream) {
+        let proxies = Proxies::by_process(Links::new(1)).unwrap();
+        let stream = TcpStream::connect(serve(&proxies).await).await.unwrap();
+        (proxies.links.clone(), proxies, stream)
     }
 
     /// Sends a byte and returns its echo, if it arrives in time.
@@ -256,7 +284,7 @@ mod tests {
     async fn new_connection_is_silent_while_one_direction_is_blocked() {
         let (links, proxies, _) = connected().await;
         links.block(1, CLIENTS);
-        let (_, proxy) = proxies.add(1).unwrap();
+        let proxy = serve(&proxies).await;
         let mut stream = TcpStream::connect(proxy).await.unwrap();
         assert_eq!(echo(&mut stream, 3, SOON).await, None);
         links.heal();
@@ -267,18 +295,24 @@ mod tests {
     #[tokio::test]
     async fn bytes_arrive_in_order_despite_loss_and_delay() {
         let (links, proxies, _) = connected().await;
-        // This process becomes node 2, because loss and delay apply between nodes only.
-        proxies.owners.insert(CLIENTS, 1 << 30);
-        proxies.owners.insert(2, std::process::id());
-        let (_, proxy) = proxies.add(1).unwrap();
+        // This process becomes node 2.
+        let owners = proxies.owners.as_ref().unwrap();
+        owners.insert(CLIENTS, 1 << 30);
+        owners.insert(2, std::process::id());
+        let proxy = serve(&proxies).await;
         let mut stream = TcpStream::connect(proxy).await.unwrap();
         assert_eq!(echo(&mut stream, 1, LATER).await, Some(1));
-        links.delay(Duration::from_millis(50), Duration::from_millis(20));
+        links.delay(
+            NODES,
+            NODES,
+            Duration::from_millis(50),
+            Duration::from_millis(20),
+        );
         let began = Instant::now();
         assert_eq!(echo(&mut stream, 2, LATER).await, Some(2));
         assert!(began.elapsed() >= Duration::from_millis(100));
         links.heal();
-        links.lose(30);
+        links.lose(NODES, NODES, 30);
         let sent: Vec<u8> = (0..=255).collect();
         for byte in &sent {
             stream.write_all(&[*byte]).await.unwrap();
@@ -303,10 +337,35 @@ mod tests {
         }
         let (_links, proxies, mut stream) = connected().await;
         assert_eq!(echo(&mut stream, 1, LATER).await, Some(1));
-        proxies.owners.remove(CLIENTS);
-        let (_, proxy) = proxies.add(1).unwrap();
+        proxies.owners.as_ref().unwrap().remove(CLIENTS);
+        let proxy = serve(&proxies).await;
         assert!(is_closed(&mut stream).await);
         let mut unknown = TcpStream::connect(proxy).await.unwrap();
         assert!(is_closed(&mut unknown).await);
+    }
+
+    #[tokio::test]
+    async fn new_connection_costs_a_round_trip() {
+        let (proxies, one_way) = (Proxies::new(Links::new(1)), Duration::from_millis(100));
+        proxies.links.delay(ALL, ALL, one_way, Duration::ZERO);
+        let (proxy, began) = (serve(&proxies).await, Instant::now());
+        let mut stream = TcpStream::connect(proxy).await.unwrap();
+        assert_eq!(echo(&mut stream, 1, LATER).await, Some(1));
+        assert!(began.elapsed() >= 4 * one_way);
+    }
+
+    #[tokio::test]
+    async fn process_with_the_library_has_links_of_its_own() {
+        let (proxies, files) = (Proxies::new(Links::new(1)), Cluster::empty());
+        let proxy = serve(&proxies).await;
+        proxies.links.block(1_007, 1);
+        let mut other = TcpStream::connect(&proxy).await.unwrap();
+        assert_eq!(echo(&mut other, 1, LATER).await, Some(1));
+        assert_eq!(proxies.links.dropped(), 0);
+        let mut bash = std::process::Command::new("bash");
+        bash.args(["-c", &format!(": </dev/tcp/{}", proxy.replace(':', "/"))]);
+        bash.env("LD_PRELOAD", files.compile(OWN_ADDRESS));
+        needs::run(bash.env("TEST_END", "1007")).unwrap();
+        crate::until("a blocked packet", async || proxies.links.dropped() > 0).await;
     }
 }

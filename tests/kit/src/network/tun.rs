@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tun_rs::{AsyncDevice, DeviceBuilder};
 
 use super::links::{CLIENTS, Links};
-use crate::shell::sh;
+use crate::command::sh;
 
 const MTU: u16 = 9_000;
 const IPV4_HEADER: usize = 20;
@@ -122,7 +122,11 @@ fn lock(devices: &Devices) -> MutexGuard<'_, BTreeMap<u64, Arc<AsyncDevice>>> {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+    use std::time::{Duration, Instant};
+
     use super::*;
+    use crate::network::links::ALL;
 
     #[test]
     fn destination_is_read_from_ipv4_packets_only() {
@@ -134,5 +138,34 @@ mod tests {
         packet[17] = 78;
         assert_eq!(destination(&packet), None);
         assert_eq!(destination(&[0x60; 40]), None, "IPv6");
+    }
+
+    #[tokio::test]
+    #[ignore = "needs root"]
+    async fn connect_itself_takes_a_round_trip() {
+        const INSIDE: &str = "TEST_IN_NAMESPACES";
+        if std::env::var_os(INSIDE).is_none() {
+            if let Err(why) = sh("unshare", &["--mount", "--net", "ip", "link"]) {
+                return needs::skip(why);
+            }
+            let mut again = Command::new("unshare");
+            again.args(["--mount", "--net"]).env(INSIDE, "1");
+            again.arg(std::env::current_exe().unwrap());
+            let output = needs::run(again.args(["--ignored", "connect_itself"])).unwrap();
+            return assert!(output.contains(" 1 passed"), "{output}");
+        }
+        sh("mount", &["-t", "tmpfs", "none", "/run"]).unwrap();
+        let (links, one_way) = (Links::new(1), Duration::from_millis(200));
+        links.delay(ALL, ALL, one_way, Duration::ZERO);
+        let interfaces = Interfaces::new(links).unwrap();
+        interfaces.add(1).unwrap();
+        let began = Instant::now();
+        // The node's kernel answers, although nothing listens there.
+        let answer = tokio::net::TcpStream::connect((address(1), 1)).await;
+        assert_eq!(
+            answer.unwrap_err().kind(),
+            std::io::ErrorKind::ConnectionRefused
+        );
+        assert!(began.elapsed() >= 2 * one_way);
     }
 }

@@ -1,0 +1,121 @@
+//! Runs commands to their end.
+
+use std::fmt;
+use std::io::Write as _;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+
+use crate::paths::program;
+
+/// Result of a command.
+#[derive(Debug)]
+pub struct Ran {
+    /// Exit code, or -1 after a signal.
+    pub code: i32,
+    /// Standard output.
+    pub out: String,
+    /// Standard error.
+    pub err: String,
+}
+
+impl Ran {
+    /// Runs a command with `input` on its stdin.
+    pub fn with_input(command: &mut Command, input: &str) -> Self {
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
+        // A command that refuses its flags ends without reading.
+        let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
+        child.wait_with_output().unwrap().into()
+    }
+
+    /// Checks that the command succeeded, and returns its stdout.
+    #[track_caller]
+    pub fn ok(self) -> String {
+        assert_eq!(self.code, 0, "{self}");
+        self.out
+    }
+
+    /// Checks that the command succeeded, and returns its stdout as JSON.
+    #[track_caller]
+    pub fn json(self) -> Value {
+        serde_json::from_str(&self.ok()).unwrap()
+    }
+
+    /// Checks that `preau` failed with `code` and printed no data, and returns the error.
+    #[track_caller]
+    pub fn failed(self, code: i32) -> String {
+        assert_eq!(self.code, code, "{self:#?}");
+        assert_eq!(self.out, "", "{self:#?}");
+        // Before a change, the command names the cluster.
+        let named = self.err.strip_prefix("changing cluster preau\n");
+        let error = named.unwrap_or(&self.err);
+        assert!(error.starts_with("error: "), "{self:#?}");
+        error.to_owned()
+    }
+}
+
+impl From<Output> for Ran {
+    fn from(output: Output) -> Self {
+        Self {
+            code: output.status.code().unwrap_or(-1),
+            out: String::from_utf8(output.stdout).unwrap(),
+            err: String::from_utf8(output.stderr).unwrap(),
+        }
+    }
+}
+
+impl fmt::Display for Ran {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}(exit code {})", self.out, self.err, self.code)
+    }
+}
+
+/// Returns a number from a command's JSON.
+#[track_caller]
+pub fn number(json: &Value, field: &str) -> u64 {
+    let number = json[field].as_u64();
+    number.unwrap_or_else(|| panic!("{field} is {}, expected a number", json[field]))
+}
+
+/// Returns the command of the `preau` under test.
+pub fn command() -> Command {
+    without_settings(Command::new(program()))
+}
+
+/// Runs `preau`.
+pub fn preau(args: &[&str]) -> Ran {
+    preau_with(args, "")
+}
+
+/// Runs `preau` with `input` on its stdin.
+pub fn preau_with(args: &[&str], input: &str) -> Ran {
+    Ran::with_input(command().args(args), input)
+}
+
+/// Runs a system tool such as `ip`, and returns its output.
+pub fn sh(program: &str, args: &[&str]) -> Result<String, String> {
+    needs::run(Command::new(program).args(args))
+}
+
+/// Removes the `PREAU_*` variables, which configure the user's own nodes.
+pub fn without_settings(command: Command) -> Command {
+    without(command, &["PREAU_"])
+}
+
+/// Returns cargo's command, without the variables that cargo has set for the test. Build scripts
+/// watch them, so most crates would be compiled again.
+pub(crate) fn cargo() -> Command {
+    let set_for_test = ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_BIN_", "OUT_DIR"];
+    without(Command::new(env!("CARGO")), &set_for_test)
+}
+
+fn without(mut command: Command, prefixes: &[&str]) -> Command {
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if prefixes.iter().any(|prefix| text.starts_with(prefix)) {
+            command.env_remove(name);
+        }
+    }
+    command
+}

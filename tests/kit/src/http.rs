@@ -1,0 +1,146 @@
+//! An HTTP/1.1 client, and the smallest browser and portal.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+
+use bytes::Bytes;
+use http::header::SET_COOKIE;
+use http::{HeaderMap, Request, StatusCode};
+use http_body_util::{BodyExt as _, Full};
+use hyper_util::client::legacy::{self, connect::HttpConnector};
+use hyper_util::rt::TokioExecutor;
+
+use crate::wait::TIMEOUT;
+
+/// Headers of a browser that opens a page.
+pub const BROWSER: &[(&str, &str)] = &[("accept", "text/html"), ("sec-fetch-mode", "navigate")];
+/// The only page of [`portal`].
+pub const PAGE: &str = "Bonjour du portail";
+
+/// A client. Clones share their connections.
+#[derive(Debug, Clone)]
+pub struct Client(legacy::Client<HttpConnector, Full<Bytes>>);
+
+impl Default for Client {
+    fn default() -> Self {
+        Self(legacy::Client::builder(TokioExecutor::new()).build_http())
+    }
+}
+
+impl Client {
+    /// Sends a request. It adds only `host`, if that is missing, and the body's length.
+    pub async fn send(
+        &self,
+        method: &str,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: Bytes,
+    ) -> Result<Answer, String> {
+        let mut request = Request::builder().method(method).uri(url);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        let request = request.body(Full::from(body)).unwrap();
+        let complete = async {
+            let answer = self.0.request(request).await;
+            let (head, body) = answer.map_err(|e| format!("{url}: {e:?}"))?.into_parts();
+            let body = body.collect().await.map_err(|e| format!("{url}: {e:?}"))?;
+            Ok(Answer {
+                status: head.status,
+                headers: head.headers,
+                body: body.to_bytes(),
+            })
+        };
+        let answer = tokio::time::timeout(TIMEOUT, complete).await;
+        answer.map_err(|_| format!("{url}: no answer within {TIMEOUT:?}"))?
+    }
+}
+
+/// Sends a `GET` on a connection of its own.
+pub async fn get(url: &str, headers: &[(&str, &str)]) -> Result<Answer, String> {
+    let client = Client::default();
+    client.send("GET", url, headers, Bytes::new()).await
+}
+
+/// A complete response.
+#[derive(Debug)]
+pub struct Answer {
+    /// Its status code.
+    pub status: StatusCode,
+    /// All its headers.
+    pub headers: HeaderMap,
+    /// Its body.
+    pub body: Bytes,
+}
+
+impl Answer {
+    /// Returns a header, which is empty if it is missing.
+    pub fn header(&self, name: &str) -> &str {
+        let value = self.headers.get(name);
+        value.map_or("", |value| value.to_str().unwrap())
+    }
+
+    /// Returns the body as text.
+    pub fn text(&self) -> &str {
+        std::str::from_utf8(&self.body).unwrap()
+    }
+
+    /// Values that the answer sets for a cookie.
+    pub fn set_cookies(&self, name: &str) -> Vec<String> {
+        let values = self.headers.get_all(SET_COOKIE).iter();
+        let pairs = values.filter_map(|value| value.to_str().unwrap().split(';').next());
+        pairs
+            .filter_map(|pair| pair.split_once('='))
+            .filter(|(own, _)| *own == name)
+            .map(|(_, value)| value.to_owned())
+            .collect()
+    }
+}
+
+/// A browser with one cookie, whatever its name.
+#[derive(Debug, Default)]
+pub struct Browser {
+    cookie: String,
+}
+
+impl Browser {
+    /// Opens the start page at a gate, follows redirects, and says whether [`portal`] has answered.
+    pub async fn visit(&mut self, gate: &str) -> bool {
+        let mut path = "/".to_owned();
+        for _ in 0..20 {
+            let headers = [BROWSER, &[("cookie", &self.cookie)]].concat();
+            let Ok(answer) = get(&format!("http://{gate}{path}"), &headers).await else {
+                return false;
+            };
+            if let Some((cookie, _)) = answer.header("set-cookie").split_once(';') {
+                cookie.clone_into(&mut self.cookie);
+            }
+            match answer.header("location") {
+                "" => return answer.body == PAGE,
+                next => next.clone_into(&mut path),
+            }
+        }
+        panic!("redirected without end, last to {path}");
+    }
+
+    /// Returns the token in the cookie.
+    pub fn token(&self) -> &str {
+        self.cookie.split_once('=').unwrap_or_default().1
+    }
+}
+
+/// Starts a portal, and returns its URL.
+pub fn portal() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut head = BufReader::new(&stream).lines().map_while(Result::ok);
+            head.find(String::is_empty);
+            let length = PAGE.len();
+            let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {length}");
+            let _ = write!(stream, "{head}\r\n\r\n{PAGE}");
+        }
+    });
+    url
+}

@@ -1,0 +1,33 @@
+//! Processes, ports, waiting and faulty links for the tests and benchmarks.
+//!
+//! A test starts a [`Cluster`], which panics at the first surprise. The chaos test and the
+//! benchmarks must report what went wrong, so they use the parts below it, which return errors:
+//! [`Node`], [`Process`] and [`within`].
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a panic fails the calling test"
+)]
+
+pub mod browser;
+pub mod certificates;
+mod cluster;
+mod command;
+pub mod golden;
+pub mod http;
+pub mod network;
+pub mod node;
+pub mod paths;
+mod ports;
+pub mod process;
+pub mod releases;
+mod wait;
+
+pub use self::cluster::Cluster;
+pub use self::command::{Ran, command, number, preau, preau_with, sh, without_settings};
+pub use self::node::Node;
+pub use self::ports::{free_address, free_port};
+pub use self::process::Process;
+pub use self::wait::{TIMEOUT, eventually, until, within};

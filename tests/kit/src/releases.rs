@@ -1,0 +1,103 @@
+//! Builds the programs of earlier releases.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::command::cargo;
+use crate::paths::{cache, repository};
+
+/// The releases that this version works with, oldest first: the commit, since a clone may lack the
+/// tags, the version, and the newest cluster version. The scripts in `.ci` read the commits.
+const RELEASES: &[(&str, &str, u8)] = &[
+    ("319b85351e00364708853478100c5bb596fe52db", "0.1.0", 1),
+    ("e8aadfe4488082057ba57a16e7493250855a77ae", "0.1.0", 1),
+    ("e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8", "0.2.0", 2),
+    ("0b34a1f2ae44deeb0e5d27477155929758238fa1", "0.3.0", 3),
+];
+
+/// A release that has been built.
+#[derive(Debug)]
+pub struct Release {
+    /// Its `preau`.
+    pub program: PathBuf,
+    /// What `preau --version` says.
+    pub version: &'static str,
+    /// The newest cluster version that it supports.
+    pub cluster_version: u8,
+}
+
+/// Builds the last release, which `.ci/run` upgrades from.
+pub fn last() -> Option<Release> {
+    RELEASES.last().and_then(release)
+}
+
+/// Builds the releases before it. Tests with `older_releases` in their names run in `.ci/release`.
+pub fn older() -> impl Iterator<Item = Release> {
+    RELEASES[..RELEASES.len() - 1].iter().filter_map(release)
+}
+
+fn release(&(commit, version, cluster_version): &(&str, &'static str, u8)) -> Option<Release> {
+    Some(Release {
+        program: program(commit)?,
+        version,
+        cluster_version,
+    })
+}
+
+/// Builds a release, unless it was built before. `None` if this source tree has no history.
+fn program(commit: &str) -> Option<PathBuf> {
+    let (dir, _only_build) = build_dir();
+    let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
+    if program.exists() {
+        return Some(program);
+    }
+    if source.exists() {
+        std::fs::remove_dir_all(&source).unwrap();
+    }
+    std::fs::create_dir_all(&source).unwrap();
+    let archive = dir.join("source.tar");
+    let mut git = Command::new("git");
+    git.args(["archive", commit, "--output"]).arg(&archive);
+    needs::or_skip(needs::run(git.current_dir(repository())))?;
+    // The releases share their dependencies. With fresh file times, cargo builds the rest again.
+    let mut tar = Command::new("tar");
+    needs::run(tar.arg("-xmf").arg(&archive).current_dir(&source)).unwrap();
+    let mut flags = vec!["--locked".to_owned()];
+    for name in ["quota", "front_end", "client", "sim"] {
+        flags.push(format!("--config=profile.dev.package.{name}.opt-level=0"));
+    }
+    // With the tests' features, cargo reuses the dependencies that `.ci/run` has copied here.
+    if source.join("tests/features").exists() {
+        flags.push("--all-features".into());
+    }
+    std::fs::rename(build(&dir, &source, "preau", &flags), &program).unwrap();
+    Some(program)
+}
+
+/// Returns the folder for builds, and its lock. A test of another process may be building too.
+pub fn build_dir() -> (PathBuf, File) {
+    let dir = cache("releases");
+    std::fs::create_dir_all(&dir).unwrap();
+    let lock = File::create(dir.join("lock")).unwrap();
+    lock.lock().unwrap();
+    (dir, lock)
+}
+
+/// Builds a program as fast as possible, and returns its path.
+pub fn build(dir: &Path, source: &Path, name: &str, flags: &[String]) -> PathBuf {
+    let mut build = cargo();
+    build
+        .args(["build", "--bin", name])
+        .args(flags)
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .env("CARGO_PROFILE_DEV_LTO", "off")
+        .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8")
+        .env("CARGO_INCREMENTAL", "0")
+        .env("CARGO_TARGET_DIR", dir.join("target"))
+        // In the folder of this build, cargo would take the release's libraries for today's.
+        .env_remove("CARGO_BUILD_BUILD_DIR")
+        .current_dir(source);
+    needs::run(&mut build).unwrap_or_else(|why| panic!("{why}"));
+    dir.join("target/debug").join(name)
+}

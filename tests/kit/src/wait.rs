@@ -1,0 +1,59 @@
+//! Waits for a condition.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+/// Time after which a test gives up waiting.
+pub const TIMEOUT: Duration = Duration::from_secs(20);
+/// The pause between checks doubles from the first to the longest, because many start a process.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+
+/// Repeats a check until it succeeds, and returns its value.
+///
+/// # Errors
+/// The check's last error, once `timeout` has passed.
+pub async fn within<T>(
+    timeout: Duration,
+    what: &str,
+    mut check: impl AsyncFnMut() -> Result<T, String>,
+) -> Result<T, String> {
+    let (end, (mut pause, longest)) = (Instant::now() + timeout, PAUSES);
+    loop {
+        match check().await {
+            Ok(value) => return Ok(value),
+            Err(why) if Instant::now() > end => {
+                return Err(format!("{what}: not within {timeout:?}: {why}"));
+            }
+            Err(_) => {}
+        }
+        sleep(pause).await;
+        pause = (pause * 2).min(longest);
+    }
+}
+
+/// Like [`within`], but panics after [`TIMEOUT`].
+pub async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Result<T, String>) -> T {
+    let result = within(TIMEOUT, what, check).await;
+    result.unwrap_or_else(|why| panic!("{why}"))
+}
+
+/// Like [`eventually`], for a condition that has nothing to tell.
+pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    let check = async || holds().await.then_some(()).ok_or("false".to_owned());
+    eventually(what, check).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn wait_ends_with_the_first_value_or_the_last_error() {
+        let mut answers = [Err("none".to_owned()), Ok(1), Ok(2)].into_iter();
+        let first = within(TIMEOUT, "a leader", async || answers.next().unwrap());
+        assert_eq!(first.await, Ok(1));
+        let never = within::<()>(PAUSES.0, "a leader", async || Err("none".into()));
+        assert_eq!(never.await.unwrap_err(), "a leader: not within 20ms: none");
+    }
+}
