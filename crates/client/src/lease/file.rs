@@ -412,6 +412,21 @@ mod tests {
     }
 
     #[test]
+    fn the_file_of_release_0_3_0_opens_whole() {
+        let sample = include_str!("lease-0.3.0.txt");
+        let run = parse(sample.as_bytes()).unwrap().unwrap();
+        assert!(run.gates.is_relied_on());
+        let lines = sample.strip_prefix("preau-lease-2 ").unwrap().lines();
+        let written = [
+            serde_json::to_string(&run),
+            serde_json::to_string(&run.seats),
+        ];
+        for (line, written) in lines.zip(written) {
+            testkit::golden::assert_kept(line, &written.unwrap());
+        }
+    }
+
+    #[test]
     fn files_with_another_purpose_are_refused_and_not_changed() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lease");

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use testkit::golden::assert_kept;
 
 use super::{Message, Response};
 
@@ -12,22 +12,7 @@ use super::{Message, Response};
 fn check<T: Serialize + DeserializeOwned>(samples: &str) {
     for sample in samples.lines() {
         let read: T = serde_json::from_str(sample).unwrap_or_else(|why| panic!("{why}: {sample}"));
-        let written = serde_json::to_string(&read).unwrap();
-        let [old, new] = [sample, &written].map(|text| serde_json::from_str(text).unwrap());
-        assert!(is_within(&old, &new), "{sample}\nhas become\n{written}");
-    }
-}
-
-fn is_within(old: &Value, new: &Value) -> bool {
-    match (old, new) {
-        (Value::Object(old), Value::Object(new)) => {
-            let is_kept = |(name, old)| new.get(name).is_some_and(|new| is_within(old, new));
-            old.iter().all(is_kept)
-        }
-        (Value::Array(old), Value::Array(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(old, new)| is_within(old, new))
-        }
-        _ => old == new,
+        assert_kept(sample, &serde_json::to_string(&read).unwrap());
     }
 }
 
@@ -39,4 +24,14 @@ fn messages_of_release_0_2_0_keep_their_form() {
 #[test]
 fn responses_of_release_0_2_0_keep_their_form() {
     check::<Response>(include_str!("responses-0.2.0.jsonl"));
+}
+
+#[test]
+fn messages_of_release_0_3_0_keep_their_form() {
+    check::<Message<'_>>(include_str!("messages-0.3.0.jsonl"));
+}
+
+#[test]
+fn responses_of_release_0_3_0_keep_their_form() {
+    check::<Response>(include_str!("responses-0.3.0.jsonl"));
 }
