@@ -94,6 +94,14 @@ async function check(browser, { width, colorScheme, which }) {
   });
   // With 204 the browser stays on the page. An aborted request would replace it by an error page.
   await page.route(`${base}${WORKED}*`, (route) => route.fulfill({ status: 204 }));
+  // Some pages reload themselves after seconds, and on a busy machine the checks take longer.
+  const opened = new Set();
+  await page.route(`${base}*.html`, (route) => {
+    const url = route.request().url();
+    if (opened.has(url)) return route.fulfill({ status: 204 });
+    opened.add(url);
+    return route.continue();
+  });
   for (name of files.filter(which)) {
     const response = await page.goto(base + name);
     const bytes = (await response.body()).length;
