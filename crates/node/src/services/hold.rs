@@ -47,7 +47,9 @@ pub(super) async fn open(
     requests: Streaming<HoldRequest>,
 ) -> Result<BoxStream<HoldResponse>, Status> {
     let (answers, ready) = mpsc::unbounded_channel();
-    let window = Arc::new(Semaphore::new(WINDOW.min(context.limiter.largest_batch())));
+    // A stream that filled all the room for batches would be refused beside any single call.
+    let room = context.limiter.largest_batch().div_ceil(2);
+    let window = Arc::new(Semaphore::new(WINDOW.min(room)));
     let hold = Hold {
         context,
         caller,
