@@ -1,4 +1,4 @@
-//! Where a test finds the repository, the program and a folder for what it installs.
+//! Paths of the repository, the program under test and the cache.
 
 use std::path::{Path, PathBuf};
 

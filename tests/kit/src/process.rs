@@ -18,7 +18,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(20);
 pub struct Process {
     /// For its id and its pipes.
     pub child: Child,
-    /// What errors call it.
+    /// Name of the process in errors.
     name: String,
     log: Option<PathBuf>,
     has_workers: bool,

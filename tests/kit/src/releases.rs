@@ -21,7 +21,7 @@ const RELEASES: &[(&str, &str, u8)] = &[
 pub struct Release {
     /// Its `preau`.
     pub program: PathBuf,
-    /// What `preau --version` says.
+    /// Version that `preau --version` prints.
     pub version: &'static str,
     /// The newest cluster version that it supports.
     pub cluster_version: u8,

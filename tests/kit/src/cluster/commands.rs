@@ -1,4 +1,4 @@
-//! What an operator types.
+//! Runs an operator's commands on the cluster.
 
 use serde_json::Value;
 

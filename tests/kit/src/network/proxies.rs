@@ -62,8 +62,8 @@ impl Proxies {
         }
     }
 
-    /// Like [`Proxies::new`], but asks the kernel which process calls. That needs no library, and
-    /// is too slow beside a crowd's sockets.
+    /// Like [`Proxies::new`], but asks the kernel which process calls. The lookup needs no
+    /// library, but is too slow beside a crowd's sockets.
     pub(super) fn by_process(links: Links) -> Result<Self, String> {
         let owners = Some(SocketOwners::new()?);
         Ok(Self {
