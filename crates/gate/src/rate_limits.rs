@@ -7,6 +7,7 @@
 
 use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::net::IpAddr;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -56,8 +57,8 @@ pub struct RateLimiter {
     interval_ns: u64,
     /// Size of a bucket, in nanoseconds: the burst times the interval.
     burst_ns: u64,
-    /// When each bucket is empty again, in nanoseconds.
-    rows: [Box<[AtomicU64]>; ROWS],
+    /// When each bucket is empty again, in nanoseconds. Most gates never use some of their limiters.
+    rows: LazyLock<[Box<[AtomicU64]>; ROWS]>,
     /// Random, so that an attacker can't find out which keys share a cell.
     seed: RandomState,
 }
@@ -66,11 +67,11 @@ impl RateLimiter {
     /// Creates a limiter that allows `per_s` requests per second after a burst.
     pub fn new(per_s: u32, burst: u32) -> Self {
         let interval_ns = 1_000_000_000 / u64::from(per_s.max(1));
-        let row = || (0..CELLS).map(|_| AtomicU64::new(0)).collect();
+        let rows = || std::array::from_fn(|_| (0..CELLS).map(|_| AtomicU64::new(0)).collect());
         Self {
             interval_ns,
             burst_ns: interval_ns.saturating_mul(burst.max(1).into()),
-            rows: std::array::from_fn(|_| row()),
+            rows: LazyLock::new(rows),
             seed: RandomState::new(),
         }
     }
