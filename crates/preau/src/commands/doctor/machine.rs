@@ -107,9 +107,8 @@ fn check_disk(dir: &Path, report: &mut Report) {
             let ms = |time: Duration| format!("{:.1} ms", time.as_secs_f64() * 1_000.0);
             let longest = times.last().copied().unwrap_or(median);
             let figures = format!("{}, at most {}", ms(median), ms(longest));
-            if median < SLOW_SYNC {
-                report.checked.push(format!("disk sync ({figures})"));
-            } else {
+            report.checked.push(format!("disk sync ({figures})"));
+            if median >= SLOW_SYNC {
                 report.warning(
                     format!("The disk of {shown} takes {figures}, to sync a write. Every change waits for it."),
                     "Put data_dir on a local SSD, and let no other busy program use the same disk.",
