@@ -49,7 +49,9 @@ pub fn enter(loopback: bool) -> Result<Sandbox, String> {
     let mut why = String::new();
     let program = std::env::current_exe().map_err(|e| format!("this program: {e}"))?;
     for flags in UNSHARE_FLAGS {
-        if let Err(error) = sh("unshare", &[flags, &["true"]].concat()) {
+        // In a user namespace, this fails if the machine has no such directory yet.
+        let trial = [flags, &["mkdir", "-p", "/run/netns"]].concat();
+        if let Err(error) = sh("unshare", &trial) {
             why = format!("can't create namespaces: {error}");
             continue;
         }
@@ -70,7 +72,6 @@ pub fn enter(loopback: bool) -> Result<Sandbox, String> {
 /// outside the run sees these mounts.
 fn prepare_mounts() -> Result<(), String> {
     sh("mount", &["--make-rshared", "/"])?;
-    std::fs::create_dir_all("/run/netns").map_err(|e| format!("/run/netns: {e}"))?;
     sh("mount", &["-t", "tmpfs", "none", "/run/netns"])?;
     sh("ip", &["link", "set", "lo", "up"]).map(drop)
 }
