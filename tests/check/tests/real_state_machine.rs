@@ -83,9 +83,9 @@ fn preau_check_reports_violations_in_history_files() {
             .output()
             .unwrap()
     };
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let directory = tempfile::tempdir().unwrap();
     for (bug, code) in [(Bug::Nothing, 0), (Bug::Overcommit, 1)] {
-        let file = directory.join(format!("{bug:?}.jsonl"));
+        let file = directory.path().join(format!("{bug:?}.jsonl"));
         let mut writer = Writer::new(BufWriter::new(File::create(&file).unwrap()));
         let history = world::run(1, bug, 4, 15_000);
         // These histories end too soon for the usual time limit on free slots.
@@ -102,7 +102,7 @@ fn preau_check_reports_violations_in_history_files() {
         assert!(text.contains("test, seed 1: "), "{text}");
         assert_eq!(text.contains("Budget at "), code == 1, "{text}");
     }
-    let output = command(&directory.join("none.jsonl"));
+    let output = command(&directory.path().join("none.jsonl"));
     assert_eq!(output.status.code(), Some(2));
     assert!(
         String::from_utf8(output.stderr)

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 /// Time after which a test gives up waiting.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
-/// The pause between checks doubles from the first to the longest, because many start a process.
+/// Shortest and longest pause. It is longer after a slow check, such as one that starts a process.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
 
 /// Repeats a check until it succeeds, and returns its value.
@@ -18,8 +18,9 @@ pub async fn within<T>(
     what: &str,
     mut check: impl AsyncFnMut() -> Result<T, String>,
 ) -> Result<T, String> {
-    let (end, (mut pause, longest)) = (Instant::now() + timeout, PAUSES);
+    let end = Instant::now() + timeout;
     loop {
+        let began = Instant::now();
         match check().await {
             Ok(value) => return Ok(value),
             Err(why) if Instant::now() > end => {
@@ -27,8 +28,7 @@ pub async fn within<T>(
             }
             Err(_) => {}
         }
-        sleep(pause).await;
-        pause = (pause * 2).min(longest);
+        sleep((began.elapsed() * 10).clamp(PAUSES.0, PAUSES.1)).await;
     }
 }
 

@@ -3,14 +3,15 @@
 mod input;
 mod released;
 
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
 use testkit::{Ran, command, preau, preau_with};
 
 /// Returns every command as its words, such as `["pool", "set"]`.
 fn commands() -> Vec<Vec<String>> {
     fn walk(path: Vec<String>, into: &mut Vec<Vec<String>>) {
-        let mut args: Vec<&str> = path.iter().map(String::as_str).collect();
-        args.push("--help");
-        let help = preau(&args).ok();
+        let help = help(&path);
         let listed = help.split("\nCommands:\n").nth(1).unwrap_or("");
         let block = listed.split("\n\n").next().unwrap_or("");
         let names: Vec<&str> = block
@@ -33,6 +34,15 @@ fn commands() -> Vec<Vec<String>> {
     all
 }
 
+/// Returns a command's help. Several tests read every help, so the program prints each once.
+fn help(path: &[String]) -> String {
+    static PRINTED: Mutex<BTreeMap<Vec<String>, String>> = Mutex::new(BTreeMap::new());
+    let args = Vec::from_iter(path.iter().map(String::as_str).chain(["--help"]));
+    let mut printed = PRINTED.lock().unwrap();
+    let help = printed.entry(path.to_vec());
+    help.or_insert_with(|| preau(&args).ok()).clone()
+}
+
 #[test]
 fn every_command_has_help_with_examples() {
     let commands = commands();
@@ -41,9 +51,7 @@ fn every_command_has_help_with_examples() {
         "{commands:?}"
     );
     for path in commands {
-        let mut args: Vec<&str> = path.iter().map(String::as_str).collect();
-        args.push("--help");
-        let help = preau(&args).ok();
+        let help = help(&path);
         assert!(
             help.contains("Example"),
             "{path:?} has no examples:\n{help}"

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use testkit::http::{Browser, portal};
-use testkit::{Cluster, Process, Ran, command, free_address, preau, preau_with, until};
+use testkit::{Cluster, Process, Ran, command, free_address, preau_with, until};
 
 use super::commands;
 
@@ -79,8 +79,7 @@ impl Interface {
 
     fn add_flags(&mut self) {
         for path in commands() {
-            let words: Vec<&str> = path.iter().map(String::as_str).chain(["--help"]).collect();
-            let (help, subject) = (preau(&words).ok(), format!("flags of {}", path.join(" ")));
+            let (help, subject) = (super::help(&path), format!("flags of {}", path.join(" ")));
             // Texts are indented further than the flags that they describe.
             let lines = help.lines().filter(|line| !line.starts_with("       "));
             let flags = lines.flat_map(|line| {

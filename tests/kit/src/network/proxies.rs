@@ -63,7 +63,8 @@ impl Proxies {
     }
 
     /// Like [`Proxies::new`], but asks the kernel which process calls. The lookup needs no
-    /// library, but is too slow beside a crowd's sockets.
+    /// library, but is too slow beside a crowd's sockets. Like TCP, these proxies notice a repair
+    /// only at the next retransmission.
     pub(super) fn by_process(links: Links) -> Result<Self, String> {
         let owners = Some(SocketOwners::new()?);
         Ok(Self {
@@ -140,6 +141,7 @@ impl Proxy {
             server,
             proxy_address,
         } = self;
+        let resumes_at_once = owners.is_none();
         let from = match (owners, client.ip()) {
             (Some(owners), _) => {
                 spawn_blocking(move || owners.owner(client, proxy_address)).await?
@@ -152,7 +154,12 @@ impl Proxy {
         let Some(from) = from else {
             return Ok(());
         };
-        let requests = Direction { links, from, to };
+        let requests = Direction {
+            links,
+            from,
+            to,
+            resumes_at_once,
+        };
         let answers = requests.reversed();
         requests.carry(()).await;
         answers.carry(()).await;
@@ -176,14 +183,16 @@ struct Direction {
     links: Links,
     from: u64,
     to: u64,
+    /// Whether a fault lasts as long as the test says, and not until the next retransmission.
+    resumes_at_once: bool,
 }
 
 impl Direction {
     fn reversed(&self) -> Self {
         Self {
-            links: self.links.clone(),
             from: self.to,
             to: self.from,
+            ..self.clone()
         }
     }
 
@@ -198,8 +207,10 @@ impl Direction {
                 }
                 return chunk;
             }
-            // A fault lasts as long as the test says, and not until the next retransmission.
-            let _ = timeout(pause, repairs.changed()).await;
+            match self.resumes_at_once {
+                true => drop(timeout(pause, repairs.changed()).await),
+                false => sleep(pause).await,
+            }
             pause = (pause * 2).min(longest);
         }
     }
