@@ -6,7 +6,7 @@ use std::io;
 
 use api::v1;
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use openraft::vote::RaftVote as _;
 use openraft::{BasicNode, EntryPayload};
 use prost::Message as _;
@@ -176,12 +176,8 @@ pub(crate) fn snapshot_meta_from_proto(meta: v1::SnapshotMeta) -> Result<Snapsho
 
 /// Returns a request's commit index, unless a later leader than its sender has committed it.
 ///
-/// A replication stream of openraft 0.10.0-alpha.37 checks that its term still lasts, and only then
-/// reads the commit index. If its thread stalls in between, the node may lead again in a later
-/// term. A follower that is still in the old term would then apply entries that were replaced.
-///
-/// Both ends check, because either may run a release without this guard. It can go once all
-/// releases that may be peers use openraft 0.10.2 or later.
+/// A deposed leader of release 0.1.0 or 0.2.0 can send such an index. A follower that is still in
+/// the old term would then apply entries that were replaced.
 fn valid_commit(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId> {
     let sender = request.vote.leader_id;
     request.leader_commit.filter(|id| id.leader_id <= sender)
@@ -194,7 +190,7 @@ pub(crate) fn append_request_to_proto(
         ballot: Some(vote_to_proto(&request.vote)),
         previous: request.prev_log_id.as_ref().map(log_id_to_proto),
         entries: request.entries.iter().map(entry_to_proto).collect(),
-        committed: valid_commit(&request).as_ref().map(log_id_to_proto),
+        committed: request.leader_commit.as_ref().map(log_id_to_proto),
     }
 }
 
@@ -223,16 +219,19 @@ pub(crate) fn append_request_from_proto(
     Ok(request)
 }
 
-pub(crate) fn append_result_to_proto(result: StreamAppendResult<TypeConfig>) -> v1::AppendResponse {
+pub(crate) fn append_result_to_proto(result: AppendResult<TypeConfig>) -> v1::AppendResponse {
     use v1::append_response::Outcome;
     let outcome = match result {
         Ok(upto) => Outcome::Appended(v1::Appended {
             upto: upto.as_ref().map(log_id_to_proto),
         }),
-        Err(StreamAppendError::Conflict(previous)) => Outcome::Conflict(v1::Conflict {
+        // The protocol has no room for the hint, so the leader searches for the last common entry.
+        Err(AppendError::Conflict {
+            log_id: previous, ..
+        }) => Outcome::Conflict(v1::Conflict {
             previous: Some(log_id_to_proto(&previous)),
         }),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::Higher(vote_to_proto(&vote)),
+        Err(AppendError::HigherVote(vote)) => Outcome::Higher(vote_to_proto(&vote)),
     };
     v1::AppendResponse {
         outcome: Some(outcome),
@@ -241,18 +240,17 @@ pub(crate) fn append_result_to_proto(result: StreamAppendResult<TypeConfig>) -> 
 
 pub(crate) fn append_result_from_proto(
     response: v1::AppendResponse,
-) -> Result<StreamAppendResult<TypeConfig>, Malformed> {
+) -> Result<AppendResult<TypeConfig>, Malformed> {
     use v1::append_response::Outcome;
     let outcome = response.outcome.ok_or(Malformed::missing("outcome"))?;
     Ok(match outcome {
         Outcome::Appended(appended) => Ok(appended.upto.map(log_id_from_proto)),
         Outcome::Conflict(conflict) => {
             let previous = conflict.previous.ok_or(Malformed::missing("previous"))?;
-            Err(StreamAppendError::Conflict(log_id_from_proto(previous)))
+            let log_id = log_id_from_proto(previous);
+            Err(AppendError::Conflict { log_id, hint: None })
         }
-        Outcome::Higher(ballot) => Err(StreamAppendError::HigherVote(vote_from_proto(Some(
-            ballot,
-        ))?)),
+        Outcome::Higher(ballot) => Err(AppendError::HigherVote(vote_from_proto(Some(ballot))?)),
     })
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
 use openraft::BasicNode;
-use openraft::errors::{InitializeError, RaftError};
+use openraft::errors::RaftError;
 
 use super::{MemberError, Members};
 use crate::config::{MAX_MEMBERS, check_address, check_cluster_name, invalid};
@@ -70,20 +70,8 @@ impl Members {
         });
         try_join_all(founders).await?;
         match self.raft.initialize(nodes).await {
-            Ok(()) => {
-                // Before 0.10.2, openraft answers before it has synced the first entry. The store
-                // keeps the order of writes, and the vote of the first election comes next.
-                let mut log = self.raft.watch_log_progress();
-                let voted =
-                    log.wait_until(|at| at.as_ref().is_some_and(|at| at.vote.leader_id.term > 0));
-                voted.await.map(drop).map_err(MemberError::stopped)
-            }
-            Err(RaftError::APIError(InitializeError::NotAllowed(error))) => {
-                Err(MemberError::Refused(error.to_string()))
-            }
-            Err(RaftError::APIError(InitializeError::NotInMembers(error))) => {
-                Err(MemberError::Refused(error.to_string()))
-            }
+            Ok(()) => Ok(()),
+            Err(RaftError::APIError(error)) => Err(MemberError::Refused(error.to_string())),
             Err(RaftError::Fatal(fatal)) => Err(MemberError::stopped(fatal)),
         }
     }

@@ -13,14 +13,13 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::{BasicNode, ChangeMembers, Precondition};
+use openraft::{BasicNode, ChangeMembers};
 use quota::Refusal;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
 use super::error::RequestError;
 use super::network::Peers;
-use super::status::wait_until;
 use super::storage::Raft;
 use super::types::{Disk, Metrics, StoredMembership, TypeConfig};
 use crate::config::{ConfigError, MAX_MEMBERS, check_address, invalid};
@@ -66,6 +65,9 @@ impl From<RaftError<TypeConfig, ClientWriteError<TypeConfig>>> for MemberError {
             ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => {
                 Self::already_changing()
             }
+            ClientWriteError::ChangeMembershipError(
+                ChangeMembershipError::UncommittedLeaderLog(_),
+            ) => Self::Request(RequestError::busy()),
             ClientWriteError::ChangeMembershipError(error) => Self::Refused(error.to_string()),
             ClientWriteError::PreconditionFailed(error) => Self::Refused(error.to_string()),
         }
@@ -238,38 +240,12 @@ impl Members {
         &self,
         change: ChangeMembers<u64, BasicNode>,
     ) -> Result<(), MemberError> {
-        match timeout(CHANGE_WITHIN, self.change_after_first_commit(change)).await {
-            Ok(changed) => changed,
+        match timeout(CHANGE_WITHIN, self.raft.change_membership(change, false)).await {
+            Ok(changed) => Ok(changed.map(drop)?),
             Err(_) => Err(MemberError::unknown(format!(
                 "no quorum has accepted the change after {CHANGE_WITHIN:?}"
             ))),
         }
-    }
-
-    /// Changes the members once this leader has committed an entry of its own term.
-    ///
-    /// Until then, an earlier leader's uncommitted change may still win an election. If the two
-    /// changes end a joint configuration in different ways, their quorums need not overlap.
-    /// openraft checks this itself from 0.10.2 on.
-    async fn change_after_first_commit(
-        &self,
-        change: ChangeMembers<u64, BasicNode>,
-    ) -> Result<(), MemberError> {
-        let leader = self.raft.as_leader().map_err(RequestError::from)?;
-        let leader_id = leader.to_committed_leader_id();
-        // If this node is deposed or stops meanwhile, openraft refuses the change below.
-        wait_until(&self.raft, |m| {
-            let has_committed = m
-                .local_committed
-                .is_some_and(|id| id.leader_id == leader_id);
-            has_committed || m.vote.leader_id > leader_id
-        })
-        .await;
-        let same_term = Precondition::CommittedLeaderId {
-            committed_leader_id: leader_id,
-        };
-        let changed = self.raft.change_membership_if(change, false, [same_term]);
-        Ok(changed.await.map(drop)?)
     }
 
     /// Checks that the node at `address` is `node_id`, and belongs to no cluster or to `own`.

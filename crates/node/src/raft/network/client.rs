@@ -13,8 +13,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkV2};
 use quota::FIRST_VERSION;
@@ -29,8 +29,9 @@ use crate::raft::encoding::{
 use crate::raft::storage::{Snapshot, SnapshotData};
 use crate::raft::types::{TypeConfig, Vote};
 
-/// How long a node may take to answer a request, or to open a stream.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long a node may take to answer a request, or to open a stream. On a new connection that
+/// is three round trips of up to 600 ms.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// How long a node may take to save the id of its new cluster, on a slow disk.
 const JOINED_WITHIN: Duration = Duration::from_secs(4);
 /// How long it may take to send a snapshot.
@@ -184,7 +185,7 @@ impl PeerClient {
         let request = v1::VoteRequest {
             ballot: Some(vote_to_proto(&rpc.vote)),
             last: rpc.last_log_id.as_ref().map(log_id_to_proto),
-            transfer: rpc.leadership_transfer,
+            transfer: rpc.leadership_transfer_from.is_some(),
         };
         let request = self.caller.request(self.target, request);
         let mut service = self.service(|c| &c.control)?;
@@ -240,7 +241,7 @@ fn vote_response(
     ))
 }
 
-type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+type Answers<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 impl RaftNetworkV2<TypeConfig> for PeerClient {
     type SnapshotData = SnapshotData;
@@ -249,18 +250,18 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let one = Box::pin(stream::once(async { rpc }));
         let mut answers = RaftNetworkV2::stream_append(self, one, option).await?;
         match answers.next().await {
-            Some(answer) => Ok(answer?.into()),
+            Some(answer) => answer,
             None => Err(failed(Status::unavailable("the stream ended"))),
         }
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
-        mut input: S,
+        input: S,
         _option: RPCOption,
     ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<TypeConfig>>>
     where
@@ -272,12 +273,6 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 false => self.service(|c| &c.log),
             };
             let mut service = service.map_err(failed)?;
-            // Take the first entries before connecting: openraft's backoff after a failure happens in `input`, and
-            // without it a node that is down would be called again and again without a pause.
-            let Some(first) = input.next().await else {
-                return Ok(Box::pin(stream::empty()) as Answers<'s>);
-            };
-            let input = stream::iter([first]).chain(input);
             let input = input.map(append_request_to_proto);
             let request = self.caller.request(self.target, input);
             let answers = within(ANSWER_WITHIN, service.append(request)).await;

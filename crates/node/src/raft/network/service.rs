@@ -1,16 +1,11 @@
 //! The other nodes' calls to this node.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use api::v1;
 use api::v1::peer_service_server::{PeerService, PeerServiceServer};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use quota::State;
-use tokio::sync::{OwnedRwLockReadGuard, RwLock};
-use tokio::time::timeout;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -25,20 +20,15 @@ use crate::raft::encoding::{
     vote_from_proto, vote_to_proto,
 };
 use crate::raft::rollback::Rollbacks;
-use crate::raft::status::{StopReason, wait_until};
+use crate::raft::status::StopReason;
 use crate::raft::storage::{Raft, Snapshot, SnapshotData};
-use crate::raft::types::{Disk, LogId, Vote};
-
-/// How long this node may take to finish its appends before it installs a snapshot.
-const FINISHED_WITHIN: Duration = Duration::from_secs(5);
+use crate::raft::types::{Disk, Vote};
 
 /// The service that other nodes call. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct PeerCalls {
     raft: Raft,
     disk: Disk,
-    /// Appends share it, a snapshot has it alone: openraft can't install a snapshot while it applies entries.
-    appending: Arc<RwLock<()>>,
     /// The cluster that this node's settings have it form.
     new_cluster: Option<String>,
     stop_reason: StopReason,
@@ -56,7 +46,6 @@ impl PeerCalls {
         Self {
             raft,
             disk,
-            appending: Arc::default(),
             new_cluster,
             stop_reason,
             rollbacks,
@@ -168,66 +157,19 @@ impl PeerCalls {
         Status::failed_precondition(message)
     }
 
-    /// Waits until openraft has synced and applied all entries that it was given, before a snapshot
-    /// up to `last`. The caller holds `appending` alone.
-    ///
-    /// This guards against three bugs of openraft 0.10.0-alpha.37, and can go with 0.10.2:
-    ///
-    /// - It skips a snapshot of entries that it knows to be committed, and acknowledges it at once.
-    ///   The leader counts such entries as stored, but they may not be synced yet.
-    /// - It drops the log below a snapshot as soon as it accepts the snapshot. If it has yet to
-    ///   apply one of those entries, it panics (openraft issue 2116).
-    /// - If a snapshot ends inside the log from the same leader, it loses track of the later
-    ///   entries. It applies them only after the next append, and a debug build panics.
-    async fn finish_appends(&self, vote: Vote, last: Option<LogId>) -> Result<(), Status> {
-        // This version answers a heartbeat once all earlier writes are synced. A snapshot has only
-        // committed entries: knowing that, openraft skips one that ends inside the log.
-        let heartbeat = AppendEntriesRequest {
-            vote,
-            prev_log_id: None,
-            entries: Vec::new(),
-            leader_commit: last,
-        };
-        // If openraft refuses the vote, it refuses the snapshot too, and that answer tells why.
-        self.raft.append_entries(heartbeat).await.map_err(stopped)?;
-        match wait_until(&self.raft, |m| m.last_applied == m.local_committed).await {
-            true => Ok(()),
-            false => Err(Status::unavailable("raft has stopped")),
-        }
-    }
-
     /// Installs a leader's snapshot, and returns this node's vote.
     pub async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
         let last = snapshot.meta.last_log_id;
-        // A deposed leader may read its snapshot late. openraft panics on such a snapshot, and
-        // `finish_appends` would commit entries of the old term.
+        // A deposed leader of an earlier release may read its snapshot late, and openraft panics
+        // on such a snapshot.
         if last.is_some_and(|last| last.leader_id > vote.leader_id) {
             return Err(Status::failed_precondition(
                 "the snapshot has entries of a later leader than its sender",
             ));
         }
-        let alone = timeout(FINISHED_WITHIN, self.appending.write()).await;
-        let alone = alone.map_err(|_| still_appending())?;
-        let finished = timeout(FINISHED_WITHIN, self.finish_appends(vote, last)).await;
-        finished.map_err(|_| still_appending())??;
-        // The log's length wouldn't tell: an earlier leader's entries may reach past the snapshot.
-        let accepted = wait_until(&self.raft, |m| m.local_committed >= last);
-        let install = self.raft.install_full_snapshot(vote, snapshot);
-        tokio::pin!(install);
-        let response = tokio::select! {
-            response = &mut install => response,
-            _ = accepted => {
-                // openraft queues new appends behind the snapshot from here on.
-                drop(alone);
-                install.await
-            }
-        };
+        let response = self.raft.install_full_snapshot(vote, snapshot).await;
         Ok(response.map_err(stopped)?.vote)
     }
-}
-
-fn still_appending() -> Status {
-    Status::unavailable("still busy with the entries before the snapshot")
 }
 
 fn stopped(error: impl std::fmt::Display) -> Status {
@@ -237,8 +179,6 @@ fn stopped(error: impl std::fmt::Display) -> Status {
 fn malformed(error: impl std::fmt::Display) -> Status {
     Status::invalid_argument(error.to_string())
 }
-
-type Appending = Option<OwnedRwLockReadGuard<()>>;
 
 #[tonic::async_trait]
 impl PeerService for PeerCalls {
@@ -250,14 +190,7 @@ impl PeerService for PeerCalls {
         request: Request<Streaming<v1::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         self.check_caller(request.metadata()).await?;
-        let state = (
-            request.into_inner(),
-            Arc::clone(&self.appending),
-            Appending::None,
-        );
-        // openraft asks for the next request once it has taken in the last one: the guard is held until then.
-        let requests = stream::unfold(state, |(mut requests, appending, guard)| async move {
-            drop(guard);
+        let requests = stream::unfold(request.into_inner(), |mut requests| async move {
             let request = match requests.message().await {
                 Ok(request) => request?,
                 Err(status) => {
@@ -268,8 +201,7 @@ impl PeerService for PeerCalls {
             let request = append_request_from_proto(request)
                 .inspect_err(|error| tracing::error!(%error, "refused malformed log entries"))
                 .ok()?;
-            let guard = Arc::clone(&appending).read_owned().await;
-            Some((request, (requests, appending, Some(guard))))
+            Some((request, requests))
         });
         let answers = self.raft.stream_append(requests);
         let answers = answers.map(|answer| answer.map(append_result_to_proto).map_err(stopped));
@@ -285,7 +217,13 @@ impl PeerService for PeerCalls {
         let request = request.into_inner();
         let vote = vote_from_proto(request.ballot).map_err(malformed)?;
         let mut rpc = VoteRequest::new(vote, request.last.map(log_id_from_proto));
-        rpc.leadership_transfer = request.transfer;
+        if request.transfer {
+            // The protocol doesn't name the leader that hands over. It is that of the term before.
+            let own = self.raft.with_raft_state(|state| *state.vote_ref()).await;
+            let is_before =
+                |own: &Vote| own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
+            rpc.leadership_transfer_from = Some(own.map_err(stopped)?).filter(is_before);
+        }
         let answer = self.raft.vote(rpc).await.map_err(stopped)?;
         Ok(Response::new(v1::VoteResponse {
             ballot: Some(vote_to_proto(&answer.vote)),

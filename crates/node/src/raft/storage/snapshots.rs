@@ -11,9 +11,7 @@ const ENTRY_BYTES: u64 = 2 << 10;
 
 /// Takes a snapshot every `snapshot_every` entries applied, and purges the log well below it.
 ///
-/// openraft's own policy is switched off, because it can panic: it forgets entries when it decides to purge them, but
-/// still looks entries up when it applies them (openraft issue 2116). This task purges only what a snapshot covers, so
-/// those entries were applied long before.
+/// openraft's own policy counts only entries. This task also counts their bytes.
 pub(crate) async fn take_snapshots(raft: Raft, state: AppliedState, config: RaftConfig) {
     let mut metrics = raft.metrics();
     let (mut asked_at, mut purged_to) = (0, 0);

@@ -1,8 +1,8 @@
 //! The node's vote, saved so that elections also finish on slow disks.
 //!
-//! openraft gives a voter 251 ms to answer, and a vote takes two syncs. Longer timeouts would delay
-//! every failover. The node therefore first saves a *ceiling*: a vote some terms ahead. Votes below
-//! it need no write, so the next round of the election wins.
+//! An election can begin again after 251 ms, and a vote takes two syncs. Longer timeouts would
+//! delay every failover. The node therefore first saves a *ceiling*: a vote some terms ahead. Votes
+//! below it need no write, so the next round of the election wins.
 //!
 //! This is safe, because the disk never has a lower vote than the node has given. A node that
 //! crashes with the ceiling on its disk looks like a candidate of that term, and causes one

@@ -1,4 +1,4 @@
-//! The guards against bugs of openraft 0.10.0-alpha.37.
+//! Corners of Raft in which a library is easily wrong.
 //!
 //! Each test drives one real replica, without sockets. The clock is paused and only advances while
 //! all tasks wait, so a sleep returns once the replica has done all that it can.
@@ -17,6 +17,7 @@ use store::{Bounds, Done, Failure, OnFailure, Options, Snapshots, Storage, Store
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
+use super::late_followers::LateFollowers;
 use super::*;
 use crate::raft::encoding::{append_request_from_proto, append_request_to_proto, log_id_to_proto};
 use crate::raft::storage::{Snapshot, SnapshotData};
@@ -132,6 +133,10 @@ struct Follower {
 
 impl Follower {
     async fn start() -> Self {
+        Self::start_with(Connector::default()).await
+    }
+
+    async fn start_with(connector: Connector) -> Self {
         let dir = TempDir::new().unwrap();
         let store = Store::open(dir.path(), ME, Options::default()).unwrap();
         let disk = Arc::new(SlowDisk {
@@ -141,7 +146,7 @@ impl Follower {
         });
         let unused = SocketAddr::from(([127, 0, 0, 1], 0));
         let config = Config::new(ME, dir.path().to_owned(), unused);
-        let replica = Replica::start(disk.clone(), &config, Connector::default());
+        let replica = Replica::start(disk.clone(), &config, connector);
         Self {
             replica: replica.await.unwrap(),
             disk,
@@ -202,10 +207,13 @@ fn request(
 }
 
 #[test]
-fn leader_sends_no_commit_index_of_a_later_term() {
-    let sent = |term| append_request_to_proto(request(2, None, 0, Some(id(term, 0)))).committed;
-    assert_eq!(sent(1), Some(log_id_to_proto(&id(1, 0))));
-    assert_eq!(sent(2), Some(log_id_to_proto(&id(2, 0))));
+fn no_commit_index_of_a_later_term_gets_through() {
+    let sent = |term| {
+        let sent = append_request_to_proto(request(2, None, 0, Some(id(term, 0))));
+        append_request_from_proto(sent).unwrap().leader_commit
+    };
+    assert_eq!(sent(1), Some(id(1, 0)));
+    assert_eq!(sent(2), Some(id(2, 0)));
     assert_eq!(sent(3), None);
 }
 
@@ -248,12 +256,13 @@ async fn snapshot_is_acknowledged_only_after_the_entries_it_covers_are_synced() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn snapshot_is_refused_while_a_sync_hangs_and_accepted_afterwards() {
+async fn snapshot_is_unanswered_while_a_sync_hangs_and_accepted_afterwards() {
     let follower = Follower::start().await;
     follower.disk.hold();
     follower.append(request(1, None, 5, Some(id(1, 5)))).await;
-    let refused = follower.install(1, id(1, 5)).await.unwrap();
-    assert_eq!(refused.unwrap_err().code(), Code::Unavailable);
+    let answer = follower.install(1, id(1, 5));
+    sleep(10 * SLOW_SYNC).await;
+    assert!(!answer.is_finished(), "answered before the sync");
 
     follower.disk.release();
     follower.install(1, id(1, 9)).await.unwrap().unwrap();
@@ -302,7 +311,8 @@ async fn new_leader_changes_members_only_after_it_has_committed_an_entry() {
     let members = Membership::new(vec![BTreeSet::from([ME])], at("old:1")).unwrap();
     let mut only_voter = request(1, None, 0, Some(id(1, 0)));
     only_voter.entries[0].payload = EntryPayload::Membership(members);
-    replica.inner.raft.append_entries(only_voter).await.unwrap();
+    let appended = replica.inner.raft.append_entries(only_voter).await;
+    appended.unwrap().unwrap();
     disk.hold();
     sleep(SLOW_SYNC).await;
     assert!(replica.leader().is_some_and(|leader| leader.is_me));
@@ -315,15 +325,16 @@ async fn new_leader_changes_members_only_after_it_has_committed_an_entry() {
             .log_id()
             .map(|id| id.index)
     };
-    let change = replica
-        .members()
-        .change(ChangeMembers::SetNodes(at("new:1")));
-    let (changed, ()) = tokio::join!(change, async {
-        sleep(SLOW_SYNC).await;
-        assert_eq!(changed_at(), Some(0), "changed before the first commit");
-        disk.release();
-    });
-    changed.unwrap();
+    let change = || {
+        replica
+            .members()
+            .change(ChangeMembers::SetNodes(at("new:1")))
+    };
+    assert_eq!(change().await, Err(RequestError::busy().into()));
+    assert_eq!(changed_at(), Some(0), "changed before the first commit");
+    disk.release();
+    sleep(SLOW_SYNC).await;
+    change().await.unwrap();
     assert_eq!(changed_at(), Some(2));
     replica.shutdown().await;
 }
@@ -342,5 +353,33 @@ async fn founding_is_acknowledged_only_after_the_members_are_synced() {
     assert!(!founded.is_finished(), "answered before the sync");
     disk.release();
     founded.await.unwrap().unwrap();
+    replica.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_acknowledgements_confirm_no_read_that_began_after_their_entries() {
+    let followers = LateFollowers::default();
+    let Follower { replica, .. } = &Follower::start_with(followers.connector()).await;
+    let members = (1..=3).map(|id| (id, BasicNode::new(format!("node-{id}:1"))));
+    let founded = replica.inner.raft.initialize(BTreeMap::from_iter(members));
+    founded.await.unwrap();
+    sleep(SLOW_SYNC).await;
+    replica.read_barrier().await.unwrap();
+
+    // The followers store an entry, and may then have elected another leader.
+    let moment = || sleep(Duration::from_millis(20));
+    followers.fall_silent();
+    let written = replica.propose(budget());
+    moment().await;
+    let (read, ()) = tokio::join!(replica.read_barrier(), async {
+        // The first answer commits the entry, and the leader tells the other follower so. The
+        // second answer looks like one to that message.
+        for _ in 0..2 {
+            moment().await;
+            followers.acknowledge_entries();
+        }
+    });
+    written.await.unwrap().unwrap();
+    assert!(matches!(read, Err(RequestError::Unknown(_))), "{read:?}");
     replica.shutdown().await;
 }

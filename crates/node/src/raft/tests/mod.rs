@@ -2,6 +2,7 @@
 
 mod failures;
 mod guards;
+mod late_followers;
 mod membership;
 mod replication;
 
