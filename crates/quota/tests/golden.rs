@@ -9,6 +9,7 @@ mod access;
 mod fences;
 mod gates;
 mod queues;
+mod revocation;
 mod versions;
 
 use std::collections::HashSet;
@@ -309,6 +310,11 @@ fn log_and_snapshot_of_fences_keep_their_meaning() {
     // By the first byte, a node of release 0.2.0 knows that it needs an upgrade.
     let formats = Vec::from_iter(encoded(&log).map(|bytes| bytes[0]));
     assert_eq!(formats, [2, 3, 3, 3, 3]);
+}
+
+#[test]
+fn log_and_snapshot_of_version_4_keep_their_meaning() {
+    check_golden("revocation", revocation::story(), revocation::tail());
 }
 
 #[test]

@@ -365,3 +365,75 @@ fn scenarios_have_their_stated_outcomes() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+/// An operator's change, and a lease of 10 slots without a queue: its target at once, and its slots
+/// after the reclaim time. The holder wants 12.
+const BLOCK_LEASES: &[(&str, u64, u64)] = &[
+    ("mode ent open", 12, 12),
+    ("mode ent paused reason=x", 0, 10),
+    ("mode ent closed reason=x", 0, 10),
+    ("mode ent draining reason=x", 0, 0),
+    ("mode ent frozen reason=x", 10, 10),
+    ("mode ent region=corse paused reason=x", 0, 10),
+    ("mode ent region=corse closed reason=x", 0, 10),
+    ("mode ent region=corse draining reason=x", 0, 0),
+    ("mode ent region=corse frozen reason=x", 10, 10),
+    ("mode ent region=other paused reason=x", 12, 12),
+    (
+        "mode ent frozen reason=x; mode ent region=corse paused reason=x",
+        0,
+        10,
+    ),
+    ("mode ent paused reason=x; capacity ent slots=4", 0, 10),
+    // The holder names no classes, so only all of them together stop it.
+    ("mode ent class=a paused reason=x", 12, 12),
+    (
+        "mode ent class=a paused reason=x; mode ent class=b closed reason=x",
+        0,
+        10,
+    ),
+    ("capacity ent slots=4", 4, 4),
+    ("region ent corse ceiling=4", 4, 4),
+    ("portal ent corse slots=4", 4, 10),
+];
+
+/// The same for the actions of a calendar, one after the other.
+const BLOCK_LEASES_BY_CALENDAR: &[(&str, u64, u64)] = &[
+    ("close reason=x", 0, 10),
+    ("pause reason=x", 0, 10),
+    ("region=corse close reason=x", 0, 10),
+    ("class=a close reason=x", 12, 12),
+    ("class=a close reason=x; class=b close reason=x", 0, 10),
+    ("close reason=x; open", 12, 12),
+    ("pause reason=x; resume", 12, 12),
+    ("capacity slots=4", 4, 4),
+];
+
+#[test]
+fn modes_calendars_and_limits_bind_a_lease_without_a_queue() {
+    let check = |change: &str, target: u64, slots: u64| {
+        let story = expected(&format!(
+            "configure start\n  pool ent capacity=100 ttl=1_000_000\n  region ent corse\n  \
+             region ent other\n  rules ent classes=a,b reclaim-after=60\n\
+             take ent corse bastia epoch=1 seq=1 wanted=10\nconfigure change\n  {change}\n\
+             renew #1 seq=2 kept=10 wanted=12\nat 900s\nrenew #1 seq=3 kept=10 wanted=12"
+        ));
+        let grant = |slots: u64| format!("#1 has {slots} slots for 1000 s, target {target}\n");
+        assert!(!story.contains("refused"), "{story}");
+        assert!(
+            story.ends_with(&(grant(slots.max(10)) + &grant(slots))),
+            "{story}"
+        );
+    };
+    for &(change, target, slots) in BLOCK_LEASES {
+        check(&change.replace("; ", "\n  "), target, slots);
+    }
+    for &(actions, target, slots) in BLOCK_LEASES_BY_CALENDAR {
+        let (mut entries, mut runs) = ("calendar ent".to_owned(), String::new());
+        for (at, action) in (1..).zip(actions.split("; ")) {
+            entries += &format!("\n    entry-{at} at={at} {action}");
+            runs += &format!("\nrun-entry ent entry-{at} at={at}");
+        }
+        check(&(entries + &runs), target, slots);
+    }
+}

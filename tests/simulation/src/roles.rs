@@ -30,9 +30,6 @@ fn set_role(client: MachineId, role: v1::Role) -> v1::Change {
 }
 
 /// Whether a client without its role may still read.
-///
-/// A client that was removed from the access list gets new leases once it is back in the list, even under its old
-/// holder name. The checkers know the holders of single-call clients by this name, so these clients stay in the list.
 fn still_reads(client: MachineId) -> bool {
     client >= SINGLE_CALL_CLIENTS
 }

@@ -189,14 +189,25 @@ impl Pool {
         split(region, self.lasting_target(region))
     }
 
-    /// The target of a live lease.
-    pub fn lease_target(&self, index: LeaseIndex, lease: &Lease) -> LeaseTarget {
+    /// Whether the modes keep every new user out of a region.
+    pub fn is_stopped(&self, region: &Region) -> bool {
+        let is_shut = |(class, _)| region.queue.is_shut(class);
+        !matches!(self.status_in(region).mode, Mode::Open | Mode::Frozen)
+            || (0..).zip(&self.rules.classes).all(is_shut)
+    }
+
+    /// The target of a live lease, by the rules of a cluster version.
+    pub fn lease_target(&self, index: LeaseIndex, lease: &Lease, version: u8) -> LeaseTarget {
         if lease.queue.is_some() {
             // It was decided with the last report.
             let slots = lease.granted.target;
             return LeaseTarget { slots, room: 0 };
         }
         let region = &self.regions[lease.region];
+        if version >= 4 && self.is_stopped(region) {
+            // Only the target can stop such a holder. Its share stays, and so do its sessions.
+            return LeaseTarget::default();
+        }
         if !region.admits {
             let slots = match self.status_in(region).mode {
                 Mode::Draining => 0,

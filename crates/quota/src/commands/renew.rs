@@ -57,7 +57,7 @@ impl State {
             false => self.wanted_in_turn(index, kept, wanted),
         };
         self.set_lease(index, Phase::Live, kept, wanted);
-        let lease = &self.leases[index];
+        let (lease, version) = (&self.leases[index], self.version());
         let pool = &mut self.pools[lease.pool];
         pool.rebalance_if_due(self.now);
         let target = if has_queue {
@@ -66,7 +66,7 @@ impl State {
                 room: 0,
             }
         } else {
-            pool.lease_target(index, lease)
+            pool.lease_target(index, lease, version)
         };
         let room = if mutation::on("grow-past-capacity") {
             wanted
@@ -94,8 +94,14 @@ impl State {
         if self.version() < 2 {
             return wanted;
         }
-        let now_s = self.now.second();
+        let (now_s, version) = (self.now.second(), self.version());
         let (lease, pool) = self.lease_and_pool(index);
+        let region = &pool.regions[lease.region];
+        // Users of shut classes are no demand: other regions can use the slots.
+        let wanted = match version >= 4 && region.admits && pool.is_stopped(region) {
+            true => wanted.min(kept),
+            false => wanted,
+        };
         let longest_s = pool.rules.reclaim_after_ms() / 1_000;
         pool.regions[lease.region].wanted_in_turn(index, (kept, wanted), (now_s, longest_s))
     }

@@ -72,7 +72,8 @@ impl State {
         for event in events {
             self.record(author, event);
         }
-        access.access.commit(&mut self.access);
+        // No lease outlives a restore.
+        access.access.commit(&mut self.access, &BTreeSet::new());
         let in_use = self.slots_in_use();
         self.take_over(author, backup);
         if self.version() >= 2 {

@@ -1,7 +1,8 @@
 //! The access list as a request would leave it, built change by change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use crate::index::CallerId;
 use crate::limits::MAX_ACCESS;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, Role};
@@ -15,7 +16,7 @@ pub(crate) struct AccessDraft(BTreeMap<String, NameDraft>);
 struct NameDraft {
     /// The name's entry after the changes.
     entry: Option<AccessEntry>,
-    /// Whether the request removes the name. If it then adds the name again, this gets a new number.
+    /// Whether the request removes the name, even if it then adds it again.
     is_removed: bool,
 }
 
@@ -70,17 +71,20 @@ impl AccessDraft {
         Ok(())
     }
 
-    /// Changes the access list as drafted. Returns whether there was anything to change.
-    pub fn commit(self, list: &mut AccessList) -> bool {
-        let has_changes = !self.0.is_empty();
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Changes the access list as drafted. The `owners` of leases keep their numbers.
+    pub fn commit(self, list: &mut AccessList, owners: &BTreeSet<CallerId>) {
+        list.keep_revoked(owners);
         for (name, draft) in self.0 {
             if draft.is_removed {
-                list.remove(&name);
+                list.remove(&name, owners);
             }
             if let Some(entry) = draft.entry {
                 list.set(entry);
             }
         }
-        has_changes
     }
 }

@@ -10,6 +10,7 @@
 //! | | calendar entries with dates; overrides |
 //! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
 //! | | fences of gates; long calendars, whose records leave the audit trail first |
+//! | 4 | a pause stops leases without a queue; a revoked name can get its leases back |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -21,7 +22,7 @@ use crate::messages::settings::edit::Edit;
 /// Version of a new state.
 pub const FIRST_VERSION: u8 = 1;
 /// Newest version that this release supports.
-pub const NEWEST_VERSION: u8 = 3;
+pub const NEWEST_VERSION: u8 = 4;
 
 /// The version of a state.
 #[derive(Debug, Clone, Copy)]

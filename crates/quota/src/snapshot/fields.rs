@@ -1,12 +1,14 @@
 //! Tagged fields that later versions have added to the state.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::budget::overrides::{Key, Override};
 use crate::budget::region::Turn;
 use crate::codec::DecodeError;
 use crate::draft::drafted;
-use crate::index::{LeaseId, PoolIndex, RegionIndex};
+use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
@@ -44,12 +46,14 @@ pub(super) enum Field {
         lease: LeaseId,
         fence: Fence,
     },
+    Revoked(BTreeMap<String, CallerId>),
 }
 
 impl State {
     /// Returns the fields that differ from their defaults.
     pub(super) fn fields(&self) -> Vec<Field> {
-        let mut fields = Vec::new();
+        let revoked = Some(self.access.revoked()).filter(|it| !it.is_empty());
+        let mut fields = Vec::from_iter(revoked.cloned().map(Field::Revoked));
         for pool in self.pools_by_name() {
             if !pool.overrides.is_empty() {
                 fields.push(Field::Overrides {
@@ -143,6 +147,10 @@ impl State {
                 fence.check().ok().filter(|()| self.version() >= 3)?;
                 let index = self.leases.find(*lease).ok()?;
                 self.leases[index].queue.as_mut()?.fence = Some(Box::new(fence.clone()));
+            }
+            Field::Revoked(names) => {
+                (self.version() >= 4).then_some(())?;
+                self.access.restore_revoked(names)?;
             }
             Field::Turn { lease, turn } => {
                 let (index, now_s) = (self.leases.find(*lease).ok()?, self.now.second());

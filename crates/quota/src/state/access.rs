@@ -1,6 +1,6 @@
 //! The access list. Calls carry the number of their caller, and each entry has one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::index::CallerId;
 use crate::limits::MAX_ACCESS;
@@ -11,6 +11,8 @@ use crate::messages::settings::access::AccessEntry;
 pub(crate) struct AccessList {
     entries: BTreeMap<CallerId, AccessEntry>,
     numbers: BTreeMap<String, CallerId>,
+    /// Removed names that still have leases. With its number, a name gets them back.
+    revoked: BTreeMap<String, CallerId>,
     /// The next new name gets this number. It only ever rises, so that no number is used twice.
     next: CallerId,
 }
@@ -20,6 +22,7 @@ impl Default for AccessList {
         Self {
             entries: BTreeMap::new(),
             numbers: BTreeMap::new(),
+            revoked: BTreeMap::new(),
             next: CallerId(CallerId::CLUSTER.0 + 1),
         }
     }
@@ -55,22 +58,40 @@ impl AccessList {
 
     /// Adds or changes an entry. A known name keeps its number. For a new one there must be a number left.
     pub fn set(&mut self, entry: AccessEntry) {
-        let caller = match self.find(&entry.name) {
-            Some(caller) => caller,
-            None => {
-                let caller = self.next;
-                self.next = CallerId(caller.0 + 1);
-                self.numbers.insert(entry.name.clone(), caller);
-                caller
-            }
-        };
+        let known = self.revoked.remove(&entry.name).or(self.find(&entry.name));
+        let caller = known.unwrap_or(self.next);
+        if known.is_none() {
+            self.next = CallerId(caller.0 + 1);
+        }
+        self.numbers.insert(entry.name.clone(), caller);
         self.entries.insert(caller, entry);
     }
 
-    pub fn remove(&mut self, name: &str) {
-        if let Some(caller) = self.numbers.remove(name) {
+    /// Removes a name. It keeps its number if that is among the `owners` of leases.
+    pub fn remove(&mut self, name: &str, owners: &BTreeSet<CallerId>) {
+        if let Some((name, caller)) = self.numbers.remove_entry(name) {
             self.entries.remove(&caller);
+            self.revoked
+                .extend(owners.contains(&caller).then_some((name, caller)));
         }
+    }
+
+    /// Forgets the removed names that are no longer among the `owners` of leases.
+    pub fn keep_revoked(&mut self, owners: &BTreeSet<CallerId>) {
+        self.revoked.retain(|_, caller| owners.contains(caller));
+    }
+
+    pub fn revoked(&self) -> &BTreeMap<String, CallerId> {
+        &self.revoked
+    }
+
+    /// Takes the removed names of a snapshot. Returns `None` if they are not valid.
+    pub fn restore_revoked(&mut self, revoked: &BTreeMap<String, CallerId>) -> Option<()> {
+        let mut taken = BTreeSet::from_iter(self.entries.keys().chain([&CallerId::CLUSTER]));
+        let is_sound = revoked.iter().all(|(name, caller)| {
+            *caller < self.next && taken.insert(caller) && self.find(name).is_none()
+        });
+        is_sound.then(|| self.revoked.clone_from(revoked))
     }
 
     /// The access list of a snapshot, or `None` if it is not valid.

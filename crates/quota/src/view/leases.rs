@@ -84,6 +84,16 @@ impl State {
             .collect()
     }
 
+    /// Returns the live and closing leases of a name in the access list, by pool and holder.
+    pub fn leases_owned_by(&self, name: &str) -> impl Iterator<Item = LeaseView> {
+        let owner = self.access.find(name);
+        let holders = self.pools_by_name().flat_map(|pool| pool.holders.iter());
+        let owned = holders.filter(move |holder| Some(holder.id.owner) == owner);
+        owned
+            .flat_map(|holder| holder.leases())
+            .filter_map(|index| self.lease_view(index))
+    }
+
     /// Returns a lease, unless it has ended.
     pub fn lease(&self, lease: LeaseId) -> Option<LeaseView> {
         self.lease_view(self.leases.find(lease).ok()?)
@@ -93,7 +103,11 @@ impl State {
     pub fn lease_target(&self, lease: LeaseId) -> Option<(u64, Option<u64>)> {
         let index = self.leases.find(lease).ok()?;
         let lease = &self.leases[index];
-        let target = || self.pools[lease.pool].lease_target(index, lease).slots;
+        let target = || {
+            self.pools[lease.pool]
+                .lease_target(index, lease, self.version())
+                .slots
+        };
         Some((lease.seq, (lease.phase == Phase::Live).then(target)))
     }
 
@@ -138,7 +152,10 @@ impl State {
         let lease = &self.leases[index];
         let pool = &self.pools[lease.pool];
         let (phase, target) = match lease.phase {
-            Phase::Live => (LeasePhase::Live, pool.lease_target(index, lease).slots),
+            Phase::Live => (
+                LeasePhase::Live,
+                pool.lease_target(index, lease, self.version()).slots,
+            ),
             Phase::Closing => (LeasePhase::Closing, 0),
             Phase::Ended => return None,
         };

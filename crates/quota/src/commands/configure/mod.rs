@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::draft::{Draft, PoolDraft, RegionDraft};
-use crate::index::{LeaseIndex, PoolIndex, RegionIndex};
+use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
 use crate::leases::lease::Phase;
 use crate::limits::{MAX_CHANGES, MAX_POOLS, MAX_REGIONS_PER_POOL};
 use crate::messages::check::invalid;
@@ -59,7 +59,9 @@ impl State {
         for event in events {
             self.record(author, event);
         }
-        if access.commit(&mut self.access) {
+        if !access.is_empty() {
+            let owners = self.lasting_owners();
+            access.commit(&mut self.access, &owners);
             self.update_permits();
         }
         let over_capacity = pools
@@ -227,6 +229,13 @@ impl State {
                 pool.promised -= region.reserves.promised;
             }
         }
+    }
+
+    /// Returns the callers whose leases outlast the removal of their names.
+    fn lasting_owners(&self) -> BTreeSet<CallerId> {
+        let pools = self.pools_by_name().filter(|_| self.version() >= 4);
+        let holders = pools.flat_map(|pool| pool.holders.iter());
+        holders.map(|holder| holder.id.owner).collect()
     }
 
     /// Updates which leases can be renewed, after a change of the access list.
