@@ -5,7 +5,10 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::transport::{Endpoint, Uri};
@@ -16,6 +19,10 @@ use crate::resolve;
 pub use crate::write_buffer::WriteBuffer;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// Time after which a second dial joins an unanswered one. The first may merely be slow, but after
+/// an outage the kernel would repeat it only after seconds.
+const DIAL_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// A two-way byte stream.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -53,15 +60,26 @@ impl Connector {
         Connection::new(channel, &self.statement)
     }
 
-    async fn open(&self, uri: Uri) -> Result<Box<dyn Stream>, Error> {
-        let host = uri.host().unwrap_or_default().to_owned();
-        let stream: Box<dyn Stream> = match &self.dial {
+    async fn dial_once(&self, uri: Uri) -> Result<Box<dyn Stream>, Error> {
+        Ok(match &self.dial {
             Some(dial) => {
                 let address = uri.authority().map_or(String::new(), ToString::to_string);
                 dial.dial(address).await?
             }
             None => Box::new(resolve::connector().call(uri).await?.into_inner()),
+        })
+    }
+
+    async fn open(&self, uri: Uri) -> Result<Box<dyn Stream>, Error> {
+        let host = uri.host().unwrap_or_default().to_owned();
+        let mut dials = FuturesUnordered::new();
+        let stream = loop {
+            dials.push(self.dial_once(uri.clone()));
+            if let Ok(Some(dialled)) = tokio::time::timeout(DIAL_AGAIN_AFTER, dials.next()).await {
+                break dialled?;
+            }
         };
+        drop(dials);
         let stream = WriteBuffer::new(stream);
         Ok(match &self.tls {
             Some(tls) => Box::new(tls.connect(stream, &host).await?),

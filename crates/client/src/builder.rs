@@ -22,8 +22,6 @@ use front_end::seats::SeatCounter;
 
 /// Default for [`Builder::spare`].
 const DEFAULT_SPARE: u64 = 16;
-/// Default for [`Builder::connect_timeout`].
-const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Options of a holder. Awaiting the builder takes the first lease.
 #[derive(Debug)]
@@ -35,7 +33,7 @@ pub struct Builder {
     region: Option<String>,
     name: Option<String>,
     settings: Settings,
-    connect_timeout: Duration,
+    connect_timeout: Option<Duration>,
     keys: Option<PathBuf>,
     poll_timeout: Option<Duration>,
     lease_file: Option<LeaseFile>,
@@ -68,7 +66,7 @@ impl Holder {
                 spare: DEFAULT_SPARE,
                 renew_every: None,
             },
-            connect_timeout: DEFAULT_CONNECT_TIMEOUT,
+            connect_timeout: None,
             keys: None,
             poll_timeout: None,
             lease_file: None,
@@ -158,10 +156,10 @@ impl Builder {
         self
     }
 
-    /// Time limit for the first lease. The default is 10 s.
+    /// Time limit for the first lease. The default is 10 s, and grows to 20 s for a slow link.
     #[must_use]
     pub fn connect_timeout(mut self, time: Duration) -> Self {
-        self.connect_timeout = time;
+        self.connect_timeout = Some(time);
         self
     }
 

@@ -20,6 +20,8 @@ use crate::server::Certificate;
 
 /// Interval between two reports, and the timeout of each.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
+/// Timeout of a report over a slow link. The leader keeps the last one for 10 s.
+const SLOW_REPORT: Duration = Duration::from_secs(7);
 /// Pause after a node has refused a report, as those of 0.2.0 do.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 /// Time for which a condition must hold. Most of them do for a moment when a gate starts.
@@ -189,7 +191,8 @@ async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> Option<Code> {
             .report_health(report.clone())
             .await
     };
-    let code = nodes.call(REPORT_EVERY, send).await.err()?.code();
+    let sent = nodes.call_patiently(REPORT_EVERY, SLOW_REPORT, send);
+    let code = sent.await.err()?.code();
     let refusals = [
         Code::Unimplemented,
         Code::PermissionDenied,

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
+use std::time::Duration;
 
 use api::v1;
 use api::v1::budget_service_server::BudgetServiceServer;
@@ -23,7 +24,7 @@ use tonic::transport::Server;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use crate::access::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, refuse_account, require_node};
+use crate::access::{KEEPALIVE_EVERY, refuse_account, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
@@ -40,6 +41,8 @@ const MAX_HEADER_BYTES: u32 = 16 << 10;
 /// frozen for a second closed connections on which more calls had timed out, and broke the healthy calls on them.
 const MAX_CANCELLED_CALLS: usize = 4_096;
 
+/// Time for a caller to answer a ping: a round trip of 2 s, with a packet that is lost twice.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Unread bytes of a connection. One stream can have half of them, so it can't block the others.
 const CONNECTION_WINDOW: u32 = 2 << 20;
 

@@ -20,6 +20,10 @@ pub struct Cluster {
     nodes: Nodes,
     options: Options,
     timeout: Duration,
+    /// Time up to which a call waits for an answer over a slow link.
+    longest: Duration,
+    /// Whether the operator has chosen that time, so that each node gets all of it.
+    pub(crate) is_time_chosen: bool,
 }
 
 impl Cluster {
@@ -33,6 +37,8 @@ impl Cluster {
             nodes: Nodes::with(addresses, options.clone())?,
             options,
             timeout,
+            longest: timeout,
+            is_time_chosen: false,
         })
     }
 
@@ -41,8 +47,12 @@ impl Cluster {
         &self,
         addresses: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Result<Self, Failure> {
-        Self::new(addresses, self.options.clone(), self.timeout)
-            .map_err(|e| Failure::operation(e.to_string()))
+        let nodes = Nodes::with(addresses, self.options.clone());
+        let nodes = nodes.map_err(|e| Failure::operation(e.to_string()))?;
+        Ok(Self {
+            nodes,
+            ..self.clone()
+        })
     }
 
     /// Returns a connection that gives this reason for its changes. The audit trail keeps it.
@@ -61,6 +71,15 @@ impl Cluster {
 
     /// Returns the same connection with a timeout of at most `timeout`.
     pub fn with_timeout(self, timeout: Duration) -> Self {
+        let longest = timeout.min(self.longest);
+        Self {
+            longest,
+            ..self.with_usual_timeout(timeout)
+        }
+    }
+
+    /// Like [`Cluster::with_timeout`], but a call over a slow link still gets all its time.
+    pub fn with_usual_timeout(self, timeout: Duration) -> Self {
         let timeout = timeout.min(self.timeout);
         Self { timeout, ..self }
     }
@@ -74,7 +93,11 @@ impl Cluster {
         // Unlike a reference, this needs no `Sync`, which released callers may lack.
         let f = Mutex::new(f);
         let attempt = |channel| f.lock().unwrap_or_else(PoisonError::into_inner)(channel);
-        despite_look_ups(|| self.nodes.call(self.timeout, attempt)).await
+        despite_look_ups(|| {
+            self.nodes
+                .call_patiently(self.timeout, self.longest, attempt)
+        })
+        .await
     }
 
     /// Returns the nodes' addresses, with those learnt from other nodes.

@@ -15,6 +15,9 @@ use crate::output::warn;
 /// Addresses of the nodes that `preau dev` starts.
 pub const DEFAULT_NODES: &str = "127.0.0.1:4501,127.0.0.1:4502,127.0.0.1:4503";
 
+/// Usual and longest time of a call. At a round trip of 2 s, the first answer takes 6 s.
+const TIMEOUT: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
+
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Cluster")]
 #[group(skip)]
@@ -52,23 +55,26 @@ pub struct Args {
     /// Why you make a change. The audit trail keeps it.
     #[arg(long, value_name = "TEXT")]
     comment: Option<String>,
-    /// Timeout of a call, retries included, in milliseconds.
+    /// Timeout of a call, retries included, in milliseconds. Without it, a call takes up to 5 s,
+    /// and up to 20 s while an answer may be on its way.
     #[arg(
         long,
         env = "PREAU_TIMEOUT_MS",
         value_name = "MS",
-        default_value_t = 5_000,
         value_parser = whole::<u64>(1..=600_000)
     )]
-    timeout_ms: u64,
+    timeout_ms: Option<u64>,
 }
 
 impl Args {
     /// Returns the cluster that the flags name. It connects with the first call.
     pub fn cluster(&self) -> Result<Cluster, Failure> {
-        let timeout = Duration::from_millis(self.timeout_ms);
-        Cluster::new(&self.nodes, self.options()?, timeout)
-            .map_err(|e| Failure::usage(format!("--nodes: {e}")))
+        let chosen = self.timeout_ms.map(Duration::from_millis);
+        let (usual, longest) = chosen.map_or(TIMEOUT, |chosen| (chosen, chosen));
+        let mut cluster = Cluster::new(&self.nodes, self.options()?, longest)
+            .map_err(|e| Failure::usage(format!("--nodes: {e}")))?;
+        cluster.is_time_chosen = chosen.is_some();
+        Ok(cluster.with_usual_timeout(usual))
     }
 
     /// Returns the cluster for a command that changes something. If the flags don't name the cluster, this prints its

@@ -22,7 +22,7 @@ fn answering(status: &Status) -> impl Iterator<Item = (u64, &Node)> {
 /// Returns why the cluster takes no change, or why that is unknown.
 pub fn consensus(status: &Status) -> Option<Problem> {
     let needed = status.majority();
-    if status.reachable_voters < needed {
+    if status.reachable_voters < needed && status.commits != Some(true) {
         let pools = status.budget.iter().flat_map(|budget| &budget.pools);
         return Some(Problem::NoMajority {
             answering: status.reachable_voters,
@@ -32,9 +32,9 @@ pub fn consensus(status: &Status) -> Option<Problem> {
         });
     }
     match (status.leader_id, status.commits) {
+        (_, Some(true)) => None,
         (None, _) => Some(Problem::NoLeader),
         (Some(leader), Some(false)) => Some(Problem::NoCommit { leader }),
-        (Some(_), Some(true)) => None,
         (Some(_), None) => Some(Problem::NotChecked),
     }
 }

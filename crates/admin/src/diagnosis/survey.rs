@@ -6,6 +6,7 @@ use std::time::Duration;
 use api::v1;
 use jiff::Timestamp;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response};
 
 use super::outcome::Outcome;
@@ -19,8 +20,11 @@ const CUT_OFF_MS: u64 = 5_000;
 /// A cluster that takes longer to commit an entry counts as stuck.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A node that takes longer to answer counts as unreachable.
+/// Time for which a node that refuses connections is asked again.
 const NODE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// Time for a silent node, beyond twice that of the first answer. Nodes are at most 600 ms apart,
+/// and a new connection takes three round trips.
+const FARTHER: Duration = Duration::from_secs(3);
 
 /// Asks all nodes of a cluster for their status, over connections that it keeps.
 pub struct Survey {
@@ -115,9 +119,10 @@ impl Survey {
         }
         nodes.sort_by_key(|node| (node.node_id.is_none(), node.node_id));
 
-        let has_leader = leader_id != 0;
+        // Behind a balancer, the one node that has answered may have lost the others.
+        let may_commit = leader_id != 0 || voters > 0 && reachable_voters <= voters / 2;
         let probe = async {
-            match has_leader {
+            match may_commit {
                 true => self.probe().await,
                 false => (Some(false), v1::ProbeResponse::default()),
             }
@@ -168,7 +173,7 @@ impl Survey {
                 answer => Ok(answer?.map(Some)),
             }
         };
-        let cluster = self.cluster.clone().with_timeout(COMMIT_TIMEOUT);
+        let cluster = self.cluster.clone().with_usual_timeout(COMMIT_TIMEOUT);
         match cluster.call(probe).await {
             Ok(answer) => (answer.is_some().then_some(true), answer.unwrap_or_default()),
             Err(_) => (Some(false), v1::ProbeResponse::default()),
@@ -176,14 +181,18 @@ impl Survey {
     }
 
     /// Asks the nodes at these addresses, all at the same time.
-    async fn ask(&mut self, answers: &mut Answers, addresses: Vec<String>) -> Result<(), Failure> {
-        let mut calls = JoinSet::new();
-        for address in addresses {
+    async fn ask(
+        &mut self,
+        answers: &mut Answers,
+        mut addresses: Vec<String>,
+    ) -> Result<(), Failure> {
+        let (mut calls, began) = (JoinSet::new(), Instant::now());
+        for address in addresses.clone() {
             let node = match self.nodes.get(&address) {
                 Some(node) => node.clone(),
                 None => {
                     let node = self.cluster.with_nodes([&address])?;
-                    let node = node.with_timeout(NODE_TIMEOUT);
+                    let node = node.with_usual_timeout(NODE_TIMEOUT);
                     self.nodes.insert(address.clone(), node.clone());
                     node
                 }
@@ -194,9 +203,26 @@ impl Survey {
                 (address, answer, sent..=Timestamp::now().as_millisecond())
             });
         }
-        for (address, answer, call) in calls.join_all().await {
+        loop {
+            let quickest = answers.quickest.filter(|_| !self.cluster.is_time_chosen);
+            // A slow name server says nothing about the node.
+            let is_known = addresses
+                .iter()
+                .all(|it| api::resolve::failure(it).is_none());
+            let next = match quickest
+                .filter(|_| is_known)
+                .map(|time| began + 2 * time + FARTHER)
+            {
+                Some(end) => timeout_at(end, calls.join_next()).await.ok().flatten(),
+                None => calls.join_next().await,
+            };
+            let Some(Ok((address, answer, call))) = next else {
+                break;
+            };
+            addresses.retain(|it| *it != address);
             match answer {
                 Ok(status) => {
+                    answers.quickest.get_or_insert(began.elapsed());
                     // The node has read its clock at some moment of the call.
                     let its_time = i64::try_from(status.unix_ms).unwrap_or(i64::MAX);
                     let answer = Answer {
@@ -209,6 +235,12 @@ impl Survey {
                 Err(why) => answers.silent.push((address, why)),
             }
         }
+        for address in addresses {
+            let why = format!("{address} did not answer within {:.1?}", began.elapsed());
+            answers
+                .silent
+                .push((address, tonic::Status::deadline_exceeded(why).into()));
+        }
         Ok(())
     }
 }
@@ -220,6 +252,8 @@ struct Answers {
     nodes: BTreeMap<u64, Answer>,
     /// Addresses that did not answer, and why.
     silent: Vec<(String, Failure)>,
+    /// Time that the first answer took.
+    quickest: Option<Duration>,
 }
 
 struct Answer {

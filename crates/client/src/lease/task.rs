@@ -27,6 +27,11 @@ pub const POLL_EVERY: Duration = Duration::from_millis(50);
 /// Shortest and longest time limit of one request, retries on other nodes included.
 const REQUEST_TIME: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(3));
 
+/// Time limit of a request over a slow link. A gate must know within 10 s that it is cut off.
+const SLOW_REQUEST_TIME: Duration = Duration::from_secs(8);
+/// Default time limit of each request of the start, and that over a slow link.
+const START_TIME: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(20));
+
 /// An [`Admitter`] that the task shares with the threads that admit users.
 #[derive(Debug)]
 pub enum SharedAdmitter {
@@ -113,10 +118,10 @@ impl Task {
     /// by the time of a later one, another run may have started.
     pub async fn start(
         mut self,
-        within: Duration,
+        limit: Option<Duration>,
         takes_over: bool,
     ) -> Result<Running, ConnectError> {
-        self.first_lease(within, takes_over).await?;
+        self.first_lease(limit, takes_over).await?;
         let (status, expiry) = (self.status.subscribe(), self.expiry.subscribe());
         let (close, closed) = mpsc::channel(1);
         let task = AbortOnDrop(tokio::spawn(self.run(closed)));
@@ -130,10 +135,11 @@ impl Task {
 
     async fn first_lease(
         &mut self,
-        within: Duration,
+        limit: Option<Duration>,
         takes_over: bool,
     ) -> Result<(), ConnectError> {
-        let end = clock::now() + within;
+        let within = limit.unwrap_or(START_TIME.0);
+        let mut end = clock::now() + within;
         let mut why = String::from("no time was given");
         while !self.is_ready() {
             let left = end.saturating_sub(clock::now());
@@ -148,7 +154,8 @@ impl Task {
                 takes_over,
                 ..self.admitter.known()
             };
-            let outcome = wire::send(&self.nodes, left, &self.names, &known, &request).await;
+            let time = (left, limit.map_or(START_TIME.1, |_| left));
+            let outcome = wire::send(&self.nodes, time, &self.names, &known, &request).await;
             match &outcome {
                 // After a stale epoch, the keeper tries again with a higher one.
                 Outcome::Refused(refused, status)
@@ -159,6 +166,7 @@ impl Task {
                 Outcome::Refused(_, status) | Outcome::Failed(status) => {
                     why = status.message().to_owned();
                 }
+                Outcome::Answered(..) if limit.is_none() => end = clock::now() + within,
                 Outcome::Answered(..) => {}
             }
             self.settle(tag, outcome);
@@ -288,10 +296,11 @@ impl Task {
 
     fn call(&self, tag: Tag, request: Request) -> impl Future<Output = (Tag, Outcome)> + use<> {
         let within = (self.keeper.ttl() / 3).clamp(REQUEST_TIME.0, REQUEST_TIME.1);
+        let time = (within, SLOW_REQUEST_TIME.min(self.keeper.ttl()));
         let (nodes, names) = (self.nodes.clone(), self.names.clone());
         let known = self.admitter.known();
         async move {
-            let outcome = wire::send(&nodes, within, &names, &known, &request).await;
+            let outcome = wire::send(&nodes, time, &names, &known, &request).await;
             (tag, outcome)
         }
     }

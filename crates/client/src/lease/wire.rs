@@ -26,16 +26,16 @@ pub enum Outcome {
     Failed(Status),
 }
 
-/// Sends a request, on one node after another, until the cluster answers or `within` has passed.
+/// Sends a request, on one node after another, until the cluster answers or the time is up.
 pub async fn send(
     nodes: &Nodes,
-    within: Duration,
+    (within, longest): (Duration, Duration),
     names: &Names,
     known: &Known,
     request: &Request,
 ) -> Outcome {
     match nodes
-        .call(within, |channel| {
+        .call_patiently(within, longest, |channel| {
             one_try(channel, nodes, names, known, request)
         })
         .await

@@ -1,10 +1,11 @@
 //! One node of the cluster: its address and connections.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::connect::{Connection, Connector};
+use tokio::time::Instant;
 use tonic::transport::Endpoint;
 
 /// Maximum number of nodes that a client knows, including leaders whose address came from the cluster.
@@ -12,10 +13,15 @@ pub const MAX_NODES: usize = 64;
 /// Maximum number of connections to one node.
 pub const MAX_CONNECTIONS: usize = 64;
 
-/// Time limit for opening a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time limit for opening a connection: two round trips of 2 s, and a lost packet. A call asks
+/// the next node long before.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Shortest and longest time without service after which calls try a new connection. An address
+/// may be a balancer, which then picks another node. Most elections take less.
+const RECONNECT_AFTER: (Duration, Duration) =
+    (Duration::from_millis(1_500), Duration::from_secs(10));
 /// Interval of HTTP/2 keepalive pings on an idle connection, and time limit for the answer.
-const KEEPALIVE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(3));
+const KEEPALIVE: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(10));
 
 /// Options for connections.
 #[derive(Debug, Clone, Default)]
@@ -50,9 +56,22 @@ pub enum AddressError {
 pub struct Node {
     pub address: String,
     pub endpoint: Endpoint,
-    connections: Vec<OnceLock<Connection>>,
+    connections: Vec<Mutex<Slot>>,
     connector: Connector,
     next: AtomicUsize,
+}
+
+#[derive(Debug, Default)]
+struct Slot {
+    connection: Option<Arc<Connection>>,
+    /// Since when no call was served, and since when none on this connection.
+    waiting: Option<(Instant, Instant)>,
+}
+
+/// The connection of one attempt.
+pub struct Line {
+    pub connection: Arc<Connection>,
+    slot: usize,
 }
 
 impl Node {
@@ -92,17 +111,42 @@ impl Node {
         Ok(Self {
             address: uri,
             endpoint,
-            connections: (0..connections).map(|_| OnceLock::new()).collect(),
+            connections: (0..connections).map(|_| Mutex::default()).collect(),
             connector: options.connector.clone(),
             next: AtomicUsize::new(0),
         })
     }
 
-    /// Returns one of the connections, in turn. It is opened on first use.
-    pub fn channel(&self) -> Connection {
-        let next = self.next.fetch_add(1, Ordering::Relaxed) % self.connections.len();
-        self.connections[next]
-            .get_or_init(|| self.connector.connect(&self.endpoint))
-            .clone()
+    /// Returns one of the connections, in turn. `latency` is the usual time of a call.
+    pub fn line(&self, now: Instant, latency: Duration) -> Line {
+        let slot = self.next.fetch_add(1, Ordering::Relaxed) % self.connections.len();
+        let Slot {
+            connection,
+            waiting,
+        } = &mut *self.slot(slot);
+        let (since, on_this) = waiting.get_or_insert((now, now));
+        // The time grows, so that the front-ends' handshakes don't prolong an outage.
+        let limit = ((*on_this - *since) / 2).clamp(RECONNECT_AFTER.0, RECONNECT_AFTER.1);
+        if now >= *on_this + limit + 2 * latency {
+            (*connection, *on_this) = (None, now);
+        }
+        let connect = || Arc::new(self.connector.connect(&self.endpoint));
+        let connection = Arc::clone(connection.get_or_insert_with(connect));
+        Line { connection, slot }
+    }
+
+    /// Keeps a connection that has served a call, even if a newer one is opening.
+    pub fn keep(&self, line: Line) {
+        let (connection, waiting) = (Some(line.connection), None);
+        *self.slot(line.slot) = Slot {
+            connection,
+            waiting,
+        };
+    }
+
+    fn slot(&self, at: usize) -> MutexGuard<'_, Slot> {
+        self.connections[at]
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

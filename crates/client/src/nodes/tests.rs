@@ -1,5 +1,10 @@
 //! Which nodes a client knows, and which of them it calls next.
 
+use api::status::Reason;
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+
+use super::retry::{PAUSE, Retry, retry};
 use super::*;
 
 #[test]
@@ -108,4 +113,59 @@ fn only_some_errors_are_retried_on_another_node() {
         retry(&Status::unavailable("x")),
         Retry::Elsewhere(None)
     ));
+}
+
+/// Makes a call of 3 to 8 s, whose nth attempt takes some milliseconds and then has a result.
+/// Returns whether it succeeded, its attempts, and its time in tenths of a second.
+async fn timed(
+    nodes: &Nodes,
+    nth: impl Fn(usize) -> (u64, Result<(), Status>),
+) -> (bool, usize, u128) {
+    let (began, attempts) = (Instant::now(), AtomicUsize::new(0));
+    let attempt = |_| {
+        let (ms, result) = nth(attempts.fetch_add(1, Ordering::Relaxed));
+        async move {
+            sleep(Duration::from_millis(ms)).await;
+            result
+        }
+    };
+    let [within, longest] = [3, 8].map(Duration::from_secs);
+    let answer = nodes.call_patiently(within, longest, attempt).await;
+    (
+        answer.is_ok(),
+        attempts.into_inner(),
+        began.elapsed().as_millis() / 100,
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn deadlines_follow_the_link() {
+    let nodes = Nodes::new(["a:1", "b:1", "c:1"]).unwrap();
+    let (fast, slow) = (|_| (1, Ok(())), |_| (4_500, Ok(())));
+    let frozen = |nth| (if nth == 0 { 60_000 } else { 1 }, Ok(()));
+    assert_eq!(timed(&nodes, frozen).await, (true, 2, 10));
+    assert!(matches!(timed(&nodes, slow).await, (false, _, 30)));
+    for attempts in [5, 5, 1] {
+        assert_eq!(timed(&nodes, slow).await, (true, attempts, 45));
+    }
+    assert_eq!(timed(&nodes, fast).await, (true, 1, 0));
+    assert_eq!(timed(&nodes, frozen).await, (true, 2, 10));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_silence_prolongs_a_call() {
+    let nodes = Nodes::new(["a:1", "b:1"]).unwrap();
+    let refused = timed(&nodes, |_| (1, Err(Status::unavailable("refused")))).await;
+    assert!(matches!(refused, (false, _, ..=30)), "{refused:?}");
+    assert_eq!(timed(&nodes, |_| (60_000, Ok(()))).await, (false, 8, 80));
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_change_of_members_is_not_refused_by_its_own_repetition() {
+    let nodes = Nodes::new(["a:1", "b:1"]).unwrap();
+    let change = |nth| match nth {
+        0 => (1_500, Ok(())),
+        _ => (1, Err(Reason::MembershipRefused.error("x").into())),
+    };
+    assert_eq!(timed(&nodes, change).await, (true, 2, 15));
 }

@@ -21,7 +21,7 @@ use crate::words::region_names;
 
 /// Shortest time between two polls.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A call that takes longer fails, so that the page soon shows what it can.
+/// On a fast link a call fails after this time, so that the page soon shows what it can.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Length of the lines, in milliseconds: three hours.
 const LINES_MS: i64 = 3 * 60 * 60 * 1_000;
@@ -99,7 +99,7 @@ impl Feed {
     pub fn new(cluster: Cluster, demo: Option<Demo>) -> Self {
         let speed = demo.as_ref().map_or(1, |demo| demo.speed.cast_signed());
         let polled = Polled {
-            survey: Survey::new(cluster.clone().with_timeout(TIMEOUT)),
+            survey: Survey::new(cluster.clone().with_usual_timeout(TIMEOUT)),
             at: None,
             audited: None,
             status: Status::default(),

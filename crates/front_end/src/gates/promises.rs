@@ -74,6 +74,9 @@ pub struct Promises {
     /// Whether this process has got an answer of the cluster.
     #[serde(skip)]
     is_answered: bool,
+    /// Whether the last report has got its answer.
+    #[serde(skip)]
+    is_last_answered: bool,
 }
 
 impl Promises {
@@ -123,7 +126,12 @@ impl Promises {
     ///
     /// Without the cluster nothing is given up: the report may arrive although no answer comes.
     pub fn report(&mut self, now: Duration, wanted: Terms) -> (Terms, Vec<u32>) {
-        let is_in_touch = self.is_answered && now < self.renewed + IN_TOUCH;
+        // Over a slow link, every answer takes longer than `IN_TOUCH`.
+        let limit = match std::mem::take(&mut self.is_last_answered) {
+            true => PROMISE / 2,
+            false => IN_TOUCH,
+        };
+        let is_in_touch = self.is_answered && now < self.renewed + limit;
         let last = self.terms.last().filter(|_| !is_in_touch);
         let terms = last.cloned().unwrap_or(wanted);
         self.terms.retain(|it| *it != terms);
@@ -148,6 +156,7 @@ impl Promises {
     /// `running` has the other gates that have not stopped; `None` if the cluster has no fence.
     pub fn answered(&mut self, sent: Duration, until: Duration, running: Option<&[u32]>) {
         (self.renewed, self.cluster_until, self.is_answered) = (sent, until, true);
+        self.is_last_answered = true;
         self.terms = Vec::from_iter(self.terms.pop().filter(|_| running.is_some()));
         let running = running.unwrap_or_default();
         self.confirmed.clone_from(&self.reported);

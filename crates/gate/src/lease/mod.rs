@@ -19,8 +19,8 @@ use crate::waiting_room::WaitingRoom;
 pub use nodes::{NodesError, node_tls, nodes};
 pub use reopening::watch as watch_reopening;
 
-/// Timeout for the first lease.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time to find the gate's own address.
+const ADDRESS_WITHIN: Duration = Duration::from_secs(10);
 /// Pause after the coordinator has refused a lease. Only an operator can change that.
 const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 /// Interval at which the gate refreshes its status.
@@ -124,8 +124,7 @@ async fn connect(
         .pool(&config.pool)
         .region(&config.region)
         .poll_timeout(Duration::from_secs(config.poll_timeout_s.into()))
-        .fenced(options.fencing)
-        .connect_timeout(CONNECT_TIMEOUT);
+        .fenced(options.fencing);
     if let Some(name) = &config.name {
         builder = builder.name(name);
     }
@@ -151,9 +150,9 @@ async fn first_url(
     loop {
         match address.url().or_else(|why| last.clone().ok_or(why)) {
             Ok(url) => return Ok(url),
-            Err(_) if began.elapsed() < CONNECT_TIMEOUT => sleep(REFRESH_EVERY).await,
+            Err(_) if began.elapsed() < ADDRESS_WITHIN => sleep(REFRESH_EVERY).await,
             Err(why) => {
-                let (within, why) = (CONNECT_TIMEOUT, why.to_string());
+                let (within, why) = (ADDRESS_WITHIN, why.to_string());
                 return Err(ConnectError::Unreachable { within, why });
             }
         }

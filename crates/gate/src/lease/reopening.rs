@@ -64,7 +64,7 @@ pub(super) async fn read_pool(nodes: &Nodes, pool: &str) -> Option<v1::Pool> {
         stale: true,
         ..v1::ListPoolsRequest::default()
     };
-    let answer = nodes.call(READ_TIMEOUT, |channel| {
+    let answer = nodes.call_patiently(READ_TIMEOUT, 3 * READ_TIMEOUT, |channel| {
         let request = request.clone();
         async move { BudgetServiceClient::new(channel).list_pools(request).await }
     });

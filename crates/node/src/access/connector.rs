@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tonic::transport::{Endpoint, Error};
 
-/// How long a connection may take to open.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a connection may take to open: two round trips of 600 ms, and a lost packet.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often to check that a silent connection still works.
 pub(crate) const KEEPALIVE_EVERY: Duration = Duration::from_secs(5);
 /// How long the other side may take to answer such a check.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the settings of a connection to the node at `address`.
 ///

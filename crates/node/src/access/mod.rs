@@ -9,7 +9,7 @@ mod request_limiter;
 mod stream_limiter;
 
 pub(crate) use caller::{Caller, require_node};
-pub(crate) use connector::{KEEPALIVE_EVERY, KEEPALIVE_TIMEOUT, endpoint, root_cause};
+pub(crate) use connector::{KEEPALIVE_EVERY, endpoint, root_cause};
 pub(crate) use identity::{Certificate, Identity};
 pub(crate) use local::refuse_account;
 pub(crate) use log_limit::LogLimit;

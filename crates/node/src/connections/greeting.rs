@@ -1,4 +1,4 @@
-//! The first three seconds of a connection: the caller shows its certificate, and begins to speak HTTP/2.
+//! The start of a connection: the caller shows its certificate, and begins to speak HTTP/2.
 
 use std::io;
 use std::sync::Arc;
@@ -6,14 +6,16 @@ use std::time::Duration;
 
 use api::connect::{Stream, WriteBuffer};
 use tls::{Credentials, TlsAcceptor};
-use tokio::io::AsyncReadExt as _;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::time::timeout;
 
 use super::Accepted;
 use crate::access::{Certificate, Identity};
 
 /// How long a caller may take. HTTP/2's own timeouts begin only after this.
-const WITHIN: Duration = Duration::from_secs(3);
+const WITHIN: Duration = Duration::from_secs(10);
+/// Time for its first byte, which needs no round trip, however far away the caller is.
+const SPEAKS_WITHIN: Duration = Duration::from_secs(3);
 /// The first bytes of every HTTP/2 connection.
 pub(super) const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -40,7 +42,11 @@ pub(super) async fn greet(
     recognition: Option<Recognition>,
 ) -> io::Result<Greeted> {
     let greeted = timeout(WITHIN, async {
-        let stream = WriteBuffer::new(accepted.stream);
+        // All later reads are larger than this buffer, and bypass it.
+        let mut stream = BufReader::with_capacity(1, accepted.stream);
+        let spoke = timeout(SPEAKS_WITHIN, stream.fill_buf()).await;
+        spoke.map_err(|_| too_slow(SPEAKS_WITHIN))??;
+        let stream = WriteBuffer::new(stream);
         let mut identity = accepted.identity;
         let mut stream: Box<dyn Stream> = match recognition {
             None => Box::new(stream),
@@ -64,8 +70,10 @@ pub(super) async fn greet(
             false => Err(io::Error::other("the caller does not speak HTTP/2")),
         }
     });
-    greeted.await.unwrap_or_else(|_| {
-        let what = format!("the caller took longer than {WITHIN:?} to show who it is");
-        Err(io::Error::new(io::ErrorKind::TimedOut, what))
-    })
+    greeted.await.unwrap_or_else(|_| Err(too_slow(WITHIN)))
+}
+
+fn too_slow(limit: Duration) -> io::Error {
+    let what = format!("the caller took longer than {limit:?} to show who it is");
+    io::Error::new(io::ErrorKind::TimedOut, what)
 }

@@ -1,9 +1,9 @@
 //! Connections to this node.
 //!
-//! A stranger must cost little. Each new connection therefore has three seconds to show who is calling (`greeting`), in
-//! a task of its own. If too many callers take their time, the one that has taken longest is cut off: a real caller
-//! needs a few milliseconds. Only then does the connection get one of the node's places (`places`), and the HTTP/2
-//! server sees it (`open`).
+//! A stranger must cost little. Each new connection therefore has a few seconds to show who is
+//! calling (`greeting`), in a task of its own. If too many callers take their time, the one that
+//! has taken longest is cut off: a real caller needs a few milliseconds. Only then does the
+//! connection get one of the node's places (`places`), and the HTTP/2 server sees it (`open`).
 
 mod greeting;
 mod open;

@@ -10,6 +10,7 @@ pub(crate) mod encoding;
 mod error;
 mod gossip;
 mod latencies;
+mod leader_lease;
 mod membership;
 mod monitor;
 mod network;

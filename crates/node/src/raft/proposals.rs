@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::cluster_clock::ClusterClock;
 use super::error::RequestError;
 use super::latencies::Timer;
+use super::leader_lease::until_next_answer;
 use super::routine::{gather, is_routine};
 use super::status::StopReason;
 use super::storage::{AppliedState, Raft};
@@ -163,6 +164,7 @@ impl Grouping {
                     }
                     let may_wait = |it: &Queued| self.may_wait(it);
                     gather(&mut queue, &mut commands, self.group, self.proposed, may_wait).await;
+                    until_next_answer(&self.raft).await;
                     self.propose(&mut commands, permit).await;
                     self.proposed = Instant::now();
                 }

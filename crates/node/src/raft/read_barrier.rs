@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::raft::linearizable_read::LinearizerOption;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::error::RequestError;
+use super::leader_lease::longest_silence;
 use super::status::StopReason;
 use super::storage::Raft;
 
@@ -57,7 +59,8 @@ impl ReadBarrier {
 }
 
 async fn check(raft: &Raft) -> Result<(), RequestError> {
-    let passed = raft.ensure_linearizable(ReadPolicy::ReadIndex);
+    let read = LinearizerOption::from(ReadPolicy::ReadIndex);
+    let passed = raft.ensure_linearizable(read.with_wait_timeout(longest_silence(raft)));
     match tokio::time::timeout(CONFIRMED_WITHIN, passed).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)))) => {

@@ -88,7 +88,7 @@ fn headline(status: &Status) -> String {
     let majority = status.majority();
     if status.cluster_id.is_empty() {
         NO_CLUSTER.to_owned()
-    } else if status.reachable_voters < majority {
+    } else if status.reachable_voters < majority && status.commits != Some(true) {
         format!(
             "NO MAJORITY: {} of {} nodes answer, {majority} are needed. Start the others, or mend their network.\n\
              Front-ends keep their slots until their leases expire.",
@@ -98,6 +98,8 @@ fn headline(status: &Status) -> String {
         format!("NO COMMIT: node {id} leads, but the cluster takes no change")
     } else if let Some(id) = status.leader_id {
         format!("cluster {}, led by node {id}", status.cluster_id)
+    } else if status.commits == Some(true) {
+        format!("cluster {}", status.cluster_id)
     } else {
         "NO LEADER: the nodes are electing one, which takes about two seconds".to_owned()
     }

@@ -10,8 +10,8 @@ use crate::raft::types::Metrics;
 
 /// How long the new leader may take until it leads.
 const LEADS_WITHIN: Duration = Duration::from_secs(4);
-/// How long a leader that stops waits for the new one.
-const HAND_OVER_WITHIN: Duration = Duration::from_millis(1_500);
+/// How long a leader that stops waits for the new one, which takes two round trips.
+const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
 
 impl Members {
     /// Hands leadership to the voter `to`, or to the one with the most entries if `to` is 0. Returns the new leader.

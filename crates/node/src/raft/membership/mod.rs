@@ -19,6 +19,7 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
 use super::error::RequestError;
+use super::leader_lease::until_next_answer;
 use super::network::Peers;
 use super::storage::Raft;
 use super::types::{Disk, Metrics, StoredMembership, TypeConfig};
@@ -240,6 +241,7 @@ impl Members {
         &self,
         change: ChangeMembers<u64, BasicNode>,
     ) -> Result<(), MemberError> {
+        until_next_answer(&self.raft).await;
         match timeout(CHANGE_WITHIN, self.raft.change_membership(change, false)).await {
             Ok(changed) => Ok(changed.map(drop)?),
             Err(_) => Err(MemberError::unknown(format!(

@@ -19,6 +19,7 @@ use crate::raft::encoding::{
     append_request_from_proto, append_result_to_proto, log_id_from_proto, log_id_to_proto,
     vote_from_proto, vote_to_proto,
 };
+use crate::raft::leader_lease::is_between_answers;
 use crate::raft::rollback::Rollbacks;
 use crate::raft::status::StopReason;
 use crate::raft::storage::{Raft, Snapshot, SnapshotData};
@@ -250,7 +251,7 @@ impl PeerService for PeerCalls {
         let mut response = Response::new(v1::PreVoteResponse {
             ballot: Some(vote_to_proto(&answer.vote)),
             last: answer.last_log_id.as_ref().map(log_id_to_proto),
-            granted: answer.vote_granted,
+            granted: answer.vote_granted && !is_between_answers(&self.raft),
         });
         let metadata = response.metadata_mut();
         metadata.insert(NODE, MetadataValue::from(self.disk.node_id()));

@@ -74,7 +74,9 @@ fn each_fault_gives_one_finding_with_a_command_that_exists() {
 
     type Fault = fn(&mut Status);
     let faults: [(&str, Fault); 13] = [
-        ("No node leads", |s| s.leader_id = None),
+        ("No node leads", |s| {
+            (s.leader_id, s.commits) = (None, Some(false))
+        }),
         ("commits nothing", |s| s.commits = Some(false)),
         ("applies no entries", |s| s.nodes[1].stalled = true),
         ("doesn't answer the leader", |s| s.nodes[1].cut_off = true),

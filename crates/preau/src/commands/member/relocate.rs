@@ -40,7 +40,7 @@ struct Moved<'a> {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let cluster = args.cluster.cluster()?.with_timeout(NODE_TIMEOUT);
+    let cluster = args.cluster.cluster()?.with_usual_timeout(NODE_TIMEOUT);
     let nodes = all_nodes(&cluster, &args.members).await?;
     let request = v1::MoveMembersRequest {
         members: args.members.iter().map(Into::into).collect(),
