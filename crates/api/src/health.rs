@@ -26,3 +26,13 @@ pub const SYMPTOMS: &[&str] = &[
     PLACES_LOST,
     PORTAL_FAILS,
 ];
+
+/// A holder without a queue has stopped renewing.
+pub const HOLDER_SILENT: &str = "holder_silent";
+/// A holder without a queue stays above its target.
+pub const ABOVE_TARGET: &str = "above_target";
+/// A front-end's renewals arrive, and their answers don't.
+pub const NO_ANSWER: &str = "no_answer";
+
+/// Metadata key of a renewal, with the time since the front-end's last answer in milliseconds.
+pub const ANSWER_AGE: &str = "preau-answer-age-ms";

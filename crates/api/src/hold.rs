@@ -17,7 +17,11 @@ impl v1::HoldResponse {
     /// Makes the answer to the request with this tag.
     pub fn new(tag: u64, response: hold_response::Response) -> Self {
         let response = Some(response);
-        Self { tag, response }
+        Self {
+            tag,
+            response,
+            nodes: Vec::new(),
+        }
     }
 
     /// Makes the notice of a lease's new target.
@@ -35,7 +39,10 @@ impl From<Vec<v1::HoldRequest>> for v1::LeaseBatchRequest {
 
 impl From<Vec<v1::HoldResponse>> for v1::LeaseBatchResponse {
     fn from(responses: Vec<v1::HoldResponse>) -> Self {
-        Self { responses }
+        Self {
+            responses,
+            nodes: Vec::new(),
+        }
     }
 }
 

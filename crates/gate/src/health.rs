@@ -85,6 +85,7 @@ impl Health {
         let expiring = self
             .expires_within(EXPIRY_WARNING)
             .filter(|_| expired.is_none());
+        let unfit = self.unfit_certificate().filter(|_| expired.is_none());
         let unready = self.secrets.room.can_serve().err();
         let unreachable = self.unreachable_peer().filter(|_| unready.is_none());
         vec![
@@ -92,6 +93,7 @@ impl Health {
             (Urgent, "peer_unreachable", unreachable),
             (Urgent, "certificate_expired", expired),
             (Warning, "certificate_expires", expiring),
+            (Warning, "unfit_certificate", unfit),
             (Warning, "file_unusable", self.unusable_file()),
             (Warning, "endless_sessions", self.endless_sessions()),
         ]
@@ -132,10 +134,20 @@ impl Health {
         Some(format!("the gate at {address} is out of reach; {cure}"))
     }
 
-    /// Says which certificate has expired, or soon will.
+    /// Says which certificate has expired, soon will, or is unfit.
     pub fn expiry(&self) -> Option<String> {
         self.expires_within(Duration::ZERO)
+            .or_else(|| self.unfit_certificate())
             .or_else(|| self.expires_within(EXPIRY_WARNING))
+    }
+
+    fn unfit_certificate(&self) -> Option<String> {
+        let https = self
+            .https
+            .iter()
+            .find_map(|it| Some(it.fault()?.to_string()));
+        let why = https.or_else(|| self.node_tls.as_ref()?.credentials().problem())?;
+        Some(format!("{why}; replace the files"))
     }
 
     fn expires_within(&self, time: Duration) -> Option<String> {

@@ -23,7 +23,7 @@ mod wall_clock;
 use node_config as config;
 
 pub use metrics::descriptions as metric_descriptions;
-pub use node::{Machine, Node, StartError, check};
+pub use node::{Machine, Node, StartError, check, warning};
 pub use node_config::{
     Config, ConfigError, DEFAULT_PEER_NAME, Limits, NewCluster, RaftConfig, Tls,
 };

@@ -115,6 +115,9 @@ impl Node {
     async fn open(config: Config, admins: Option<Admins>) -> Result<Self, StartError> {
         config.validate()?;
         let (recognition, tls) = load(&config)?.unzip();
+        if let Some(why) = tls.as_ref().and_then(|it| it.credentials().problem()) {
+            tracing::warn!(why, "other nodes will refuse this node's calls");
+        }
         let (listener, address) = bind("listen", config.listen).await?;
         let admin = match config.admin {
             Some(address) => Some(bind("admin", address).await?),
@@ -366,17 +369,24 @@ pub fn check(config: &Config) -> Result<(), StartError> {
     load(config).map(drop)
 }
 
+/// Says why other nodes would refuse the calls of a node that passes [`check`]. A single node
+/// works all the same.
+pub fn warning(config: &Config) -> Option<String> {
+    let why = load(config).ok()??.0.credentials.problem()?;
+    Some(format!("other nodes will refuse this node's calls: {why}"))
+}
+
 /// Loads the certificates, if the node has any: how it recognises its callers, and how it connects to other nodes.
 fn load(config: &Config) -> Result<Option<(Recognition, tls::Client)>, StartError> {
     let Some(tls) = &config.tls else {
         return Ok(None);
     };
-    let credentials = Credentials::load(tls::Files {
+    let files = tls::Files {
         ca: tls.ca.clone(),
         cert: tls.cert.clone(),
         key: tls.key.clone(),
         crl: tls.crl.clone(),
-    })?;
+    };
     let peer_name = tls.peer_name()?;
     let mut names = vec![peer_name.clone()];
     if let Some(advertise) = &config.advertise {
@@ -385,6 +395,13 @@ fn load(config: &Config) -> Result<Option<(Recognition, tls::Client)>, StartErro
             host.trim_matches(['[', ']']).to_owned(),
         ));
     }
+    // Without `advertise`, callers may well use another name than this.
+    let listen = config
+        .advertise
+        .is_none()
+        .then(|| config.listen.ip().into());
+    let kept = names.iter().cloned().chain(listen).collect();
+    let credentials = Credentials::load_server(files, kept)?;
     credentials.check_server(&names)?;
     let recognition = Recognition {
         credentials: credentials.clone(),

@@ -97,6 +97,7 @@ async fn run(
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(api::DESCRIPTORS)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
 
     let server = Server::builder()
@@ -123,7 +124,7 @@ async fn run(
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
     let gossip = GossipServiceServer::new(context.gossip.clone());
-    let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone()));
+    let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone(), places.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context.clone()));
     let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()

@@ -129,6 +129,16 @@ impl Authority {
     /// # Errors
     /// If a name can't be in a certificate.
     pub fn issue(&self, subject: &Subject) -> Result<Issued, Error> {
+        self.issue_with(subject, |_| {})
+    }
+
+    /// Lets tests spoil the certificate before it is signed.
+    #[doc(hidden)]
+    pub fn issue_with(
+        &self,
+        subject: &Subject,
+        change: fn(&mut CertificateParams),
+    ) -> Result<Issued, Error> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -146,6 +156,7 @@ impl Authority {
         params.is_ca = IsCa::ExplicitNoCa;
         params.use_authority_key_identifier_extension = true;
         set_validity(&mut params, subject.days);
+        change(&mut params);
         let certificate = params.signed_by(&key, &self.issuer)?;
         Ok(Issued {
             certificate: certificate.der().clone(),

@@ -39,6 +39,11 @@ impl Client {
         }
     }
 
+    /// The certificate of this process, and the authorities that it trusts.
+    pub fn credentials(&self) -> &Credentials {
+        &self.credentials
+    }
+
     /// When the certificate of this process expires.
     pub fn certificate_expires(&self) -> Option<SystemTime> {
         self.credentials.expires()

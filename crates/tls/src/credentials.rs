@@ -5,16 +5,19 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier};
 use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use tokio_rustls::rustls::version::TLS13;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use webpki::{EndEntityCert, KeyUsage};
 
+use crate::check::{NOT_VALID_YET, Usage, fault};
 use crate::files::{self, Files, Stamp, TlsError};
+use crate::names::Names;
 
 /// How often to look for changed files.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -30,6 +33,8 @@ pub struct Credentials(Arc<Shared>);
 
 struct Shared {
     files: Files,
+    /// The names by which others call this process, if it is a server.
+    server_names: Vec<ServerName<'static>>,
     current: Mutex<Current>,
 }
 
@@ -39,6 +44,8 @@ struct Current {
     looked_at: Instant,
     /// How many times the files were reloaded.
     reloads: u64,
+    /// Why the files on disk are not in use.
+    refusal: Option<TlsError>,
 }
 
 struct Loaded {
@@ -62,15 +69,28 @@ impl Credentials {
     /// # Errors
     /// If a file can't be used, or the certificate has expired.
     pub fn load(files: Files) -> Result<Self, TlsError> {
+        Self::load_server(files, Vec::new())
+    }
+
+    /// Loads the files of a server. A reload can't lose one of the names by which others call it.
+    ///
+    /// # Errors
+    /// Those of [`Credentials::load`].
+    pub fn load_server(
+        files: Files,
+        server_names: Vec<ServerName<'static>>,
+    ) -> Result<Self, TlsError> {
         let stamp = files.stamp();
         let loaded = Loaded::read(&files)?;
         Ok(Self(Arc::new(Shared {
             files,
+            server_names,
             current: Mutex::new(Current {
                 loaded,
                 stamp,
                 looked_at: Instant::now(),
                 reloads: 0,
+                refusal: None,
             }),
         })))
     }
@@ -105,14 +125,9 @@ impl Credentials {
     /// # Errors
     /// If the authorities did not sign it, it lacks a name, or it is not for servers.
     pub fn check_server(&self, names: &[ServerName<'_>]) -> Result<(), TlsError> {
-        use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
         let current = self.current();
-        let (verifier, own) = (&current.loaded.servers, &current.loaded.own);
-        let [first, issuers @ ..] = &**own else {
-            return Ok(());
-        };
         for name in names {
-            let checked = verifier.verify_server_cert(first, issuers, name, &[], UnixTime::now());
+            let checked = current.loaded.verify(Some(name));
             checked.map_err(|error| TlsError {
                 field: "tls.cert",
                 path: self.0.files.cert.clone(),
@@ -121,6 +136,14 @@ impl Credentials {
             })?;
         }
         Ok(())
+    }
+
+    /// Says why the files on disk are not in use, or why nodes would refuse this process's calls.
+    pub fn problem(&self) -> Option<String> {
+        let current = self.current();
+        let kept = |why| format!("the old certificates stay in use, because of {why}");
+        let own = || Some(unfit(&self.0.files, current.loaded.own_fault()?).to_string());
+        current.refusal.as_ref().map(kept).or_else(own)
     }
 
     /// When the first one expires of this process's certificate, its issuers and the authorities.
@@ -139,18 +162,27 @@ impl Credentials {
         }
         current.looked_at = Instant::now();
         let stamp = shared.files.stamp();
-        if stamp == current.stamp {
+        let is_early = current.refusal.iter().any(|it| it.why == NOT_VALID_YET);
+        if stamp == current.stamp && !is_early {
             return current;
         }
-        match Loaded::read(&shared.files) {
+        let read = Loaded::read(&shared.files).and_then(|new| {
+            match new.worse_than(&current.loaded, &shared.server_names) {
+                Some(why) => Err(unfit(&shared.files, why)),
+                None => Ok(new),
+            }
+        });
+        match read {
             Ok(loaded) => {
-                current.loaded = loaded;
+                (current.loaded, current.refusal) = (loaded, None);
                 current.reloads += 1;
                 tracing::info!(cert = %shared.files.cert.display(), "reloaded the certificates");
             }
+            Err(error) if current.refusal.as_ref() == Some(&error) => {}
             // Someone may have replaced only some of the files yet. The next change is read again.
             Err(error) => {
-                tracing::warn!(%error, "the new certificates can't be used; keeping the old ones")
+                tracing::warn!(%error, "the new certificates can't be used; keeping the old ones");
+                current.refusal = Some(error);
             }
         }
         current.stamp = stamp;
@@ -158,7 +190,71 @@ impl Credentials {
     }
 }
 
+fn unfit(files: &Files, why: String) -> TlsError {
+    let expected = "a valid certificate for clientAuth, with this process's names, from an \
+                    authority in tls.ca";
+    TlsError {
+        field: "tls.cert",
+        path: files.cert.clone(),
+        why,
+        expected,
+    }
+}
+
 impl Loaded {
+    /// Verifies the own certificate as that of a server with this name, or else of a caller.
+    fn verify(&self, name: Option<&ServerName<'_>>) -> Result<(), Error> {
+        let (own, issuers) = self
+            .own
+            .split_first()
+            .ok_or(Error::NoCertificatesPresented)?;
+        let now = UnixTime::now();
+        match name {
+            Some(name) => self
+                .servers
+                .verify_server_cert(own, issuers, name, &[], now)
+                .map(drop),
+            None => self.callers.verify_client_cert(own, issuers, now).map(drop),
+        }
+    }
+
+    fn names(&self) -> Names {
+        self.own.first().map(Names::of).unwrap_or_default()
+    }
+
+    fn own_fault(&self) -> Option<String> {
+        let nameless = self
+            .names()
+            .iter()
+            .next()
+            .is_none()
+            .then_some("it has no DNS name or URI among its alternative names");
+        fault(self.own.first()?, Usage::Client)
+            .or(nameless)
+            .map(str::to_owned)
+    }
+
+    /// Returns the first check that these files fail, and the old ones pass.
+    fn worse_than(&self, old: &Self, server_names: &[ServerName<'_>]) -> Option<String> {
+        // A list that revokes this very certificate must apply: a thief may have its key.
+        let revoked = Error::InvalidCertificate(CertificateError::Revoked);
+        let mut ends = server_names.iter().map(Some).chain([None]);
+        let refused = ends.find_map(|name| {
+            let error = old.verify(name).ok().and(self.verify(name).err())?;
+            let role = name.map_or("a caller".into(), ServerName::to_str);
+            (error != revoked || self.own != old.own).then(|| format!("as {role}: {error}"))
+        });
+        let (before, names) = (old.names(), self.names());
+        let is_renamed = before.iter().all(|name| names.find(name).is_none());
+        let lost = before.iter().next().filter(|_| is_renamed);
+        let lost =
+            lost.map(|name| format!("it lacks the name {name:?}; a new one needs a restart"));
+        self.own_fault()
+            .filter(|_| old.own_fault().is_none())
+            .or(refused)
+            .or(lost)
+    }
+
     fn read(files: &Files) -> Result<Self, TlsError> {
         let refuse = |field, path: &std::path::Path, why: String, expected| TlsError {
             field,
@@ -208,7 +304,7 @@ impl Loaded {
             let expected = "a valid certificate; make a new one";
             return Err(refuse("tls.cert", &files.cert, why, expected));
         }
-        let bad_key = |error: tokio_rustls::rustls::Error| {
+        let bad_key = |error: Error| {
             let expected = "the key of the certificate in tls.cert";
             refuse("tls.key", &files.key, error.to_string(), expected)
         };
@@ -387,5 +483,102 @@ mod tests {
         assert_eq!(credentials.check_server(&own), Ok(()));
         let error = credentials.check_server(&[name("node-2.example")]);
         assert_eq!(error.expect_err("another name").field, "tls.cert");
+    }
+
+    /// Writes a certificate of a node, after a change to it.
+    fn write_node(authority: &Authority, files: &Files, change: fn(&mut rcgen::CertificateParams)) {
+        let subject = Subject::node("nodes.preau", vec!["127.0.0.1".into()], 5);
+        authority
+            .issue_with(&subject, change)
+            .unwrap()
+            .write(files)
+            .unwrap();
+    }
+
+    #[test]
+    fn reload_keeps_the_old_files_if_others_would_refuse_the_new() {
+        let (_dir, authority, files) = setting(5);
+        write_node(&authority, &files, |_| {});
+        let names = ["nodes.preau", "127.0.0.1"].map(|it| ServerName::try_from(it).unwrap());
+        let node = Credentials::load_server(files.clone(), names.into()).unwrap();
+        let caller = Credentials::load(files.clone()).unwrap();
+        let look = |it: &Credentials| {
+            crate::reload();
+            it.0.current.lock().unwrap().looked_at -= 2 * LOOK_EVERY;
+            (it.problem(), it.reloads())
+        };
+        let refuses = |it, authority, change, why: &str| {
+            write_node(authority, &files, change);
+            let (problem, reloads) = look(it);
+            assert!(
+                reloads == 0 && problem.iter().any(|it| it.contains(why)),
+                "{why}: {problem:?}"
+            );
+        };
+        let other = Authority::new(10).unwrap();
+        for it in [&node, &caller] {
+            refuses(
+                it,
+                &authority,
+                |it| drop(it.extended_key_usages.remove(0)),
+                "lacks clientAuth",
+            );
+            refuses(
+                it,
+                &authority,
+                |it| it.not_before += 2 * DAY,
+                "not valid yet",
+            );
+            refuses(
+                it,
+                &authority,
+                |it| it.subject_alt_names[0] = rcgen::SanType::DnsName("other".try_into().unwrap()),
+                "nodes.preau",
+            );
+            refuses(it, &other, |_| {}, "BadSignature");
+        }
+        refuses(
+            &node,
+            &authority,
+            |it| it.extended_key_usages.truncate(1),
+            "server authentication",
+        );
+        refuses(
+            &node,
+            &authority,
+            |it| it.subject_alt_names.truncate(1),
+            "127.0.0.1",
+        );
+        write_node(&authority, &files, |_| {});
+        assert_eq!(look(&node), (None, 1));
+    }
+
+    #[test]
+    fn single_node_starts_without_client_auth_and_is_warned() {
+        let (_dir, authority, files) = setting(5);
+        write_node(&authority, &files, |it| {
+            drop(it.extended_key_usages.remove(0))
+        });
+        let problem = Credentials::load(files).unwrap().problem().unwrap();
+        assert!(problem.starts_with("tls.cert: ") && problem.contains("lacks clientAuth"));
+    }
+
+    #[test]
+    fn list_that_revokes_the_own_certificate_applies() {
+        let (dir, authority, mut files) = setting(5);
+        let own = files::certificates("tls.cert", &files.cert).unwrap();
+        let revoke = |all| {
+            write(
+                dir.path(),
+                "crl.pem",
+                &authority.revocation_list(all).unwrap(),
+            )
+        };
+        revoke(&[]);
+        files.crl = Some(dir.path().join("crl.pem"));
+        let credentials = Credentials::load(files).unwrap();
+        revoke(&own);
+        credentials.0.current.lock().unwrap().looked_at -= 2 * LOOK_EVERY;
+        assert!(!credentials.accepts(&own.clone().into()));
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! - `files`: reads the PEM files, and says what is wrong with them
 //! - `credentials`: the TLS configuration made from these files. It reloads them when they change.
+//! - `check`: whether others will accept this process's certificate
 //! - `names`: the names in a caller's certificate
 //! - `client`: opens connections
 //! - `authority`: makes certificates
@@ -11,11 +12,13 @@
 
 #[cfg(feature = "authority")]
 pub mod authority;
+mod check;
 mod client;
 mod credentials;
 mod files;
 mod names;
 
+pub use check::{NOT_VALID_YET, Usage, fault};
 pub use client::Client;
 pub use credentials::{Chain, Credentials, expires};
 pub use files::{Files, Stamp, TlsError, certificates, pem, private_key, reload};

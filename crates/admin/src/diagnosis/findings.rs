@@ -20,7 +20,7 @@ pub enum Severity {
 }
 
 /// A problem, and what to do about it.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Finding {
     pub severity: Severity,
     pub problem: String,
@@ -359,7 +359,7 @@ fn resume(pool: &str, region: Option<&String>, class: Option<&String>) -> String
 }
 
 /// Quotes a name for a shell. Front-ends choose their own names, and operators paste the command.
-fn word(name: &str) -> String {
+pub(super) fn word(name: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:".contains(c);
     match name.chars().all(is_plain) {
         true => name.to_owned(),

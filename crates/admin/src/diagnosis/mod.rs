@@ -5,6 +5,7 @@
 //! [`Outcome`] says whether users are harmed, even if no cause is known.
 
 mod budget;
+mod certificates;
 mod findings;
 mod nodes;
 mod observer;
@@ -14,6 +15,8 @@ pub mod status;
 mod supervisor;
 mod survey;
 
+#[doc(hidden)]
+pub use certificates::CALLER_CERTIFICATE;
 pub use findings::{Finding, Severity};
 pub use observer::Observer;
 pub use outcome::{Outcome, Report};

@@ -1,13 +1,20 @@
 //! Whether users get in: the regions' symptoms, and the problems that gates report.
 
-use api::health::{IDLE_SLOTS, NO_ADMISSION, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED};
+use api::health::{
+    ABOVE_TARGET, HOLDER_SILENT, IDLE_SLOTS, NO_ADMISSION, NO_ANSWER, PLACES_LOST, PORTAL_FAILS,
+    SEATED_REFUSED,
+};
 use api::v1;
 use serde::Serialize;
 
-use super::findings::{Finding, Severity};
+use super::findings::{Finding, Severity, word};
 use super::observer::Observer;
 use super::problem::Problem;
 use crate::cluster::{Cluster, maintenance};
+
+/// Codes of the reports on certificates, which have no region.
+pub(super) const OF_NODE: &str = "node_certificate";
+pub(super) const OF_CALLER: &str = "caller_certificate";
 
 /// The leader's view of the regions' users.
 #[derive(Debug, Clone, Default)]
@@ -19,6 +26,12 @@ pub struct Outcome {
     pub unheard_gates: Option<u64>,
     /// Gates that let every user in.
     pub observers: Vec<Observer>,
+    /// The oldest last answer that a front-end has reported, in milliseconds.
+    pub oldest_answer_ms: Option<u64>,
+    /// Members that answer the leader.
+    pub heard_nodes: Vec<u64>,
+    /// Those of them that this machine can reach only through a balancer.
+    pub behind_balancer: Vec<u64>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -47,8 +60,9 @@ impl From<v1::DiagnoseResponse> for Outcome {
                     == [&it.pool, &it.region, &it.code, &text]
             });
             match same {
-                Some(same) => same.gates.extend(gate),
-                None => reports.push(Report {
+                // The cure for a silent holder names it.
+                Some(same) if it.code != HOLDER_SILENT => same.gates.extend(gate),
+                _ => reports.push(Report {
                     code: it.code,
                     pool: it.pool,
                     region: it.region,
@@ -61,6 +75,9 @@ impl From<v1::DiagnoseResponse> for Outcome {
         Self {
             reports,
             unheard_gates: Some(response.unheard_gates),
+            oldest_answer_ms: response.oldest_answer_ms,
+            heard_nodes: response.heard_nodes,
+            behind_balancer: Vec::new(),
             observers: response
                 .observers
                 .into_iter()
@@ -105,6 +122,9 @@ impl Outcome {
             } => !observers
                 .clone()
                 .any(|it| it.pool == *pool && it.region == *region),
+            Problem::NodeDown { node, .. } => !node
+                .parse()
+                .is_ok_and(|id| self.behind_balancer.contains(&id)),
             Problem::SlowPortals { pool, regions } => {
                 regions.retain(|it| !has(pool, &it.region, PORTAL_FAILS));
                 !regions.is_empty()
@@ -133,7 +153,41 @@ impl Report {
         let (place, text) = (format!("{} ({})", self.region, self.pool), &self.text);
         let symptom =
             |what: &str, action: &str| (format!("In {place}, {what}: {text}."), action.to_owned());
+        let names = Vec::from_iter(self.gates.iter().map(|it| format!("{it:?}")));
+        let holder = || format!("Holder {} of {place}: {text}.", names.join(", "));
+        let (name, pool) = (
+            word(self.gates.first().map_or("", |it| it)),
+            word(&self.pool),
+        );
         let (problem, action) = match &*self.code {
+            OF_NODE => (
+                text.clone(),
+                "Replace its files. No restart is needed.".into(),
+            ),
+            OF_CALLER => (
+                text.clone(),
+                format!(
+                    "Renew it, and give the caller its files: preau cert new {name} --renew \
+                     --ca certs --out certs"
+                ),
+            ),
+            HOLDER_SILENT => (
+                holder(),
+                format!(
+                    "Start it, or repair its network. Only if it has stopped for good, free its \
+                     slots: preau holder remove {name} --pool {pool} --stopped"
+                ),
+            ),
+            ABOVE_TARGET => (
+                holder(),
+                "Unless its sessions are merely long, it ignores its target. Call its operators."
+                    .into(),
+            ),
+            NO_ANSWER => (
+                holder(),
+                "Check its network and its timeouts. All its sessions end when its lease expires."
+                    .into(),
+            ),
             NO_ADMISSION => symptom("users wait, and none is admitted", CAUSES),
             IDLE_SLOTS => symptom("slots are free or held while users wait", CAUSES),
             SEATED_REFUSED => symptom("seated users are refused", CAUSES),
@@ -144,7 +198,6 @@ impl Report {
             ),
             code if self.gates.is_empty() => symptom(code, CAUSES),
             _ => {
-                let names = Vec::from_iter(self.gates.iter().map(|it| format!("{it:?}")));
                 let gates = if names.len() == 1 { "Gate" } else { "Gates" };
                 let (what, cure) = text
                     .rsplit_once("; ")

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response};
 
+use super::certificates;
 use super::outcome::Outcome;
 use super::status::{Node, Status};
 use crate::cluster::{Cluster, DEFAULT_NODES, host_port, maintenance};
@@ -31,6 +32,8 @@ pub struct Survey {
     cluster: Cluster,
     /// By address.
     nodes: HashMap<String, Cluster>,
+    /// Whether the nodes that answer do so only at addresses that no member has.
+    has_balancer: bool,
 }
 
 impl Survey {
@@ -38,6 +41,7 @@ impl Survey {
         Self {
             cluster,
             nodes: HashMap::new(),
+            has_balancer: false,
         }
     }
 
@@ -63,6 +67,8 @@ impl Survey {
             return Err(why);
         }
 
+        let is_direct = |it: &Answer| addresses.values().any(|own| own == host_port(&it.address));
+        self.has_balancer = !answers.nodes.values().any(is_direct);
         let newest = answers
             .nodes
             .values()
@@ -156,12 +162,31 @@ impl Survey {
         })
     }
 
-    /// Returns whether users get in. Only a cluster that commits can tell.
+    /// Returns whether users get in, which only a cluster that commits can tell, and the problems
+    /// of certificates.
     pub async fn outcome(&self, status: &Status) -> Outcome {
-        if status.commits != Some(true) {
-            return Outcome::default();
+        let mut asked = JoinSet::new();
+        for (address, node) in self.nodes.clone() {
+            let is_it = |it: &&Node| it.reachable && it.address == host_port(&address);
+            if let Some(id) = status.nodes.iter().find(is_it).and_then(|it| it.node_id) {
+                asked.spawn(async move { (id, certificates::ask(&node).await) });
+            }
         }
-        Outcome::of(&self.cluster).await
+        let mut outcome = match status.commits {
+            Some(true) => Outcome::of(&self.cluster).await,
+            _ => Outcome::default(),
+        };
+        let answers = BTreeMap::from_iter(asked.join_all().await);
+        outcome.reports.extend(certificates::reports(answers));
+        let silent = status
+            .nodes
+            .iter()
+            .filter(|it| !it.reachable && self.has_balancer);
+        let silent = silent.filter_map(|it| it.node_id);
+        outcome.behind_balancer = silent
+            .filter(|id| outcome.heard_nodes.contains(id))
+            .collect();
+        outcome
     }
 
     /// Returns whether the cluster commits, and what the leader knows of the gates.

@@ -1,5 +1,7 @@
 //! The front-end's knowledge, which each request carries.
 
+use std::time::Duration;
+
 use crate::shared_queue::KnownRules;
 
 /// What the front-end knows already. Answers leave it out.
@@ -11,4 +13,6 @@ pub struct Known {
     pub forecast_s: u32,
     /// Whether the holder's earlier runs have stopped for certain.
     pub takes_over: bool,
+    /// When the last answer came, on the clock of [`crate::clock`].
+    pub answered: Duration,
 }

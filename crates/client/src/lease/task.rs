@@ -66,7 +66,7 @@ impl SharedAdmitter {
                 Known {
                     rules: inner.rules.clone(),
                     forecast_s: inner.gate.queue.forecast_s(),
-                    takes_over: false,
+                    ..Known::default()
                 }
             }
         }
@@ -92,6 +92,8 @@ pub struct Task {
     lease_file: Option<LeaseFile>,
     /// Pauses between attempts while no node answers.
     pauses: Option<Box<dyn Iterator<Item = Duration> + Send>>,
+    /// When the last answer came, or else when the task began.
+    answered: Duration,
 }
 
 impl Task {
@@ -111,6 +113,7 @@ impl Task {
             expiry: watch::Sender::new(Duration::ZERO),
             lease_file,
             pauses: None,
+            answered: clock::now(),
         }
     }
 
@@ -152,7 +155,7 @@ impl Task {
             };
             let known = Known {
                 takes_over,
-                ..self.admitter.known()
+                ..self.known()
             };
             let time = (left, limit.map_or(START_TIME.1, |_| left));
             let outcome = wire::send(&self.nodes, time, &self.names, &known, &request).await;
@@ -294,11 +297,18 @@ impl Task {
         });
     }
 
+    fn known(&self) -> Known {
+        Known {
+            answered: self.answered,
+            ..self.admitter.known()
+        }
+    }
+
     fn call(&self, tag: Tag, request: Request) -> impl Future<Output = (Tag, Outcome)> + use<> {
         let within = (self.keeper.ttl() / 3).clamp(REQUEST_TIME.0, REQUEST_TIME.1);
         let time = (within, SLOW_REQUEST_TIME.min(self.keeper.ttl()));
         let (nodes, names) = (self.nodes.clone(), self.names.clone());
-        let known = self.admitter.known();
+        let known = self.known();
         async move {
             let outcome = wire::send(&nodes, time, &names, &known, &request).await;
             (tag, outcome)
@@ -310,7 +320,7 @@ impl Task {
         let now = clock::now();
         match outcome {
             Outcome::Answered(answer, rules) => {
-                self.pauses = None;
+                (self.pauses, self.answered) = (None, now);
                 if let (SharedAdmitter::Queue(queue), Some(rules)) = (&self.admitter, rules) {
                     queue.set_rules(rules);
                 }
@@ -319,7 +329,7 @@ impl Task {
                 self.save();
             }
             Outcome::Refused(refused, status) => {
-                self.pauses = None;
+                (self.pauses, self.answered) = (None, now);
                 tracing::warn!(
                     holder = self.names.holder,
                     status = status.message(),

@@ -12,8 +12,10 @@ use tonic::{Code, Response, Status};
 
 use super::known::Known;
 use super::queue_reports;
+use crate::clock;
 use crate::nodes::{self, Nodes};
 use crate::shared_queue::KnownRules;
+use api::health::ANSWER_AGE;
 use front_end::lease::{Answer, Names, Refused, Request};
 
 /// Outcome of a request.
@@ -100,7 +102,7 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let (renewed, fences) = renew(channel, request, gate.as_deref()).await?;
+            let (renewed, fences) = renew(channel, request, gate.as_deref(), known).await?;
             let (response, directory) = (renewed.renew.unwrap_or_default(), renewed.directory);
             let fences = fences.into_iter().map(Into::into).collect();
             nodes.follow(&response.nodes);
@@ -153,6 +155,7 @@ async fn renew(
     channel: Connection,
     request: v1::RenewRequest,
     gate: Option<&(GateReport, Option<Fence>)>,
+    known: &Known,
 ) -> Result<(v1::RenewGateResponse, Vec<v1::ListedFence>), Status> {
     if let Some((gate, fence)) = gate {
         let mut client = GateServiceClient::new(channel.clone());
@@ -165,17 +168,28 @@ async fn renew(
         if let Some(fence) = fence {
             let mut request = v1::RenewFencedRequest::default();
             (request.renewal, request.fence) = (Some(renewal.clone()), Some(fence.clone().into()));
-            if let Some(answer) = if_known(client.renew_fenced(request).await)? {
+            if let Some(answer) = if_known(client.renew_fenced(with_age(request, known)).await)? {
                 return Ok((answer.renewal.unwrap_or_default(), answer.fences));
             }
         }
-        if let Some(answer) = if_known(client.renew_gate(renewal).await)? {
+        if let Some(answer) = if_known(client.renew_gate(with_age(renewal, known)).await)? {
             return Ok((answer, Vec::new()));
         }
     }
-    let response = LeaseServiceClient::new(channel).renew(request).await?;
+    let response = LeaseServiceClient::new(channel)
+        .renew(with_age(request, known))
+        .await?;
     let (renew, directory) = (Some(response.into_inner()), None);
     Ok((v1::RenewGateResponse { renew, directory }, Vec::new()))
+}
+
+/// Adds the age of the last answer, because the cluster can't tell whether its answers arrive.
+fn with_age<T>(message: T, known: &Known) -> tonic::Request<T> {
+    let age_ms = clock::now().saturating_sub(known.answered).as_millis();
+    let age_ms = u32::try_from(age_ms).unwrap_or(u32::MAX);
+    let mut request = tonic::Request::new(message);
+    request.metadata_mut().insert(ANSWER_AGE, age_ms.into());
+    request
 }
 
 /// Returns `None` if the node is of a release that lacks the call.

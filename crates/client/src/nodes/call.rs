@@ -20,7 +20,7 @@ use super::retry::{
 };
 use super::{Nodes, position};
 
-/// The next node is asked after a third of the call's time, and after half a second at the soonest.
+/// A call asks the next node after a third of its time, and after half a second at the soonest.
 const HEDGE_PART: u32 = 3;
 const SHORTEST_HEDGE: Duration = Duration::from_millis(500);
 /// A call gets this many times the latency on top: a new connection takes three round trips.
@@ -50,8 +50,8 @@ impl Nodes {
     }
 
     /// Like [`Nodes::call`], over links of any speed. While one of the attempts that began `within`
-    /// the usual time is unanswered, the call goes on: by three times the latency of the last
-    /// calls, or up to `longest` if the latency is unknown.
+    /// the usual time is unanswered, the call goes on. It adds three times the latency of the last
+    /// calls, or lasts up to `longest` if the latency is unknown.
     ///
     /// # Errors
     /// Those of [`Nodes::call`].
@@ -66,6 +66,7 @@ impl Nodes {
         Fut: Future<Output = Result<T, Status>>,
     {
         self.shared.looked_up.call_once(|| self.look_up_all());
+        self.follow_certificate();
         let mut call = Call::new(self, within, longest, pauses());
         let mut attempts = FuturesUnordered::new();
         loop {

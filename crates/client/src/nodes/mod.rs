@@ -7,7 +7,7 @@ mod retry;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Once, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -35,6 +35,8 @@ struct Shared {
     current: AtomicUsize,
     options: Options,
     looked_up: Once,
+    /// Reloads of the certificate before the connections opened.
+    reloads: AtomicU64,
     /// Times of the last two answers. `None` at first, and after a call without an answer.
     latencies: Mutex<Option<[Duration; 2]>>,
 }
@@ -74,6 +76,7 @@ impl Nodes {
                 current: AtomicUsize::new(0),
                 options,
                 looked_up: Once::new(),
+                reloads: AtomicU64::new(0),
                 latencies: Mutex::default(),
             }),
         })
@@ -117,6 +120,16 @@ impl Nodes {
                 .write()
                 .unwrap_or_else(PoisonError::into_inner) = nodes;
             self.look_up_all();
+        }
+    }
+
+    /// Shows the nodes a renewed certificate at once, so that they stop warning of the old one.
+    fn follow_certificate(&self) {
+        if let Some(tls) = &self.shared.options.connector.tls {
+            let reloads = tls.credentials().reloads();
+            if self.shared.reloads.swap(reloads, Ordering::Relaxed) != reloads {
+                self.list().iter().for_each(|node| node.disconnect());
+            }
         }
     }
 

@@ -66,12 +66,15 @@ struct Slot {
     connection: Option<Arc<Connection>>,
     /// Since when no call was served, and since when none on this connection.
     waiting: Option<(Instant, Instant)>,
+    /// Rises when all earlier connections have to go.
+    generation: u64,
 }
 
 /// The connection of one attempt.
 pub struct Line {
     pub connection: Arc<Connection>,
     slot: usize,
+    generation: u64,
 }
 
 impl Node {
@@ -123,6 +126,7 @@ impl Node {
         let Slot {
             connection,
             waiting,
+            generation,
         } = &mut *self.slot(slot);
         let (since, on_this) = waiting.get_or_insert((now, now));
         // The time grows, so that the front-ends' handshakes don't prolong an outage.
@@ -132,16 +136,27 @@ impl Node {
         }
         let connect = || Arc::new(self.connector.connect(&self.endpoint));
         let connection = Arc::clone(connection.get_or_insert_with(connect));
-        Line { connection, slot }
+        Line {
+            connection,
+            slot,
+            generation: *generation,
+        }
     }
 
     /// Keeps a connection that has served a call, even if a newer one is opening.
     pub fn keep(&self, line: Line) {
-        let (connection, waiting) = (Some(line.connection), None);
-        *self.slot(line.slot) = Slot {
-            connection,
-            waiting,
-        };
+        let mut slot = self.slot(line.slot);
+        if slot.generation == line.generation {
+            (slot.connection, slot.waiting) = (Some(line.connection), None);
+        }
+    }
+
+    /// Lets the next calls open new connections.
+    pub fn disconnect(&self) {
+        for at in 0..self.connections.len() {
+            let mut slot = self.slot(at);
+            (slot.connection, slot.generation) = (None, slot.generation + 1);
+        }
     }
 
     fn slot(&self, at: usize) -> MutexGuard<'_, Slot> {

@@ -96,20 +96,44 @@ impl Certificate {
         current.failure.clone()
     }
 
+    /// Says why browsers refuse the certificate in use, if they do.
+    pub fn fault(&self) -> Option<tls::TlsError> {
+        self.fault_of(&self.current())
+    }
+
+    fn fault_of(&self, key: &CertifiedKey) -> Option<tls::TlsError> {
+        Some(tls::TlsError {
+            field: self.setting(),
+            path: self.https.cert.clone(),
+            why: tls::fault(key.cert.first()?, tls::Usage::Server)?.into(),
+            expected: "a valid certificate for serverAuth",
+        })
+    }
+
     fn current(&self) -> Arc<CertifiedKey> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.looked_at.elapsed() >= LOOK_EVERY {
             current.looked_at = Instant::now();
             let stamp = Stamp::of([&self.https.cert, &self.https.key]);
-            if stamp != current.stamp {
+            let is_early = current
+                .failure
+                .iter()
+                .any(|it| it.contains(tls::NOT_VALID_YET));
+            if stamp != current.stamp || is_early {
                 current.stamp = stamp;
-                let read = read(&self.https, self.fields);
+                let read = read(&self.https, self.fields).and_then(|key| {
+                    match (self.fault_of(&current.key), self.fault_of(&key)) {
+                        (None, Some(fault)) => Err(fault.into()),
+                        _ => Ok(key),
+                    }
+                });
                 current.failure = read.as_ref().err().map(ToString::to_string);
                 match read {
                     Ok(key) => {
                         current.key = key;
                         tracing::info!("reloaded {}", self.fields[0]);
                     }
+                    Err(_) if is_early => {}
                     // The other file may follow in a moment.
                     Err(error) => tracing::warn!(%error, "keeping the old {}", self.fields[0]),
                 }

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::connect::{COMMENT, NAME};
+use api::health::ANSWER_AGE;
 use api::status::Reason;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
@@ -29,6 +30,8 @@ pub(crate) struct Caller {
     pub comment: Option<String>,
     /// Whether another node has forwarded the request.
     pub is_forwarded: bool,
+    /// Time since a front-end's last answer, in milliseconds.
+    pub answer_age_ms: Option<u32>,
 }
 
 impl Caller {
@@ -57,6 +60,7 @@ impl Caller {
             address: identity.address,
             comment: comment.map(|comment| String::from_utf8_lossy(&comment).into_owned()),
             is_forwarded,
+            answer_age_ms: value(ANSWER_AGE).and_then(|it| it.parse().ok()),
         };
         let first_address = || value(FORWARDED_ADDRESS).and_then(|address| address.parse().ok());
         let Some(certificate) = &identity.certificate else {
@@ -114,6 +118,9 @@ impl Caller {
             if let Some(value) = value.and_then(|value| MetadataValue::try_from(value).ok()) {
                 metadata.insert(key, value);
             }
+        }
+        if let Some(age_ms) = self.answer_age_ms {
+            metadata.insert(ANSWER_AGE, age_ms.into());
         }
         if let Some(comment) = &self.comment {
             metadata.insert_bin(COMMENT, MetadataValue::from_bytes(comment.as_bytes()));

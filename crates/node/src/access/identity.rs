@@ -27,6 +27,8 @@ pub(crate) struct Certificate {
     /// Whether it belongs to a node of this cluster.
     pub is_node: bool,
     pub chain: Chain,
+    /// When the first one of the chain expires, in seconds since 1970.
+    pub expires_s: i64,
     /// Whether it was revoked, or its authority removed, after the connection had opened.
     is_refused: AtomicBool,
 }
@@ -34,7 +36,10 @@ pub(crate) struct Certificate {
 impl Certificate {
     pub fn new(chain: Chain, peer_name: &str) -> Self {
         let names = chain.first().map(Names::of).unwrap_or_default();
+        let expires = chain.iter().filter_map(tls::expires).min();
+        let expires = expires.and_then(|at| jiff::Timestamp::try_from(at).ok());
         Self {
+            expires_s: expires.map_or(i64::MAX, jiff::Timestamp::as_second),
             is_node: names.find(peer_name).is_some(),
             default_name: names.default_name().map(Arc::from),
             names,

@@ -1,15 +1,18 @@
 //! Limits the open connections, and keeps places for the other nodes.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use api::v1::CallerCertificates;
 use tls::Credentials;
 
 use crate::access::{Certificate, Identity};
 
 /// Places for the other nodes, which no other caller can take: enough for 32 members with eight connections each.
 const NODE_PLACES: usize = 256;
+/// Most names whose certificates are remembered.
+const MAX_NAMES: usize = 16_384;
 
 /// The open connections.
 #[derive(Debug)]
@@ -38,6 +41,8 @@ struct Taken {
     others: usize,
     by_name: HashMap<String, usize>,
     certificates: HashMap<u64, Arc<Certificate>>,
+    /// The latest expiry that each name has shown, in seconds since 1970.
+    expiries: BTreeMap<String, i64>,
 }
 
 /// The place of an open connection. It is free again once this is dropped.
@@ -106,6 +111,12 @@ impl Places {
         let number = taken.next;
         if let Some(certificate) = &certificate {
             taken.certificates.insert(number, certificate.clone());
+            for name in certificate.names.iter().filter(|_| !certificate.is_node) {
+                if taken.expiries.len() < MAX_NAMES || taken.expiries.contains_key(name) {
+                    let last = taken.expiries.entry(name.to_owned()).or_default();
+                    *last = certificate.expires_s.max(*last);
+                }
+            }
         }
         drop(taken);
         Ok(Place {
@@ -113,6 +124,24 @@ impl Places {
             number,
             certificate,
         })
+    }
+
+    /// Returns when the certificates of the callers expire.
+    pub fn callers(&self) -> Vec<CallerCertificates> {
+        let (taken, mut open) = (self.taken(), HashMap::new());
+        for certificate in taken.certificates.values() {
+            for name in certificate.names.iter() {
+                let first = open.entry(name).or_insert(i64::MAX);
+                *first = certificate.expires_s.min(*first);
+            }
+        }
+        let callers = taken.expiries.iter().map(|(name, &last_s)| {
+            let mut it = CallerCertificates::default();
+            (it.name, it.last_unix_s) = (name.clone(), last_s);
+            it.first_open_unix_s = open.get(name.as_str()).copied();
+            it
+        });
+        callers.collect()
     }
 
     /// Ends the connections whose certificates are no longer accepted. Returns how many.

@@ -3,6 +3,7 @@
 //! None of this is replicated: gates repeat their reports, so a new leader has them within seconds.
 
 mod flow;
+mod holders;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::raft::Replica;
 use flow::{Flow, Sample};
+use holders::Holders;
+
+pub(crate) use holders::silent_holders;
 
 /// Shortest time between two samples.
 const EVERY: Duration = Duration::from_secs(1);
@@ -32,7 +36,10 @@ type Place = (String, String);
 
 /// This node's view of the regions in which users wait or gates report.
 #[derive(Debug, Default)]
-pub(crate) struct Diagnosis(Mutex<BTreeMap<Place, Region>>);
+pub(crate) struct Diagnosis {
+    regions: Mutex<BTreeMap<Place, Region>>,
+    pub holders: Holders,
+}
 
 #[derive(Debug, Default)]
 struct Region {
@@ -126,6 +133,7 @@ impl Diagnosis {
                 let health = (!samples.is_empty()).then(|| state.health(state.now_ms()));
                 (samples, health.unwrap_or_default())
             });
+            self.holders.forget_old(began);
             self.add_samples(began, samples, health);
             sleep((began.elapsed() * REST).clamp(EVERY, REPORT_LIFE / 2)).await;
         }
@@ -164,7 +172,7 @@ impl Diagnosis {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Place, Region>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.regions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -128,7 +128,11 @@ impl Context {
 
     fn respond(&self, kind: Expected, reply: Reply) -> Result<Response, Status> {
         Ok(match kind {
-            Expected::Grant => Response::Grant(api::grant(reply)?),
+            Expected::Grant => {
+                let grant = api::grant(reply)?;
+                self.diagnosis.holders.note(&grant, false, None);
+                Response::Grant(grant)
+            }
             Expected::Returned => Response::Returned(api::returned(reply)?),
             Expected::Renewed(it) => {
                 Response::Renewed(self.answer_renewal(Some(it), reply)?.into())

@@ -76,18 +76,26 @@ impl Hold {
         // All streams of the node wake up together.
         let mut tick = interval_at(self.context.started, CHECK_EVERY);
         tick.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        // The voters' addresses that the caller has, and whether a tick has passed since.
+        let (mut nodes, mut may_differ) = (Vec::new(), true);
         let mut end = None;
         while end.is_none() || !batches.is_empty() {
             tokio::select! {
                 biased;
                 () = self.answers.closed() => break,
                 Some((seqs, answers)) = batches.next() => {
-                    let answers: Placed<_> = answers;
+                    let mut answers: Placed<_> = answers;
+                    if std::mem::take(&mut may_differ) {
+                        self.add_nodes(&mut nodes, &mut answers.0);
+                    }
                     notices.note(seqs, &answers.0);
                     let _ = self.answers.send(answers);
                 }
                 _ = tick.tick(), if end.is_none() => match self.check().await {
-                    Ok(()) => self.notify(&mut notices),
+                    Ok(()) => {
+                        may_differ = true;
+                        self.notify(&mut notices);
+                    }
                     Err(status) => end = Some(Err(status)),
                 },
                 (batch, ended) = self.read(&mut requests), if end.is_none() => {
@@ -160,6 +168,14 @@ impl Hold {
         self.context
             .batch(self.caller.clone(), &metadata, requests)
             .await
+    }
+
+    fn add_nodes(&self, known: &mut Vec<String>, answers: &mut [HoldResponse]) {
+        let nodes = self.context.replica.members().voter_addresses();
+        if let Some(first) = answers.first_mut().filter(|_| nodes != *known) {
+            known.clone_from(&nodes);
+            first.nodes = nodes;
+        }
     }
 
     fn notify(&self, notices: &mut Notices) {

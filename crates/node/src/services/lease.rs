@@ -95,7 +95,9 @@ impl LeaseService for Leases {
         let (metadata, _, batch) = request.into_parts();
         let responses = self.0.batch(caller, &metadata, batch.requests).await?;
         self.0.calls.count_each(&responses);
-        Ok(Response::new(responses.into()))
+        let mut answer = v1::LeaseBatchResponse::from(responses);
+        answer.nodes = self.0.replica.members().voter_addresses();
+        Ok(Response::new(answer))
     }
 
     async fn hold(

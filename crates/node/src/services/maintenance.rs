@@ -1,25 +1,30 @@
 //! `MaintenanceService`: checks and repairs, for operators.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use api::v1;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Client;
 use api::v1::maintenance_service_server::MaintenanceService;
-use quota::{Command, LeaseId, MemberChange, RegionHealth, Return};
+use quota::{Command, LeaseId, MemberChange, RegionHealth, Return, Role};
 use tonic::{Request, Response, Status};
 
 use super::context::{Context, refuse};
 use crate::config::MAX_MEMBERS;
+use crate::connections::Places;
+use crate::diagnosis::silent_holders;
 use crate::raft::MemberError;
 
 /// An entry that is younger than this proves that the cluster commits, in milliseconds. It also
 /// limits how fast viewers can make the log grow.
 const FRESH_MS: u64 = 1_000;
+/// Oldest answer of a member that works, in milliseconds: a heartbeat and two slow round trips.
+const HEARD_MS: u64 = 1_500;
 /// Longest list in an answer.
 const MAX_LISTED: usize = 2_000;
 
 /// The service.
-pub(crate) struct Maintenance(pub Context);
+pub(crate) struct Maintenance(pub Context, pub Arc<Places>);
 
 #[tonic::async_trait]
 impl MaintenanceService for Maintenance {
@@ -49,8 +54,17 @@ impl MaintenanceService for Maintenance {
             context.barrier().await?;
             let health = context.read(&caller, |state| Ok(state.health(state.now_ms())))?;
             let mut response = v1::DiagnoseResponse::default();
-            response.unheard_gates = context.diagnosis.unheard(health);
+            let (replica, holders) = (&context.replica, &context.diagnosis.holders);
             response.findings = context.diagnosis.findings();
+            let renewing = replica.with_state(|state| holders.findings(|it| state.lease(it)));
+            let silent = health.iter().flat_map(silent_holders).take(MAX_LISTED);
+            response.findings.extend(renewing.into_iter().chain(silent));
+            response.findings.sort_by_key(|it| !it.urgent);
+            response.unheard_gates = context.diagnosis.unheard(health);
+            response.oldest_answer_ms = holders.oldest_answer().map(|it| it.as_millis() as u64);
+            let members = replica.status().members.into_iter();
+            let heard = members.filter(|it| it.last_seen_ms.is_some_and(|ms| ms < HEARD_MS));
+            response.heard_nodes = heard.map(|it| it.node_id).collect();
             response.findings.truncate(MAX_LISTED);
             response.observers = context.diagnosis.observers();
             response.observers.truncate(MAX_LISTED);
@@ -58,6 +72,50 @@ impl MaintenanceService for Maintenance {
         };
         let there = |channel, request| async { Client::new(channel).diagnose(request).await };
         self.0.at_leader(request, here, there).await
+    }
+
+    async fn check_certificates(
+        &self,
+        request: Request<v1::CheckCertificatesRequest>,
+    ) -> Result<Response<v1::CheckCertificatesResponse>, Status> {
+        let Self(context, places) = self;
+        let _call = context.limiter.start(request.metadata())?;
+        let caller = context.caller(&request)?;
+        let is_admin = context.read(&caller, |state| Ok(context.is_admin(state, &caller)))?;
+        let mut response = v1::CheckCertificatesResponse::default();
+        let problem = context
+            .tls
+            .as_ref()
+            .and_then(|it| it.credentials().problem());
+        (response.problem, response.callers) = (problem.unwrap_or_default(), places.callers());
+        context.replica.with_state(|state| {
+            response.callers.retain(|it| {
+                let entry = state.caller(&it.name).and_then(|id| state.entry_of(id));
+                caller.name.as_deref() == Some(&it.name)
+                    || entry.is_some_and(|entry| is_admin || entry.role == Role::FrontEnd)
+            });
+        });
+        Ok(Response::new(response))
+    }
+
+    async fn list_owned_leases(
+        &self,
+        request: Request<v1::ListOwnedLeasesRequest>,
+    ) -> Result<Response<v1::ListOwnedLeasesResponse>, Status> {
+        self.0
+            .answer_read(
+                request,
+                false,
+                |context, state, caller, message| {
+                    context.require_admin(state, caller, "list a caller's leases")?;
+                    let leases = state.leases_owned_by(&message.name).take(MAX_LISTED);
+                    let mut response = v1::ListOwnedLeasesResponse::default();
+                    response.leases = leases.map(|lease| api::lease(lease, None)).collect();
+                    Ok(response)
+                },
+                |channel, request| async { Client::new(channel).list_owned_leases(request).await },
+            )
+            .await
     }
 
     async fn move_members(

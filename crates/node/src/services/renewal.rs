@@ -43,6 +43,10 @@ impl Context {
     ) -> Result<v1::RenewResponse, Status> {
         let (operation, known) = self.read_renewal(message, gate).await?;
         let renewed = self.answer_renewal(known, self.propose(caller, operation).await?)?;
+        let (grant, has_queue) = (renewed.grant.unwrap_or_default(), renewed.queue.is_some());
+        self.diagnosis
+            .holders
+            .note(&grant, has_queue, caller.answer_age_ms);
         Ok(v1::RenewResponse {
             nodes: self.replica.members().voter_addresses(),
             ..renewed

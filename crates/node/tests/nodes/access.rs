@@ -102,6 +102,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         (report.pool, report.region, report.holder) = ("ent".into(), region.into(), "h".into());
         report
     };
+    let seen = v1::CheckCertificatesRequest::default();
+    let owned = v1::ListOwnedLeasesRequest::default();
     let diagnose = v1::DiagnoseRequest::default();
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
@@ -149,6 +151,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Cluster.promote_member(v1::PromoteMemberRequest { node_id: 99, replaces: 0 }), "ClusterService/PromoteMember", "-----x-"),
         row!(Cluster.remove_member(v1::RemoveMemberRequest { node_id: 99 }), "ClusterService/RemoveMember", "-----x-"),
         row!(Cluster.transfer_leader(v1::TransferLeaderRequest { node_id: 99 }), "ClusterService/TransferLeader", "-----x-"),
+        row!(Repair.check_certificates(seen), "MaintenanceService/CheckCertificates", "-xxxxx-"),
+        row!(Repair.list_owned_leases(owned), "MaintenanceService/ListOwnedLeases", "-----x-"),
         row!(Repair.diagnose(diagnose), "MaintenanceService/Diagnose", "-xxxxx-"),
         row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),
         row!(Repair.move_members(no_move), "MaintenanceService/MoveMembers", "-----x-"),

@@ -1,8 +1,8 @@
 //! `preau access`: who may do what.
 
-use admin::cluster;
+use admin::cluster::{self, Changed, Cluster, maintenance};
 use admin::failure::Failure;
-use admin::output::{Output, note, table};
+use admin::output::{Output, note, table, thousands};
 use api::v1;
 use api::v1::AccessEntry;
 use api::v1::change::Change;
@@ -65,6 +65,8 @@ struct Grant {
 }
 
 /// Take a caller's role away. This ends its calls within a second, and its leases when they expire.
+///
+/// It lists these leases. If you grant the role again in time, the caller goes on with them.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -99,6 +101,23 @@ struct Entry {
 #[derive(Debug, Serialize)]
 struct Listed {
     access: Vec<Entry>,
+}
+
+#[derive(Debug, Serialize)]
+struct Revoked {
+    #[serde(flatten)]
+    changed: Changed,
+    /// The live leases that the caller can't renew any more.
+    leases: Vec<OwnedLease>,
+}
+
+#[derive(Debug, Serialize)]
+struct OwnedLease {
+    lease_id: u64,
+    pool: String,
+    region: String,
+    holder: String,
+    slots: u64,
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -155,11 +174,53 @@ async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {
         }
         names.push(caller.clone());
     }
+    let leases = live_leases(&cluster, &caller).await;
     let remove = |name| Change::RemoveAccess(v1::RemoveAccess { name });
     let changes = names.into_iter().map(remove).collect();
     let changed = cluster.configure(changes, 0).await?;
     let done = format!("{caller:?} has no role any more");
-    output.show(&changed, |changed| changed.text(&done))
+    output.show(&Revoked { changed, leases }, |it| {
+        it.changed.text(&done) + &it.leases_text()
+    })
+}
+
+/// A revocation must not fail for want of this list, which nodes up to release 0.3.0 can't give.
+async fn live_leases(cluster: &Cluster, name: &str) -> Vec<OwnedLease> {
+    let mut request = v1::ListOwnedLeasesRequest::default();
+    name.clone_into(&mut request.name);
+    let list = |channel| async {
+        maintenance(channel)
+            .list_owned_leases(request.clone())
+            .await
+    };
+    let leases = cluster
+        .call(list)
+        .await
+        .unwrap_or_default()
+        .leases
+        .into_iter();
+    let live = leases.filter(|it| it.state() == v1::LeaseState::Live);
+    Vec::from_iter(live.map(|it| OwnedLease {
+        lease_id: it.lease_id,
+        pool: it.pool,
+        region: it.region,
+        holder: it.holder,
+        slots: it.slots,
+    }))
+}
+
+impl Revoked {
+    fn leases_text(&self) -> String {
+        if self.leases.is_empty() {
+            return String::new();
+        }
+        let mut rows = table(&["POOL", "REGION", "HOLDER", ">SLOTS"]);
+        for it in &self.leases {
+            rows.add_row([&it.pool, &it.region, &it.holder, &thousands(it.slots)]);
+        }
+        let what = "The sessions on these leases end when they expire, unless you grant it again";
+        format!("\n\n{what}:\n{}", rows.trim_fmt())
+    }
 }
 
 impl Grant {

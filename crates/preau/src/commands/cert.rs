@@ -58,6 +58,7 @@ struct Ca {
 #[command(after_help = "\
 Examples:
   preau cert new gate.normandie --ca certs --out certs
+  preau cert new gate.normandie --ca certs --out certs --renew
   preau cert new api --host gate-1.example --ca certs --out certs    # for session_api.https
   preau cert new node-1 --node --host node-1.example --host 10.0.0.11 --ca certs --out certs")]
 struct New {
@@ -80,6 +81,10 @@ struct New {
     /// Name that the certificates of this cluster's nodes share: `tls.peer_name` in their settings.
     #[arg(long, value_name = "DNS NAME", default_value = DEFAULT_PEER_NAME, requires = "node")]
     peer_name: String,
+    /// Replace the files if they exist. The old certificate stays valid, and is kept as
+    /// NAME.old-1.pem so that you can revoke it.
+    #[arg(long)]
+    renew: bool,
     /// How long the certificate is valid.
     #[arg(long, value_name = "DAYS", default_value_t = 365)]
     #[arg(value_parser = whole::<u32>(1..=36_500))]
@@ -153,6 +158,18 @@ impl New {
             ))
         })?;
         let name = self.name.replace(['/', ':'], "_");
+        let files = tls::Files::in_dir(&self.out, &name);
+        // The authority's own files are in the same directory.
+        if self.renew && files.cert.exists() && !["ca", "crl"].contains(&name.as_str()) {
+            let mut names =
+                (1..=u32::MAX).map(|nth| self.out.join(format!("{name}.old-{nth}.pem")));
+            let old = names.find(|it| !it.exists()).unwrap_or_default();
+            std::fs::copy(&files.cert, &old).map_err(|error| failed(&old, &error))?;
+            issued
+                .write(&files)
+                .map_err(|error| failed(&files.cert, &error))?;
+            return Ok(vec![files.cert, files.key, old]);
+        }
         write_pair(&self.out, &name, &issued.certificate_pem, &issued.key_pem)
     }
 }
@@ -247,7 +264,9 @@ fn write_pair(dir: &Path, name: &str, cert: &str, key: &str) -> Result<Vec<PathB
 
 fn failed(path: &Path, error: &std::io::Error) -> Failure {
     let hint = match error.kind() {
-        std::io::ErrorKind::AlreadyExists => "; move the old file away first",
+        std::io::ErrorKind::AlreadyExists => {
+            "; move the old file away first, or see `preau cert new --renew`"
+        }
         _ => "",
     };
     Failure::operation(format!("can't write {}: {error}{hint}", path.display()))

@@ -1,7 +1,7 @@
 //! `preau config check`: check a node's configuration without starting the node.
 
 use admin::failure::Failure;
-use admin::output::Output;
+use admin::output::{Output, warn};
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -41,6 +41,8 @@ struct Checked {
     listen: String,
     advertise: Option<String>,
     tls: bool,
+    /// Faults in spite of which the node starts.
+    warnings: Vec<String>,
 }
 
 pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -48,7 +50,10 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let config = check.config.read_node()?;
     node::check(&config).map_err(|error| Failure::usage(error.to_string()))?;
     service::NODE.check(check.config.config.as_deref())?;
+    let warnings = Vec::from_iter(node::warning(&config));
+    warnings.iter().for_each(|it| warn(it));
     let checked = Checked {
+        warnings,
         ok: true,
         node_id: config.node_id,
         data_dir: config.data_dir.display().to_string(),

@@ -12,6 +12,8 @@ use crate::state::State;
 
 /// A gate reports every second. After this time without a report it is silent, in milliseconds.
 const SILENT_MS: u64 = 10_000;
+/// The same for a holder without a queue, which until then obeys no operator.
+const QUIET_MS: u64 = 20_000;
 /// A region whose last gate is gone misses it for this time, in seconds.
 const MISSED_S: u64 = 24 * 3_600;
 
@@ -29,6 +31,8 @@ pub struct RegionHealth {
     pub gates: Vec<GateView>,
     /// Leases that hold slots, and that no holder renews.
     pub stuck: Vec<StuckLease>,
+    /// Leases without a queue whose holders have long been silent, but may yet renew in time.
+    pub quiet: Vec<StuckLease>,
 }
 
 /// A front-end with a queue, as of its last report.
@@ -79,6 +83,7 @@ impl State {
             expected_gates: expected_gates(region, now_ms),
             gates: Vec::new(),
             stuck: Vec::new(),
+            quiet: Vec::new(),
         };
         let regions = pool.regions.iter();
         let mut regions: BTreeMap<_, _> = regions.map(|(at, own)| (at, empty(own))).collect();
@@ -101,6 +106,8 @@ impl RegionHealth {
     fn add(&mut self, lease: &Lease, is_holder_live: bool, now_ms: u64) {
         let holder = &lease.holder.name;
         let free_in_ms = lease.until.0.saturating_sub(now_ms);
+        let ttl_ms = u64::from(lease.granted.ttl_ms);
+        let quiet_ms = ttl_ms.saturating_sub(free_in_ms);
         let is_stuck = match (lease.phase, &lease.queue) {
             (Phase::Live, Some(queue)) => {
                 let reported_ago_ms = now_ms.saturating_sub(queue.reported_at.0);
@@ -114,15 +121,17 @@ impl RegionHealth {
                 });
             }
             // A holder without a queue may renew as seldom as it likes.
-            (Phase::Live, None) => {
-                let ttl_ms = u64::from(lease.granted.ttl_ms);
-                ttl_ms.saturating_sub(free_in_ms) > SILENT_MS.max(ttl_ms / 3 * 2)
-            }
+            (Phase::Live, None) => quiet_ms > SILENT_MS.max(ttl_ms / 3 * 2),
             // Slots that are reclaimed from a running holder still carry its sessions.
             _ => !lease.is_reclaimed() || holder == LOST_CLUSTER || !is_holder_live,
         };
-        if is_stuck && lease.slots > 0 {
-            self.stuck.push(StuckLease {
+        let list = match is_stuck {
+            true => &mut self.stuck,
+            false if lease.phase == Phase::Live && quiet_ms > QUIET_MS => &mut self.quiet,
+            false => return,
+        };
+        if lease.slots > 0 {
+            list.push(StuckLease {
                 holder: holder.to_string(),
                 slots: lease.slots,
                 free_in_ms,

@@ -26,13 +26,13 @@ const CHANGES_OF: SignedDuration = SignedDuration::from_hours(7 * 24);
 const PERSONAL: &[&str] = &["first_admin"];
 
 #[derive(Serialize)]
-struct Bundle<'a> {
+struct Bundle {
     /// In UTC.
     time: String,
     /// Version of this program. The nodes' are in `status`.
     version: &'static str,
     system: System,
-    report: &'a Report,
+    report: Report,
     status: Option<Status>,
     /// Settings in the node's file.
     settings: Option<Settings>,
@@ -94,6 +94,16 @@ pub fn write(
     settings: Option<Settings>,
     changes: Vec<Change>,
 ) -> Result<(), Failure> {
+    let mut report = report.clone();
+    for finding in &mut report.findings {
+        if finding
+            .problem
+            .starts_with(admin::diagnosis::CALLER_CERTIFICATE)
+        {
+            finding.problem = "The certificate of a caller ends.".into();
+            finding.action = "Run preau doctor for its name.".into();
+        }
+    }
     let bundle = Bundle {
         time: Timestamp::now().to_string(),
         version: env!("PREAU_VERSION"),

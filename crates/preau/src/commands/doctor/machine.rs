@@ -52,6 +52,9 @@ pub fn check_node(config: &Config, report: &mut Report) {
             "Correct the setting or the file.",
         ),
     }
+    if let Some(why) = node::warning(config) {
+        report.warning(why, "Replace the file. The node reads it again by itself.");
+    }
     if let Some(tls) = &config.tls {
         check_expiry("tls.ca", &tls.ca, report);
         check_expiry("tls.cert", &tls.cert, report);

@@ -50,11 +50,11 @@ pub struct Args {
     cluster: cluster::Args,
 }
 
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 struct Report {
     /// Worst first.
     findings: Vec<Finding>,
-    /// Checks without a finding, with their figures.
+    /// Completed checks, with their figures.
     checked: Vec<String>,
     /// Checks that were not possible, and why.
     not_checked: Vec<String>,
@@ -78,6 +78,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             }
             Err(why) => report.failed(&why, "Correct the file."),
         }
+    }
+    let own = flags.options().ok().and_then(|it| it.connector.tls);
+    if let Some(why) = own.and_then(|it| it.credentials().problem()) {
+        report.error(why, "Make a new certificate: preau cert new --help");
     }
     let cluster = match flags.cluster() {
         Ok(cluster) => Some(cluster),

@@ -41,6 +41,16 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
             .checked
             .push(counted(status.gates.len() as u64, "gate"));
     }
+    if let Some(age_s) = outcome.oldest_answer_ms.map(|ms| ms as f64 / 1_000.0) {
+        report.checked.push(format!(
+            "the front-ends' last answers (at most {age_s:.1} s old)"
+        ));
+    }
+    for node in &outcome.behind_balancer {
+        report.skipped(&format!(
+            "node {node} (it answers the leader, but not this machine)"
+        ));
+    }
     for it in &outcome.observers {
         let (region, gate) = (&it.region, &it.gate);
         report.skipped(&format!(

@@ -15,6 +15,9 @@ export const texts = (f) => {
   const symptom = (what, advice = cause) => ({ region }, named) => [
     `${named(region)}: ${what}`, advice,
   ];
+  const ofHolders = (what, advice) => ({ region, gates }, named) => [
+    `${named(region)}: ${what} ${some(gates)}`, advice,
+  ];
   const ofGates = (what) => ({ region, gates, text }, named) => [
     `${named(region)}: ${what} at ${some(gates)}`, `The gate says: “${text}”`,
   ];
@@ -85,6 +88,21 @@ export const texts = (f) => {
     seated_refused: symptom('people who were in are turned away'),
     places_lost: symptom('people lose their place in the queue'),
     portal_fails: symptom('the portal fails', 'Call its operators.'),
+    no_answer: ofHolders(
+      'no answer reaches', 'Check its network. Its sessions end with its lease.',
+    ),
+    holder_silent: ofHolders(
+      'no renewal from', 'Start it, or repair its network.',
+    ),
+    above_target: ofHolders(
+      'too many slots at', 'Unless its sessions are merely long, call its operators.',
+    ),
+    node_certificate: [
+      'A node has an unfit certificate', 'preau doctor says why.',
+    ],
+    caller_certificate: ({ gates }) => [
+      `The certificate of ${some(gates)} must be renewed`, 'preau doctor says how.',
+    ],
     gate_error: ofGates('a fault'),
     gate_warning: ofGates('something to check'),
     observing: ({ region, gate, sessions: open }, named) => [

@@ -23,6 +23,9 @@ export const texts = (f) => {
   const symptom = (what, advice = cause) => ({ region }, named) => [
     `${named(region)} : ${what}`, advice,
   ];
+  const ofHolders = (what, advice) => ({ region, gates }, named) => [
+    `${named(region)} : ${what} ${some(gates)}`, advice,
+  ];
   const ofGates = (what) => ({ region, gates, text }, named) => [
     `${named(region)} : ${what} sur ${some(gates)}`,
     `Message de la salle d’attente, en anglais : « ${text} »`,
@@ -121,6 +124,21 @@ export const texts = (f) => {
     seated_refused: symptom('des personnes déjà entrées sont refusées'),
     places_lost: symptom('des personnes perdent leur tour'),
     portal_fails: symptom('le portail est en panne', 'Appelez ses exploitants.'),
+    no_answer: ofHolders(
+      'aucune réponse ne parvient à', 'Vérifiez son réseau. Ses sessions finissent avec son bail.',
+    ),
+    holder_silent: ofHolders(
+      'aucun renouvellement de', 'Démarrez-le, ou réparez son réseau.',
+    ),
+    above_target: ofHolders(
+      'trop de places gardées par', 'Sauf si ses sessions sont longues, appelez ses exploitants.',
+    ),
+    node_certificate: [
+      'Le certificat d’un nœud ne convient pas', 'La commande preau doctor dit pourquoi.',
+    ],
+    caller_certificate: ({ gates }) => [
+      `Le certificat de ${some(gates)} est à renouveler`, 'La commande preau doctor dit comment.',
+    ],
     gate_error: ofGates('une panne'),
     gate_warning: ofGates('un point à vérifier'),
     observing: ({ region, gate, sessions: open }, named) => [

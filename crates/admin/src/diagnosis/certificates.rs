@@ -1,0 +1,62 @@
+//! Certificates that nodes can't use, and those of callers that end soon.
+
+use std::collections::BTreeMap;
+
+use api::v1;
+use jiff::Timestamp;
+
+use super::outcome::{OF_CALLER, OF_NODE, Report};
+use super::status::SOON_DAYS;
+use crate::cluster::{Cluster, maintenance};
+use crate::output::counted;
+
+/// Start of a finding that may name a person.
+#[doc(hidden)]
+pub const CALLER_CERTIFICATE: &str = "The certificate of caller";
+
+/// Asks one node. Nodes of releases up to 0.3.0 have nothing to say.
+pub(super) async fn ask(node: &Cluster) -> v1::CheckCertificatesResponse {
+    let request = v1::CheckCertificatesRequest::default();
+    let check = |channel| async move { maintenance(channel).check_certificates(request).await };
+    node.call(check).await.unwrap_or_default()
+}
+
+/// Combines the nodes' answers: a caller may have shown its new certificate to one node only.
+pub(super) fn reports(answers: BTreeMap<u64, v1::CheckCertificatesResponse>) -> Vec<Report> {
+    let (mut reports, mut ends) = (Vec::new(), BTreeMap::new());
+    for (node, answer) in answers {
+        if !answer.problem.is_empty() {
+            let text = format!("Node {node}: {}.", input::echo::message(&answer.problem));
+            reports.push(report(OF_NODE, text, None));
+        }
+        for it in answer.callers {
+            let (last_s, open_s) = ends.entry(it.name).or_insert((i64::MIN, i64::MAX));
+            *last_s = it.last_unix_s.max(*last_s);
+            *open_s = it.first_open_unix_s.unwrap_or(i64::MAX).min(*open_s);
+        }
+    }
+    for (name, (last_s, open_s)) in ends {
+        let left_s = last_s
+            .min(open_s)
+            .saturating_sub(Timestamp::now().as_second());
+        let ends = match left_s.div_euclid(24 * 60 * 60) {
+            SOON_DAYS.. => continue,
+            ..0 => "has expired".to_owned(),
+            days => format!("expires in {}", counted(days.unsigned_abs(), "day")),
+        };
+        let text = format!("{CALLER_CERTIFICATE} {name:?} {ends}.");
+        reports.push(report(OF_CALLER, text, Some(name)));
+    }
+    reports
+}
+
+fn report(code: &str, text: String, caller: Option<String>) -> Report {
+    Report {
+        code: code.into(),
+        pool: String::new(),
+        region: String::new(),
+        gates: Vec::from_iter(caller),
+        text,
+        urgent: false,
+    }
+}
