@@ -13,7 +13,7 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     libgoogle-gson-java composer php-curl php-zip
     checkstyle php-codesniffer shellcheck
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}
-    lib{grpc,protobuf,netty,perfmark,guava,geronimo-annotation-1.3-spec}-java
+    lib{grpc,protobuf,netty,netty-tcnative,perfmark,guava,geronimo-annotation-1.3-spec}-java
     mmdebstrap systemd-container
     strace e2fsprogs iproute2)
 

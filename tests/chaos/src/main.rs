@@ -9,9 +9,12 @@
 //!   over budget, no acknowledged change may be lost, and a retry may have only one effect. After every round of
 //!   faults the cluster must recover within 15 s. At the end all nodes must hold the same state, and all slots
 //!   must come free (`run`, `report`).
+//!
+//! `front_end` turns the tables: it trusts the cluster, and checks an integrator's front-end.
 
 mod cluster;
 mod environment;
+mod front_end;
 mod load;
 mod nemesis;
 mod options;
@@ -27,9 +30,14 @@ use crate::environment::sandbox;
 use crate::options::{Cli, Command};
 
 fn main() -> ExitCode {
-    let Command::Run(options) = Cli::parse().command;
-    match sandbox::enter(options.loopback).and_then(|sandbox| run::run(&options, sandbox)) {
-        Ok(verdict) => ExitCode::from(verdict.exit_code()),
+    let code = match Cli::parse().command {
+        Command::Run(options) => sandbox::enter(options.loopback)
+            .and_then(|sandbox| run::run(&options, sandbox))
+            .map(|verdict| verdict.exit_code()),
+        Command::FrontEnd(options) => front_end::check(&options),
+    };
+    match code {
+        Ok(code) => ExitCode::from(code),
         Err(why) => {
             eprintln!("preau-chaos: {why}");
             ExitCode::from(2)

@@ -18,6 +18,29 @@ pub struct Cli {
 pub enum Command {
     /// Start a cluster, inject faults under load, and report whether it kept its guarantees.
     Run(Options),
+    /// Check that your own front-end keeps the five rules of the protocol.
+    FrontEnd(FrontEndOptions),
+}
+
+/// Options of `front-end`.
+#[derive(Debug, Clone, clap::Args)]
+#[command(after_help = "\
+The command finds a local cluster in PREAU_NODES, PREAU_TLS_CA, PREAU_TLS_CERT, PREAU_TLS_KEY,
+PREAU_POOL and PREAU_REGION. It leases as one holder for users of its own: at least 20 arrive each
+second, and each stays for 2 to 8 s. Whenever one enters or leaves, it prints and flushes a line
+such as `users 12`. SIGTERM asks it to stop. The check needs no root, and at most three minutes.
+
+Exit status: 0 if the front-end passed, 1 if it failed, 2 if the check could not run.
+
+Example:
+  preau-chaos front-end -- python3 front_end.py")]
+pub struct FrontEndOptions {
+    /// Format of the printed result.
+    #[arg(long, value_enum, default_value_t = Output::Text)]
+    pub output: Output,
+    /// The front-end's program and its arguments.
+    #[arg(last = true, required = true)]
+    pub command: Vec<std::ffi::OsString>,
 }
 
 /// Options of `run`.

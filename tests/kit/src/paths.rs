@@ -26,5 +26,6 @@ pub fn cache(name: &str) -> PathBuf {
 /// Returns a folder such as `target/debug`. Cargo doesn't tell it to a library.
 fn profile() -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    test.ancestors().nth(2).unwrap().to_owned()
+    let mut folders = test.ancestors().skip(1);
+    folders.find(|it| !it.ends_with("deps")).unwrap().to_owned()
 }

@@ -42,9 +42,17 @@ const GUIDES: &[&str] = &[
     "how-to/sso",
 ];
 
-/// Whether the tests here run the commands of this page.
+/// Whether a test runs the commands of this page. `tests/chaos` has that of the front-ends.
 pub fn runs(page: &str) -> bool {
-    [TUTORIAL, SCHOOL, "fr/installation", "fr/sso"].contains(&page) || GUIDES.contains(&page)
+    [
+        TUTORIAL,
+        SCHOOL,
+        "fr/installation",
+        "fr/sso",
+        "how-to/front-end",
+    ]
+    .contains(&page)
+        || GUIDES.contains(&page)
 }
 
 /// Set for the process that runs inside the namespaces.

@@ -1,0 +1,263 @@
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import io.grpc.netty.GrpcSslContexts;
+import io.grpc.netty.NettyChannelBuilder;
+import io.grpc.stub.MetadataUtils;
+import java.io.File;
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import preau.v1.Lease.Grant;
+import preau.v1.Lease.LeaseRequest;
+import preau.v1.Lease.RenewRequest;
+import preau.v1.Lease.ReturnRequest;
+import preau.v1.LeaseServiceGrpc;
+import preau.v1.LeaseServiceGrpc.LeaseServiceBlockingStub;
+
+/**
+ * A complete front-end to copy: it leases slots from Préau, and admits users from them.
+ *
+ * <p>Keep the class, and replace {@code main} by your portal. The numbered rules are those of
+ * docs/src/reference/protocol.md, and docs/src/how-to/front-end.md says how to run this file.
+ */
+public final class FrontEnd {
+  /** Slots for the users who arrive before the next renewal. */
+  private static final int SPARE = 16;
+  private static final long ORIGIN = System.nanoTime();
+
+  private final List<String> given = List.of(env("NODES").split(","));
+  private final LeaseRequest.Builder take = LeaseRequest.newBuilder()
+      .setPool(env("POOL")).setRegion(env("REGION")).setEpoch(System.currentTimeMillis());
+  private final Consumer<String> endSession;
+  private final Thread renewer = new Thread(this::keepLease);
+  private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+  private volatile boolean stopping;
+
+  // Only the renewer uses these. Times are in milliseconds.
+  private final Map<String, ManagedChannel> channels = new HashMap<>();
+  private List<String> nodes = given;
+  private int node;
+  private long timeout = 1_000;
+  private long interval = 1_000;
+  private long answered = now();
+  private long certificateTime;
+  private long leaseId;
+  private long seq;
+
+  // The object's lock guards these.
+  private final Set<String> users = new HashSet<>();
+  private long slots;
+  private long target;
+  private long refused;
+  private long deadline;
+
+  /** Keeps a lease. The callback logs a user out whose slot is gone, under the lock. */
+  public FrontEnd(String holder, Consumer<String> endSession) {
+    this.endSession = endSession;
+    take.setHolder(holder);
+    renewer.start();
+    // A call can block the renewer past the lease's end.
+    timer.scheduleWithFixedDelay(this::endUncovered, 0, 50, TimeUnit.MILLISECONDS);
+  }
+
+  /** Admits a user if a slot is free. */
+  public synchronized boolean enter(String user) {
+    if (users.size() < Math.min(usable(), target)) { // rules 2 and 4
+      users.add(user);
+    }
+    refused += users.contains(user) ? 0 : 1;
+    return users.contains(user);
+  }
+
+  /** Frees a user's slot, after a logout or an idle session. */
+  public synchronized void leave(String user) {
+    users.remove(user);
+  }
+
+  /** Ends all sessions, and returns the lease. */
+  public void close() {
+    stopping = true;
+    try {
+      renewer.join();
+    } catch (InterruptedException error) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  private long usable() {
+    return now() < deadline ? slots : 0;
+  }
+
+  private synchronized void endUncovered() {
+    while (users.size() > usable()) { // rule 5
+      String user = users.iterator().next();
+      users.remove(user);
+      endSession.accept(user);
+    }
+  }
+
+  private void keepLease() {
+    while (!stopping) {
+      long sent = now();
+      try {
+        renew(sent);
+        pause(sent + interval - now());
+      } catch (StatusRuntimeException error) {
+        failed(error);
+        pause(100 + (long) (400 * Math.random()));
+      }
+    }
+    synchronized (this) {
+      slots = 0;
+      endUncovered();
+    }
+    var request = ReturnRequest.newBuilder().setLeaseId(leaseId).setSeq(++seq).build();
+    for (int tries = 0; leaseId != 0 && tries < nodes.size(); tries++) {
+      try {
+        call(stub -> stub.return_(request));
+        leaseId = 0;
+      } catch (StatusRuntimeException error) {
+        failed(error);
+      }
+    }
+    timer.shutdown();
+    channels.values().forEach(ManagedChannel::shutdownNow);
+  }
+
+  private void renew(long sent) {
+    // Each try is a new request, so `sent` is always the time of its first try.
+    var renew = RenewRequest.newBuilder().setLeaseId(leaseId).setSeq(++seq);
+    synchronized (this) {
+      long wanted = users.size() + refused + SPARE;
+      slots = Math.min(usable(), Math.max(users.size(), Math.min(target, wanted))); // rule 3
+      refused = 0;
+      renew.setKept(slots).setWanted(wanted);
+    }
+    Grant grant;
+    if (leaseId != 0) {
+      var answer = call(stub -> stub.renew(renew.build()));
+      List<String> known = answer.getNodesCount() > 0 ? answer.getNodesList() : nodes;
+      nodes = Stream.concat(given.stream(), known.stream()).distinct().toList();
+      grant = answer.getGrant();
+    } else {
+      take.setSeq(seq).setKept(renew.getKept()).setWanted(renew.getWanted());
+      grant = call(stub -> stub.lease(take.build())).getGrant();
+    }
+    long ttl = grant.getTtlMs() * (1_000_000 - grant.getDriftPpm()) / 1_000_000;
+    leaseId = grant.getLeaseId();
+    interval = Math.min(1_000, ttl / 5);
+    synchronized (this) {
+      slots = grant.getSlots();
+      target = grant.getTarget();
+      deadline = sent + ttl; // rule 1
+    }
+  }
+
+  private synchronized void failed(StatusRuntimeException error) {
+    System.err.println(error.getMessage());
+    var trailers = Objects.requireNonNullElse(error.getTrailers(), new Metadata());
+    String reason = String.valueOf(trailers.get(key("preau-reason")));
+    if (Set.of("LEASE_ENDED", "NOT_OWNER").contains(reason)) {
+      leaseId = slots = 0;
+    } else if (Set.of("LEASE_CLOSING", "NO_SUCH_LEASE").contains(reason)) {
+      leaseId = 0;
+    } else if (reason.equals("STALE_EPOCH") && deadline != 0) {
+      stopping = true; // a newer run has this holder's name
+    } else if (reason.equals("STALE_EPOCH")) {
+      take.setEpoch(take.getEpoch() + 60_000); // the wall clock was set back
+    }
+  }
+
+  private <T> T call(Function<LeaseServiceBlockingStub, T> method) {
+    long modified = new File(env("TLS_CERT")).lastModified();
+    if (modified != certificateTime) {
+      certificateTime = modified;
+      channels.values().forEach(ManagedChannel::shutdownNow);
+      channels.clear();
+    }
+    String address = nodes.get(node % nodes.size());
+    ManagedChannel channel = channels.computeIfAbsent(address, FrontEnd::connect);
+    long began = now();
+    Metadata age = new Metadata();
+    age.put(key("preau-answer-age-ms"), Long.toString(began - answered));
+    try {
+      T answer = method.apply(LeaseServiceGrpc.newBlockingStub(channel)
+          .withInterceptors(MetadataUtils.newAttachHeadersInterceptor(age))
+          .withDeadlineAfter(timeout, TimeUnit.MILLISECONDS));
+      answered = now();
+      timeout = Math.min(Math.max(1_000, 3 * (answered - began)), 12_000);
+      return answer;
+    } catch (StatusRuntimeException error) {
+      // A balancer picks another node for a new connection.
+      channels.remove(address).shutdownNow();
+      node++;
+      // The node may be frozen, or far away: the timeout grows after silence.
+      timeout = Math.min(Math.max(timeout, 2 * (now() - began)), 12_000);
+      throw error;
+    }
+  }
+
+  private static ManagedChannel connect(String address) {
+    try {
+      // The nodes speak only TLS 1.3, which older versions of Netty offer only on request.
+      var tls = GrpcSslContexts.forClient().protocols("TLSv1.3")
+          .ciphers(List.of("TLS_AES_128_GCM_SHA256")).trustManager(new File(env("TLS_CA")))
+          .keyManager(new File(env("TLS_CERT")), new File(env("TLS_KEY")));
+      return NettyChannelBuilder.forTarget(address).sslContext(tls.build()).build();
+    } catch (IOException | IllegalArgumentException error) {
+      throw Status.UNAVAILABLE.withDescription(error.toString()).asRuntimeException();
+    }
+  }
+
+  private static String env(String name) {
+    return Objects.requireNonNull(System.getenv("PREAU_" + name), "set PREAU_" + name);
+  }
+
+  private static Metadata.Key<String> key(String name) {
+    return Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER);
+  }
+
+  private static long now() {
+    return (System.nanoTime() - ORIGIN) / 1_000_000;
+  }
+
+  private static void pause(long millis) {
+    LockSupport.parkNanos(millis * 1_000_000);
+  }
+
+  /** Stands for a portal: 20 users arrive each second, and stay for 2 to 8 s. */
+  public static void main(String[] args) {
+    Map<String, Long> sessions = new HashMap<>();
+    Consumer<String> endSession = user -> {
+      sessions.remove(user);
+      System.out.println("users " + sessions.size());
+    };
+    // Each running front-end needs a name of its own.
+    var frontEnd = new FrontEnd(env("REGION") + "-portal-1", endSession);
+    Runtime.getRuntime().addShutdownHook(new Thread(frontEnd::close));
+    for (long pupil = 0; frontEnd.renewer.isAlive(); pupil++) {
+      synchronized (frontEnd) {
+        var ended = sessions.keySet().stream().filter(user -> sessions.get(user) < now());
+        ended.toList().forEach(endSession.andThen(frontEnd::leave));
+        if (frontEnd.enter("pupil-" + pupil)) {
+          sessions.put("pupil-" + pupil, now() + 2_000 + (long) (6_000 * Math.random()));
+          System.out.println("users " + sessions.size());
+        }
+      }
+      pause(50);
+    }
+  }
+}
