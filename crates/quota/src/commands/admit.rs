@@ -137,13 +137,15 @@ impl State {
 
     /// Admits only the front-end's overtaken users.
     fn admit_overtaken(&mut self, index: LeaseIndex, mut free: u64) -> Vec<Admission> {
-        let now = self.now;
-        self.admit_with(index, |_, queue, buckets, rest| {
+        let (now, version) = (self.now, self.version());
+        self.admit_with(index, |priority, queue, buckets, rest| {
             let mut admissions = Vec::new();
             for bucket in buckets {
                 let users = u64::from(bucket.users);
                 let class = &queue.classes[usize::from(bucket.class)];
-                let is_overtaken = class.schedule.last_before_s() > bucket.second;
+                // Another front-end may have earlier users that it has yet to report.
+                let is_complete = version < 4 || bucket.second < priority.complete_before_s;
+                let is_overtaken = is_complete && class.schedule.last_before_s() > bucket.second;
                 if is_overtaken && !queue.is_shut(bucket.class) && users <= free {
                     free -= users;
                     let mut admission = priority::admission(bucket, bucket.users);

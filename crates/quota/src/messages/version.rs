@@ -11,6 +11,7 @@
 //! | 3 | a stricter order when a region opens, and while front-ends are ahead of cluster time |
 //! | | fences of gates; long calendars, whose records leave the audit trail first |
 //! | 4 | a pause stops leases without a queue; a revoked name can get its leases back |
+//! | | a region that opens admits no user ahead of those that are still to be reported |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;

@@ -141,3 +141,27 @@ fn check_replay(front_ends: &FrontEnds, cut: Index) -> Result<(), TestCaseError>
     prop_assert_eq!(&restored.snapshot(), &bytes);
     Ok(())
 }
+
+/// [`FrontEnds`] checks that no admission goes past a second that another has yet to report.
+#[test]
+fn opening_admits_no_user_ahead_of_unreported_ones() {
+    let mut front_ends = FrontEnds::new();
+    let mode = |mode| Event::Mode { region: None, mode };
+    front_ends.play(&mode(Mode::Paused));
+    front_ends.report(2, 0, false, 0, false);
+    front_ends.play(&mode(Mode::Open));
+    front_ends.play(&Event::Wait(3_000));
+    front_ends.report(5, 0, false, 0, false);
+    front_ends.play(&Event::Wait(1_000));
+    front_ends.play(&Event::Arrive {
+        front_end: 2,
+        class: 0,
+        users: 1,
+    });
+    for _ in 0..3 {
+        front_ends.play(&Event::Wait(1_000));
+        front_ends.report(2, 0, false, 0, false);
+        front_ends.report(5, 0, false, 0, false);
+    }
+    assert_eq!(front_ends.front_ends[2].in_use, 1);
+}
