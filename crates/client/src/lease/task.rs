@@ -206,9 +206,8 @@ impl Task {
                 _ = ticks.tick() => {}
                 () = self.next_call() => self.admitter.with(|mut admitter| admitter.tick(clock::now())),
             }
-            if call.is_none()
-                && let Some((tag, request)) = self.poll()
-            {
+            // Also during a call, which can take seconds: leases and sessions must end on time.
+            if let Some((tag, request)) = self.poll() {
                 call = Some(Box::pin(self.call(tag, request)));
             }
             if self.admitter.is_unsaved() {
