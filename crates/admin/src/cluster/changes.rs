@@ -16,7 +16,8 @@ use crate::output::pools::OverCapacity;
 use crate::output::thousands;
 
 /// A change is tried this many times if others change the budget between its read and its write.
-const MAX_TRIES: usize = 3;
+/// One of them wins each time, and all regions may act at once.
+const MAX_TRIES: usize = 32;
 /// Timeout for founding a cluster, which takes several syncs on each node.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -79,7 +80,7 @@ impl Cluster {
         name: &str,
         mut decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
     ) -> Result<Changed, Failure> {
-        let mut tries = 1;
+        let (mut tries, mut tried) = (1, Vec::new());
         loop {
             let read = match self.pools(name, false).await {
                 Err(failure) if failure.is(Reason::NoSuchPool) => v1::ListPoolsResponse::default(),
@@ -93,7 +94,13 @@ impl Cluster {
                     over_capacity: Vec::new(),
                 });
             }
-            match self.configure(changes, read.revision).await {
+            // Over a slow link, nearer operators would always win. A mode overwrites no other
+            // setting, so it goes through once their changes prove to have no bearing on it.
+            let is_mode = |it: &Change| matches!(it, Change::SetMode(_) | Change::SetTerm(_));
+            let is_settled = changes == tried && changes.iter().all(is_mode);
+            let revision = if is_settled { 0 } else { read.revision };
+            tried.clone_from(&changes);
+            match self.configure(changes, revision).await {
                 Err(failure) if failure.is(Reason::RevisionMismatch) && tries < MAX_TRIES => {
                     tries += 1;
                 }
