@@ -82,7 +82,7 @@ struct New {
     #[arg(long, value_name = "DNS NAME", default_value = DEFAULT_PEER_NAME, requires = "node")]
     peer_name: String,
     /// Replace the files if they exist. The old certificate stays valid, and is kept as
-    /// NAME.old-1.pem so that you can revoke it.
+    /// NAME.old-1.pem: `preau cert revoke NAME` revokes both.
     #[arg(long)]
     renew: bool,
     /// How long the certificate is valid.
@@ -161,6 +161,7 @@ impl New {
         let files = tls::Files::in_dir(&self.out, &name);
         // The authority's own files are in the same directory.
         if self.renew && files.cert.exists() && !["ca", "crl"].contains(&name.as_str()) {
+            self.check_same_kind(&files.cert)?;
             let mut names =
                 (1..=u32::MAX).map(|nth| self.out.join(format!("{name}.old-{nth}.pem")));
             let old = names.find(|it| !it.exists()).unwrap_or_default();
@@ -171,6 +172,26 @@ impl New {
             return Ok(vec![files.cert, files.key, old]);
         }
         write_pair(&self.out, &name, &issued.certificate_pem, &issued.key_pem)
+    }
+
+    /// Refuses a renewal that would turn a node or another server into a mere caller.
+    fn check_same_kind(&self, path: &Path) -> Result<(), Failure> {
+        let chain = tls::certificates("--renew", path).map_err(invalid)?;
+        let Some(old) = chain.first() else {
+            return Ok(());
+        };
+        let is_node = tls::Names::of(old).find(&self.peer_name).is_some();
+        let (kind, flags) = if is_node && !self.node {
+            ("a node", "--node, and --host")
+        } else if tls::fault(old, tls::Usage::Server).is_none() && self.hosts.is_empty() {
+            ("a server", "--host")
+        } else {
+            return Ok(());
+        };
+        Err(Failure::usage(format!(
+            "--renew: {} is for {kind}; add {flags} for each of its addresses",
+            path.display()
+        )))
     }
 }
 
@@ -184,11 +205,19 @@ impl Revoke {
             .map_err(|error| failed(&revoked, &error))?;
         let from = |ending: &str| self.ca.join(format!("{}.{ending}", self.name));
         let mut certificates = tls::certificates("NAME", &from("pem")).map_err(invalid)?;
-        let known = std::fs::read_dir(&revoked).map_err(|error| failed(&revoked, &error))?;
-        for entry in known {
-            let path = entry.map_err(|error| failed(&revoked, &error))?.path();
-            if path.extension().is_some_and(|ending| ending == "pem") {
-                certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
+        // The key that has leaked may be that from before a renewal.
+        let renewed = format!("{}.old-", self.name);
+        for (dir, start) in [(&revoked, ""), (&self.ca, renewed.as_str())] {
+            for entry in std::fs::read_dir(dir).map_err(|error| failed(dir, &error))? {
+                let entry = entry.map_err(|error| failed(dir, &error))?;
+                let (path, name) = (entry.path(), entry.file_name().display().to_string());
+                if name.starts_with(start) && path.extension().is_some_and(|it| it == "pem") {
+                    certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
+                    if *dir != revoked {
+                        let to = revoked.join(format!("{}-{name}", certificates.len()));
+                        std::fs::rename(&path, &to).map_err(|error| failed(&to, &error))?;
+                    }
+                }
             }
         }
         let list = write_list(&self.ca, &authority, &certificates)?;

@@ -285,3 +285,46 @@ fn an_operators_certificate_does_not_replace_that_of_a_node() {
         assert!(ran.code == 0 && ran.err.contains(expected), "{ran:?}");
     }
 }
+
+#[test]
+fn revocation_covers_the_certificates_from_before_a_renewal() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |line| preau_in(dir.path(), line, &[]).ok();
+    let issue = || {
+        run("cert new marie --renew --ca . --out .");
+        tls::certificates("marie", &dir.path().join("marie.pem")).unwrap()
+    };
+    run("cert ca --out .");
+    let revoked = [issue(), issue()];
+    run("cert revoke marie --ca .");
+    let valid = issue();
+    run("cert new luca --ca . --out .");
+    run("cert revoke luca --ca .");
+    let mut files = tls::Files::in_dir(dir.path(), "marie");
+    files.crl = Some(dir.path().join("crl.pem"));
+    let node = tls::Credentials::load(files).unwrap();
+    assert_eq!(revoked.map(|it| node.accepts(&it.into())), [false; 2]);
+    assert!(node.accepts(&valid.into()));
+}
+
+#[test]
+fn renewal_turns_no_server_into_a_caller() {
+    let dir = tempfile::tempdir().unwrap();
+    preau_in(dir.path(), "cert ca --out .", &[]).ok();
+    let renew = |it: &str| {
+        preau_in(
+            dir.path(),
+            &format!("cert new {it} --renew --ca . --out ."),
+            &[],
+        )
+    };
+    for (name, flags) in [("node-1", "--node --host ::1"), ("api", "--host ::1")] {
+        renew(&format!("{name} {flags}")).ok();
+        let refused = renew(name);
+        assert!(
+            refused.code == 2 && refused.err.contains("--host"),
+            "{refused}"
+        );
+        renew(&format!("{name} {flags}")).ok();
+    }
+}
