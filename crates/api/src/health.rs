@@ -29,6 +29,8 @@ pub const SYMPTOMS: &[&str] = &[
 
 /// A holder without a queue has stopped renewing.
 pub const HOLDER_SILENT: &str = "holder_silent";
+/// A holder's caller has lost the role to renew its lease.
+pub const HOLDER_REVOKED: &str = "holder_revoked";
 /// A holder without a queue stays above its target.
 pub const ABOVE_TARGET: &str = "above_target";
 /// A front-end's renewals arrive, and their answers don't.

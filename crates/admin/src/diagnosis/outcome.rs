@@ -1,8 +1,8 @@
 //! Whether users get in: the regions' symptoms, and the problems that gates report.
 
 use api::health::{
-    ABOVE_TARGET, HOLDER_SILENT, IDLE_SLOTS, NO_ADMISSION, NO_ANSWER, PLACES_LOST, PORTAL_FAILS,
-    SEATED_REFUSED,
+    ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NO_ADMISSION, NO_ANSWER, PLACES_LOST,
+    PORTAL_FAILS, SEATED_REFUSED,
 };
 use api::v1;
 use serde::Serialize;
@@ -30,8 +30,10 @@ pub struct Outcome {
     pub oldest_answer_ms: Option<u64>,
     /// Members that answer the leader.
     pub heard_nodes: Vec<u64>,
-    /// Those of them that this machine can reach only through a balancer.
+    /// Such members that this machine can reach only through a balancer.
     pub behind_balancer: Vec<u64>,
+    /// Members that answer through a balancer, but don't answer the leader.
+    pub cut_off: Vec<u64>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -78,6 +80,7 @@ impl From<v1::DiagnoseResponse> for Outcome {
             oldest_answer_ms: response.oldest_answer_ms,
             heard_nodes: response.heard_nodes,
             behind_balancer: Vec::new(),
+            cut_off: Vec::new(),
             observers: response
                 .observers
                 .into_iter()
@@ -135,7 +138,12 @@ impl Outcome {
             }
             _ => true,
         });
-        problems
+        let cut_off = self
+            .cut_off
+            .iter()
+            .map(|&node| Problem::NodeCutOff { node });
+        let new = Vec::from_iter(cut_off.filter(|it| !problems.contains(it)));
+        [problems, new].concat()
     }
 
     /// Returns the symptoms in words, and then all known causes.
@@ -162,21 +170,32 @@ impl Report {
         let (problem, action) = match &*self.code {
             OF_NODE => (
                 text.clone(),
-                "Replace its files. No restart is needed.".into(),
+                "Replace its files, without a restart: preau cert new --help".into(),
             ),
             OF_CALLER => (
                 text.clone(),
                 format!(
-                    "Renew it, and give the caller its files: preau cert new {name} --renew \
-                     --ca certs --out certs"
+                    "Renew it, and let the caller connect with its new files: preau cert new \
+                     {name} --renew --ca certs --out certs"
                 ),
+            ),
+            // The leader has added that `holder remove` would hit others too.
+            HOLDER_SILENT if text.contains("; ") => (
+                holder(),
+                "Repair its network, or start it under a name of its own.".into(),
             ),
             HOLDER_SILENT => (
                 holder(),
                 format!(
-                    "Start it, or repair its network. Only if it has stopped for good, free its \
-                     slots: preau holder remove {name} --pool {pool} --stopped"
+                    "If it runs, repair its network. If it has died, free its slots before you \
+                     start it: preau holder remove {name} --pool {pool} --stopped"
                 ),
+            ),
+            HOLDER_REVOKED => (
+                holder(),
+                "Its sessions end then, unless an admin grants the role again. See who took it \
+                 away: preau audit"
+                    .into(),
             ),
             ABOVE_TARGET => (
                 holder(),

@@ -21,7 +21,7 @@ const CUT_OFF_MS: u64 = 5_000;
 /// A cluster that takes longer to commit an entry counts as stuck.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time for which a node that refuses connections is asked again.
+/// Time for which the survey retries a node that refuses connections.
 const NODE_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Time for a silent node, beyond twice that of the first answer. Nodes are at most 600 ms apart,
 /// and a new connection takes three round trips.
@@ -178,14 +178,18 @@ impl Survey {
         };
         let answers = BTreeMap::from_iter(asked.join_all().await);
         outcome.reports.extend(certificates::reports(answers));
-        let silent = status
-            .nodes
-            .iter()
-            .filter(|it| !it.reachable && self.has_balancer);
-        let silent = silent.filter_map(|it| it.node_id);
-        outcome.behind_balancer = silent
-            .filter(|id| outcome.heard_nodes.contains(id))
-            .collect();
+        if self.has_balancer && !outcome.heard_nodes.is_empty() {
+            for node in &status.nodes {
+                let is_heard = node
+                    .node_id
+                    .is_some_and(|id| outcome.heard_nodes.contains(&id));
+                match (node.reachable, is_heard) {
+                    (false, true) => outcome.behind_balancer.extend(node.node_id),
+                    (true, false) => outcome.cut_off.extend(node.node_id),
+                    _ => {}
+                }
+            }
+        }
         outcome
     }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::health::{ABOVE_TARGET, HOLDER_SILENT, NO_ANSWER};
+use api::health::{ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, NO_ANSWER};
 use api::v1::{Grant, RegionFinding};
-use quota::{LeaseId, LeaseView, RegionHealth};
+use quota::{LeaseId, LeasePhase, LeaseView, RegionHealth, State};
 use tokio::time::Instant;
 
 /// Time for which a renewal tells of its holder. After it, the holder counts as silent.
@@ -118,15 +118,25 @@ impl Holders {
 }
 
 /// Returns the holders of a region that have stopped renewing.
-pub(crate) fn silent_holders(health: &RegionHealth) -> impl Iterator<Item = RegionFinding> {
-    health.quiet.iter().map(|it| {
-        let (slots, left_s) = (it.slots, it.free_in_ms.div_ceil(1_000));
-        let text = format!("it has stopped renewing, and holds {slots} slots for {left_s} s more");
-        finding(
-            [&health.pool, &health.region, &it.holder],
-            HOLDER_SILENT,
-            text,
-        )
+pub(crate) fn silent_holders(
+    state: &State,
+    health: &RegionHealth,
+) -> impl Iterator<Item = RegionFinding> {
+    let kinds = [
+        (&health.revoked, HOLDER_REVOKED, "has lost its role"),
+        (&health.quiet, HOLDER_SILENT, "has stopped renewing"),
+    ];
+    kinds.into_iter().flat_map(move |(leases, code, what)| {
+        leases.iter().map(move |it| {
+            let (slots, left_s) = (it.slots, it.free_in_ms.div_ceil(1_000));
+            let mut text = format!("it {what}, and holds {slots} slots for {left_s} s more");
+            let named = state.leases(&health.pool, None, Some(&it.holder), None, MAX_LEASES);
+            let mut live = named.iter().filter(|it| it.phase == LeasePhase::Live);
+            if code == HOLDER_SILENT && live.nth(1).is_some() {
+                text += "; don't remove it, because another front-end has the same name";
+            }
+            finding([&health.pool, &health.region, &it.holder], code, text)
+        })
     })
 }
 

@@ -56,9 +56,13 @@ impl MaintenanceService for Maintenance {
             let mut response = v1::DiagnoseResponse::default();
             let (replica, holders) = (&context.replica, &context.diagnosis.holders);
             response.findings = context.diagnosis.findings();
-            let renewing = replica.with_state(|state| holders.findings(|it| state.lease(it)));
-            let silent = health.iter().flat_map(silent_holders).take(MAX_LISTED);
-            response.findings.extend(renewing.into_iter().chain(silent));
+            replica.with_state(|state| {
+                let silent = health.iter().flat_map(|it| silent_holders(state, it));
+                response
+                    .findings
+                    .extend(holders.findings(|it| state.lease(it)));
+                response.findings.extend(silent.take(MAX_LISTED));
+            });
             response.findings.sort_by_key(|it| !it.urgent);
             response.unheard_gates = context.diagnosis.unheard(health);
             response.oldest_answer_ms = holders.oldest_answer().map(|it| it.as_millis() as u64);

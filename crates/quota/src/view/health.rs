@@ -33,6 +33,8 @@ pub struct RegionHealth {
     pub stuck: Vec<StuckLease>,
     /// Leases without a queue whose holders have long been silent, but may yet renew in time.
     pub quiet: Vec<StuckLease>,
+    /// Live leases whose owners have lost the role to renew them.
+    pub revoked: Vec<StuckLease>,
 }
 
 /// A front-end with a queue, as of its last report.
@@ -84,6 +86,7 @@ impl State {
             gates: Vec::new(),
             stuck: Vec::new(),
             quiet: Vec::new(),
+            revoked: Vec::new(),
         };
         let regions = pool.regions.iter();
         let mut regions: BTreeMap<_, _> = regions.map(|(at, own)| (at, empty(own))).collect();
@@ -108,6 +111,17 @@ impl RegionHealth {
         let free_in_ms = lease.until.0.saturating_sub(now_ms);
         let ttl_ms = u64::from(lease.granted.ttl_ms);
         let quiet_ms = ttl_ms.saturating_sub(free_in_ms);
+        let view = || {
+            (lease.slots > 0).then(|| StuckLease {
+                holder: holder.to_string(),
+                slots: lease.slots,
+                free_in_ms,
+                has_restarted: is_holder_live && lease.phase != Phase::Live,
+            })
+        };
+        if lease.phase == Phase::Live && !lease.is_permitted {
+            self.revoked.extend(view());
+        }
         let is_stuck = match (lease.phase, &lease.queue) {
             (Phase::Live, Some(queue)) => {
                 let reported_ago_ms = now_ms.saturating_sub(queue.reported_at.0);
@@ -125,18 +139,10 @@ impl RegionHealth {
             // Slots that are reclaimed from a running holder still carry its sessions.
             _ => !lease.is_reclaimed() || holder == LOST_CLUSTER || !is_holder_live,
         };
-        let list = match is_stuck {
-            true => &mut self.stuck,
-            false if lease.phase == Phase::Live && quiet_ms > QUIET_MS => &mut self.quiet,
-            false => return,
-        };
-        if lease.slots > 0 {
-            list.push(StuckLease {
-                holder: holder.to_string(),
-                slots: lease.slots,
-                free_in_ms,
-                has_restarted: is_holder_live && lease.phase != Phase::Live,
-            });
+        if is_stuck {
+            self.stuck.extend(view());
+        } else if lease.phase == Phase::Live && lease.is_permitted && quiet_ms > QUIET_MS {
+            self.quiet.extend(view());
         }
     }
 }

@@ -14,7 +14,7 @@ export const LEVELS = {
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
-  no_answer: 'bad', holder_silent: 'busy', above_target: 'busy',
+  no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
   observing: 'note', stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
@@ -30,7 +30,9 @@ export const DEMO_PORTAL = { pool: 'portal', region: 'here', name: 'ENT Démo' }
 let announced = { text: '', kinds: '', at: 0 };
 
 // A gate chooses its own codes, and their meaning is only in its text.
-const NAMED = ['no_answer', 'holder_silent', 'above_target', 'caller_certificate'];
+const NAMED = [
+  'no_answer', 'holder_silent', 'holder_revoked', 'above_target', 'caller_certificate',
+];
 const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEVELS[code]);
 
 // Returns the symptoms, and then all known causes.

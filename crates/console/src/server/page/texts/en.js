@@ -92,7 +92,10 @@ export const texts = (f) => {
       'no answer reaches', 'Check its network. Its sessions end with its lease.',
     ),
     holder_silent: ofHolders(
-      'no renewal from', 'Start it, or repair its network.',
+      'no renewal from', 'preau doctor says what to do.',
+    ),
+    holder_revoked: ofHolders(
+      'the role was taken from', 'Without it, its sessions end with its lease.',
     ),
     above_target: ofHolders(
       'too many slots at', 'Unless its sessions are merely long, call its operators.',

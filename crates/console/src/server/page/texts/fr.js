@@ -128,7 +128,10 @@ export const texts = (f) => {
       'aucune réponse ne parvient à', 'Vérifiez son réseau. Ses sessions finissent avec son bail.',
     ),
     holder_silent: ofHolders(
-      'aucun renouvellement de', 'Démarrez-le, ou réparez son réseau.',
+      'aucun renouvellement de', 'La commande preau doctor dit que faire.',
+    ),
+    holder_revoked: ofHolders(
+      'rôle retiré à', 'Sans ce rôle, ses sessions finissent avec son bail.',
     ),
     above_target: ofHolders(
       'trop de places gardées par', 'Sauf si ses sessions sont longues, appelez ses exploitants.',
