@@ -19,6 +19,7 @@ use client::FrontEnd;
 use client::keys::Keys;
 use client::queue::Event;
 
+use crate::distances::Distances;
 use crate::system_calls;
 use crate::trace::Trace;
 
@@ -134,6 +135,8 @@ struct Inner {
     /// The average time between two arrivals at [`scale`] 1.
     gap_ms: u64,
     scale: u64,
+    /// Factor for the time between two arrivals.
+    slowness: u64,
     /// Time to live of a lease.
     ttl_ns: u64,
     healed_ns: Option<u64>,
@@ -193,6 +196,9 @@ impl Crowd {
         Self(Arc::new(Mutex::new(Inner {
             gap_ms,
             scale: scale(seed),
+            // A slot takes two round trips to reach the next user. With sessions of a second or
+            // two, a distant portal thus serves a third as many.
+            slowness: if Distances::of(seed).are_long() { 3 } else { 1 },
             ttl_ns,
             // In a small run the limits rise by themselves, too slowly for many users.
             has_slow_portals: match scale(seed) {

@@ -10,6 +10,7 @@
 pub mod certificates;
 pub mod crowd;
 pub mod disk;
+pub mod distances;
 pub mod faults;
 pub mod front_end;
 pub mod machine;

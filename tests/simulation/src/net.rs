@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 
 use crate::certificates::Certificates;
+use crate::distances::Distances;
 use crate::trace::Trace;
 
 /// The number of a machine.
@@ -48,6 +49,7 @@ struct Inner {
     /// Machines that went down without closing their connections. They don't answer at all, whereas other
     /// machines without a listener refuse connections.
     silent: BTreeSet<MachineId>,
+    distances: Option<Distances>,
     quality: Quality,
     bad: BTreeMap<(MachineId, MachineId), Quality>,
     latest: BTreeMap<(MachineId, MachineId), u64>,
@@ -96,17 +98,24 @@ impl Inner {
         self.bad.get(&(from, to)).copied().unwrap_or(self.quality)
     }
 
+    fn link(&self, from: MachineId, to: MachineId) -> (u64, u32) {
+        self.distances.map_or((0, 0), |it| it.link(from, to))
+    }
+
     /// Returns when a piece that is sent now arrives.
     fn due_ns(&mut self, from: MachineId, to: MachineId) -> u64 {
         let quality = self.quality(from, to);
         let mut late = self.random.u64(200_000..=quality.slowest_ns.max(300_000));
+        let (way_ns, lost_permille) = self.link(from, to);
+        let lost_permille = lost_permille.max(quality.lost_permille);
         let mut again = AGAIN_NS;
-        while self.random.u32(0..1_000) < quality.lost_permille && again < 4 * AGAIN_NS {
+        while self.random.u32(0..1_000) < lost_permille && again < 4 * AGAIN_NS {
             self.trace.count("message lost");
-            late += again;
+            // The sender notices a loss a round trip later.
+            late += again + 2 * way_ns;
             again *= 2;
         }
-        let due = self.now_ns + late;
+        let due = self.now_ns + way_ns + late;
         let latest = self.latest.entry((from, to)).or_default();
         if due < *latest {
             self.trace.count("messages reordered");
@@ -133,6 +142,7 @@ impl Net {
                 slowest_ns: 2_000_000,
                 lost_permille: 0,
             },
+            distances: None,
             bad: BTreeMap::new(),
             latest: BTreeMap::new(),
             trace,
@@ -191,6 +201,21 @@ impl Net {
     pub fn back(&self, machine: MachineId) {
         lock(&self.0).silent.remove(&machine);
         self.end(machine, false);
+    }
+
+    /// Moves the machines apart, for the rest of the run.
+    pub fn spread(&self, distances: Distances) {
+        lock(&self.0).distances = Some(distances);
+    }
+
+    /// Returns the time that a connection takes to open.
+    fn round_trip(&self, from: MachineId, address: &str) -> Duration {
+        let inner = lock(&self.0);
+        let way_ns = inner
+            .listeners
+            .get(address)
+            .map_or(0, |it| inner.link(from, it.0).0);
+        Duration::from_nanos(2 * way_ns).max(Duration::from_millis(1))
     }
 
     /// Cuts the direction from one machine to another.
@@ -314,7 +339,7 @@ impl Dial for Dialler {
         let (net, machine) = (self.net.clone(), self.machine);
         Box::pin(async move {
             loop {
-                tokio::time::sleep(Duration::from_millis(1)).await;
+                tokio::time::sleep(net.round_trip(machine, &address)).await;
                 if let Some(end) = net.connect(machine, &address)? {
                     return Ok(Box::new(end) as Box<dyn Stream>);
                 }

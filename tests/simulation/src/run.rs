@@ -17,6 +17,7 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 use crate::certificates::Certificates;
 use crate::crowd::{self, Crowd};
 use crate::disk::Disk;
+use crate::distances::Distances;
 use crate::faults::Faults;
 use crate::front_end::FrontEnd;
 use crate::machine::{SimulatedMachine, drift_ppm, widest_drift_ppm};
@@ -32,6 +33,8 @@ use crate::trace::{Trace, hash};
 
 const MS: u64 = 1_000_000;
 const S: u64 = 1_000 * MS;
+/// The operator has set the cluster up by this time.
+const CLIENTS_START: u64 = 5 * S;
 /// Client number in the history for reads by the simulation itself.
 const OBSERVER: u64 = 400;
 
@@ -137,7 +140,12 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
     let mut world = World::new(seed, dir, trace.clone())?;
     let mut faults = Faults::new(seed ^ 0xfa01, crowd::ttl_ms(seed));
     let tick = [3, 5, 8, 10][world.random.usize(0..4)] * MS;
-    let (faults_from, faults_until) = (6 * S, (35 + world.random.u64(0..25)) * S);
+    let distances = Distances::of(seed);
+    let call_ns = distances.longest_call().as_nanos() as u64;
+    let (faults_from, faults_until) = (
+        6 * S + 2 * call_ns,
+        (35 + world.random.u64(0..25)) * S + 2 * call_ns,
+    );
     let (drain, end) = (faults_until + 18 * S, faults_until + 75 * S);
     let mut now = 0;
     let step = |world: &mut World, now: &mut u64| {
@@ -145,6 +153,10 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
         system_calls::set_now_ns(*now);
         world.step(*now, tick);
     };
+    while now < CLIENTS_START {
+        step(&mut world, &mut now);
+    }
+    world.net.spread(distances);
     while now < faults_from {
         step(&mut world, &mut now);
     }
@@ -171,7 +183,7 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
         step(&mut world, &mut now);
     }
     trace.record(Record::Drained(Moment { at_ns: now }));
-    let looked = now + 14 * S;
+    let looked = now + 14 * S + 6 * call_ns;
     while now < looked {
         step(&mut world, &mut now);
     }
@@ -232,7 +244,11 @@ impl World {
         let machines = clients().chain([OPERATOR]).map(|id| ClientMachine {
             id,
             machine: SimulatedMachine::new(drift_ppm(&mut random, drift)),
-            up_at_ns: if id == OPERATOR { 300 * MS } else { 5 * S },
+            up_at_ns: if id == OPERATOR {
+                300 * MS
+            } else {
+                CLIENTS_START
+            },
             incarnation: 0,
         });
         let known = Keys::parse(KEY).map_err(std::io::Error::other)?;
@@ -453,7 +469,7 @@ impl World {
             (addresses.clone(), connector.clone(), trace.clone());
         // Create the client on its own machine, because its connections spawn tasks there.
         let new_client = move || {
-            SingleCallClient::new(
+            let mut client = SingleCallClient::new(
                 id,
                 seed,
                 incarnation,
@@ -461,7 +477,9 @@ impl World {
                 &client_addresses,
                 &client_connector,
                 client_trace,
-            )
+            );
+            client.timeout += Distances::of(run_seed).longest_call();
+            client
         };
         let crowd = self.crowd.clone();
         let finished = move || done.fetch_add(1, Ordering::Relaxed);

@@ -17,7 +17,7 @@ use crate::machine;
 use crate::system_calls;
 use crate::trace::Trace;
 
-/// Timeout of one call.
+/// Timeout of one call on a fast network.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Attempts to make a call while its outcome is unknown.
 pub const ATTEMPTS: u32 = 4;
@@ -32,6 +32,8 @@ pub struct SingleCallClient {
     pub random: fastrand::Rng,
     /// Whether the client reads all the time, to catch nodes that answer from an old state.
     pub reads: bool,
+    /// Timeout of one call.
+    pub timeout: Duration,
     channels: Vec<Connection>,
     /// The same connections, each with a stream.
     leases: Vec<Arc<Leases<Connection>>>,
@@ -66,9 +68,9 @@ impl SingleCallClient {
         let channels = addresses.iter().filter_map(|address| {
             let endpoint = Endpoint::from_shared(format!("http://{address}")).ok()?;
             let endpoint = endpoint
-                .connect_timeout(Duration::from_secs(1))
+                .connect_timeout(Duration::from_secs(10))
                 .http2_keep_alive_interval(Duration::from_secs(5))
-                .keep_alive_timeout(Duration::from_secs(3))
+                .keep_alive_timeout(Duration::from_secs(10))
                 .keep_alive_while_idle(true);
             Some(connector.connect(&endpoint))
         });
@@ -77,6 +79,7 @@ impl SingleCallClient {
             client,
             random: fastrand::Rng::with_seed(seed),
             reads: false,
+            timeout: TIMEOUT,
             leases: channels.iter().cloned().map(Leases::new).collect(),
             channels,
             drift_ppm,
@@ -455,7 +458,7 @@ impl SingleCallClient {
             invoke_ns: system_calls::now_ns(),
             call: Some(call),
         };
-        let answer = tokio::time::timeout(TIMEOUT, request(self.channels[at].clone()));
+        let answer = tokio::time::timeout(self.timeout, request(self.channels[at].clone()));
         let answer = match answer.await {
             Ok(Ok(answer)) => answer,
             Ok(Err(status)) => {

@@ -45,6 +45,13 @@ fn fixed_seeds_have_no_violations() {
     clean(0, 4, &[]);
 }
 
+#[test]
+#[ignore = "long: a whole cluster"]
+fn seed_with_distant_machines_has_no_violations() {
+    // The order holds only among front-ends that are answered about once a second.
+    clean(5, 1, &["--min-judged", "0"]);
+}
+
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
 /// doesn't depend on the date. A failure names its seed.
 #[test]

@@ -34,7 +34,7 @@ impl Inner {
                 _ => (self.gap_ms, 5_000),
             };
             let next_poll_ns = self.next_ns;
-            self.next_ns += self.random.u64(0..gap_ms) * MS / self.scale;
+            self.next_ns += self.random.u64(0..gap_ms) * MS * self.slowness / self.scale;
             let front_ends: Vec<u64> = self.front_ends.keys().copied().collect();
             let gives_up_ms = match self.random.u32(0..8) {
                 0 => self.random.u64(500..12_000),
