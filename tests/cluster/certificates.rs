@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::{Holder, Nodes};
 use testkit::Cluster;
+use tls::authority::{Authority, Subject};
 use tokio::time::{Instant, sleep};
 
 /// Longer than a process takes to notice new files.
@@ -62,4 +63,42 @@ async fn every_certificate_is_replaced_without_losing_a_lease() {
     assert_eq!(cluster.leases("ent").await[0].lease_id, lease);
     holder.close().await;
     assert!(cluster.leases("ent").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for reloads and an election"]
+async fn cluster_outlives_its_leader_after_all_nodes_got_certificates_without_client_auth() {
+    let mut cluster = Cluster::start_secure(3).await;
+    let certs = cluster.file("certs");
+    let read = |name: &str| std::fs::read_to_string(certs.join(name)).unwrap();
+    let authority = Authority::load(read("ca.pem"), &read("ca.key")).unwrap();
+    let subject = Subject::node("nodes.preau", vec!["127.0.0.1".into()], 90);
+    for id in 1..=3 {
+        let issued = authority.issue_with(&subject, |it| drop(it.extended_key_usages.remove(0)));
+        issued
+            .unwrap()
+            .write(&tls::Files::in_dir(&certs, &format!("node-{id}")))
+            .unwrap();
+        cluster
+            .wait_for_finding(&format!("node-{id}.pem: its extended key usage lacks"))
+            .await;
+    }
+    let check = cluster.preau_as(
+        "node-1",
+        &[
+            "config",
+            "check",
+            "--node-id=1",
+            "--data-dir=unused",
+            "--listen=127.0.0.1:1",
+        ],
+    );
+    assert!(
+        check.code == 0 && check.err.contains("lacks clientAuth"),
+        "{check}"
+    );
+    cluster.kill(cluster.leader().await);
+    cluster
+        .run_eventually(&["pool", "set", "ent", "--capacity", "5"])
+        .await;
 }

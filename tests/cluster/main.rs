@@ -10,6 +10,8 @@
 
 mod accidents;
 mod attacks;
+mod balancer;
+mod block_holders;
 mod certificates;
 mod console;
 mod damaged_log;

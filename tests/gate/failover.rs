@@ -220,21 +220,14 @@ impl Region {
     /// Starts gates that have a further setting.
     pub async fn start_with(gates: usize, setting: &str) -> Option<Self> {
         let haproxy = Proxy::Haproxy.find_or_skip().await?;
-        let cluster = Cluster::start(3).await;
+        let (mut cluster, proxies) = (Cluster::start(3).await, Proxies::new(Links::new(1)));
+        cluster.move_behind(&proxies).await;
         let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
         let (pool, lines) = (
             "[pool.session]\nidle_s = 600",
             format!("{setting}\n{SETTINGS}\n{api}"),
         );
         let mut site = Site::prepare(cluster, pool, &lines, SLOTS, gates).await;
-        let proxies = Proxies::new(Links::new(1));
-        for id in 1..=3 {
-            let address = site.cluster.address(id).to_owned();
-            let relayed = proxies.add(id, &address).unwrap();
-            let command = ["member", "move", &format!("{id}={relayed}")];
-            site.cluster.run_eventually(&command).await;
-            (0..gates).for_each(|nth| site.reconfigure(nth, |it| it.replace(&address, &relayed)));
-        }
         site.start_gates_behind(&proxies).await;
         let balancer = Proxy::Haproxy.start(&haproxy, &site).await;
         let mut users = Turnover::start(&site, balancer.port, USERS);

@@ -25,6 +25,7 @@ mod hours;
 mod like_nginx;
 mod monitoring;
 mod orchestrator;
+mod overseas;
 mod passes;
 mod places;
 mod portal;

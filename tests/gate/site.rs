@@ -295,15 +295,19 @@ impl Site {
 
     /// Starts all gates, which reach each other through proxies, and waits until they are ready.
     pub async fn start_gates_behind(&mut self, proxies: &Proxies) {
+        self.spawn_gates_behind(proxies);
+        for nth in 0..self.gates.len() {
+            self.wait_until_ready(nth).await;
+        }
+    }
+
+    pub fn spawn_gates_behind(&mut self, proxies: &Proxies) {
         self.preloaded = Some(self.cluster.compile(OWN_ADDRESS));
         for nth in 0..self.gates.len() {
             let own = format!("127.0.0.1:{}", self.gate(nth).port);
             let proxy = proxies.add(server(nth), &own).unwrap();
             self.reconfigure(nth, |config| format!("advertise = '{proxy}'\n{config}"));
             self.spawn_gate(nth);
-        }
-        for nth in 0..self.gates.len() {
-            self.wait_until_ready(nth).await;
         }
     }
 

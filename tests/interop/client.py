@@ -54,6 +54,8 @@ def reflection(channel):
     database = ProtoReflectionDescriptorDatabase(channel)
     services = set(database.get_services())
     assert {"preau.v1.LeaseService", "preau.v1.BudgetService", "grpc.health.v1.Health"} <= services
+    info = DescriptorPool(database).FindMessageTypeByName("google.rpc.ErrorInfo")
+    assert "reason" in info.fields_by_name
     service = DescriptorPool(database).FindServiceByName("preau.v1.LeaseService")
     calls = {"Lease", "Renew", "Return", "Inspect", "LeaseBatch", "Hold", "Report"}
     assert calls == set(service.methods_by_name)

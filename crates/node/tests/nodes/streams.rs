@@ -189,3 +189,22 @@ async fn a_caller_that_sends_without_reading_holds_up_only_its_stream() {
     assert!(tags.into_iter().eq(1..=REQUESTS));
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stream_learns_the_nodes_once_and_a_batch_each_time() {
+    let cluster = Cluster::start(1).await;
+    cluster.make_pool().await;
+    let mut hold = Hold::open(Connector::default().connect(&endpoint(&cluster, 0))).await;
+    for (seq, nodes) in [(1, &[cluster.address(0)][..]), (2, &[])] {
+        let request = HoldRequest::new(seq, Request::Lease(take("rouen", seq, 1)));
+        hold.0.send(request.clone()).expect("an open stream");
+        assert_eq!(hold.next().await.expect("an answer").nodes, nodes);
+        let batch = v1::LeaseBatchRequest::from(vec![request]);
+        let answer = cluster.leases(0).lease_batch(batch).await;
+        assert_eq!(
+            answer.expect("an answer").get_ref().nodes,
+            [cluster.address(0)]
+        );
+    }
+    cluster.shutdown().await;
+}

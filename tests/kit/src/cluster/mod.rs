@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use crate::certificates::ADMIN;
 use crate::command::preau;
+use crate::network::Proxies;
 use crate::node::{self, Node};
 use crate::paths::{program, repository};
 use crate::ports::{free_address, free_port};
@@ -84,6 +85,17 @@ impl Cluster {
         node::found(self.nodes.values_mut().collect())
             .await
             .unwrap();
+    }
+
+    /// Puts a proxy before each node. From then on, it is the node's address for everyone.
+    pub async fn move_behind(&mut self, proxies: &Proxies) {
+        for id in self.running() {
+            let proxy = proxies.add(id, self.address(id)).unwrap();
+            self.run_eventually(&["member", "move", &format!("{id}={proxy}")])
+                .await;
+            let node = self.node(id);
+            node.listen = Some(std::mem::replace(&mut node.address, proxy));
+        }
     }
 
     /// Starts another node, which is no member yet.

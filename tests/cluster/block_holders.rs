@@ -1,0 +1,110 @@
+//! Operators' commands reach holders without a queue, and `doctor` names faulty ones.
+
+use std::time::{Duration, Instant};
+
+use api::health::ANSWER_AGE;
+use api::v1;
+use api::v1::lease_service_client::LeaseServiceClient;
+use client::{Holder, Nodes};
+use testkit::{Cluster, TIMEOUT, until};
+
+async fn operate(cluster: &Cluster, command: &str) {
+    cluster
+        .run_eventually(&Vec::from_iter(command.split(' ')))
+        .await;
+}
+
+async fn holder(nodes: &Nodes, name: &str) -> Holder {
+    let builder = Holder::on(Ok(nodes.clone())).pool("ent").region("corse");
+    builder.name(name).spare(5).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sessions_outlast_a_revocation_that_is_undone_and_a_pause() {
+    let cluster = Cluster::start_secure(1).await;
+    operate(&cluster, "pool set ent --capacity 5").await;
+    operate(&cluster, "region set ent corse").await;
+    operate(&cluster, "access grant portal front-end").await;
+    cluster.new_cert(&["portal", "--days", "3"]);
+    let nodes = Nodes::with(cluster.addresses(), cluster.options_of("portal")).unwrap();
+    let portal = holder(&nodes, "bastia").await;
+    let (_seat, lease) = (
+        portal.try_seat().unwrap(),
+        cluster.leases("ent").await[0].lease_id,
+    );
+
+    let advice = cluster
+        .wait_for_finding("caller \"portal\" expires in 2 days")
+        .await;
+    let mut renew = testkit::command();
+    renew.args(advice.split_once(": preau ").unwrap().1.split(' '));
+    needs::run(renew.current_dir(cluster.file(""))).unwrap();
+    cluster.wait_for_health().await;
+
+    let revoked = cluster.json(&["access", "revoke", "portal"]);
+    assert_eq!(revoked["leases"][0]["holder"], "bastia");
+    cluster.wait_for_finding("it has lost its role").await;
+    operate(&cluster, "pool pause ent --reason Test").await;
+    operate(&cluster, "access grant portal front-end").await;
+    until("the pause", async || {
+        cluster.leases("ent").await[0].slots == 1
+    })
+    .await;
+    assert!(portal.try_seat().is_none());
+    assert_eq!(portal.status().overdue, 0);
+    let leases = cluster.leases("ent").await;
+    assert_eq!((leases.len(), leases[0].lease_id), (1, lease));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a problem must last for 20 s"]
+async fn doctor_names_holders_that_are_dead_deaf_or_above_their_target() {
+    let cluster = Cluster::start_secure(1).await;
+    operate(&cluster, "pool set ent --capacity 100").await;
+    operate(&cluster, "region set ent corse").await;
+    let caller = |name| {
+        cluster.new_cert(&[name]);
+        cluster.run(&["access", "grant", name, "front-end"]);
+        Nodes::with(cluster.addresses(), cluster.options_of(name)).unwrap()
+    };
+    let (nodes, other) = (caller("portal"), caller("other"));
+    drop(holder(&other, "sound").await);
+    let _sound = holder(&nodes, "sound").await;
+    for name in ["dead", "deaf", "greedy"] {
+        drop(holder(&nodes, name).await);
+    }
+    let (leases, began) = (cluster.leases("ent").await, Instant::now());
+    let node = nodes.call(TIMEOUT, async |it| Ok(LeaseServiceClient::new(it)));
+    let mut node = node.await.unwrap();
+    for seq in 100..123 {
+        let age_ms = began.elapsed().as_millis() as u64;
+        for (lease, wanted, age_ms) in [(&leases[1], 5, age_ms), (&leases[2], 2, 1_000)] {
+            let (lease_id, kept, queue) = (lease.lease_id, 5, None);
+            let mut request = tonic::Request::new(v1::RenewRequest {
+                lease_id,
+                seq,
+                kept,
+                wanted,
+                queue,
+            });
+            request.metadata_mut().insert(ANSWER_AGE, age_ms.into());
+            node.renew(request).await.unwrap();
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    for (name, what) in [
+        ("deaf", "its renewals arrive"),
+        ("greedy", "it has kept 5 slots"),
+    ] {
+        cluster
+            .wait_for_finding(&format!("{name:?} of corse (ent): {what}"))
+            .await;
+    }
+    let advice = cluster
+        .wait_for_finding("\"dead\" of corse (ent): it has stopped")
+        .await;
+    operate(&cluster, advice.split_once(": preau ").unwrap().1).await;
+    assert_eq!(cluster.findings().unwrap().len(), 3);
+    let advice = cluster.wait_for_finding("has the same name").await;
+    assert!(!advice.contains("holder remove"), "{advice}");
+}
