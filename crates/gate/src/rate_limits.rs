@@ -57,7 +57,7 @@ pub struct RateLimiter {
     interval_ns: u64,
     /// Size of a bucket, in nanoseconds: the burst times the interval.
     burst_ns: u64,
-    /// When each bucket is empty again, in nanoseconds. Most gates never use some of their limiters.
+    /// When each bucket is empty again, in nanoseconds. Most gates leave some limiters unused.
     rows: LazyLock<[Box<[AtomicU64]>; ROWS]>,
     /// Random, so that an attacker can't find out which keys share a cell.
     seed: RandomState,
