@@ -11,7 +11,8 @@ pub fn statuses() -> Vec<(&'static str, UserStatus)> {
         .elapsed()
         .unwrap_or_default()
         .as_secs();
-    let today = i64::try_from(now / 900 * 900 + 1_800).ok();
+    // Any later time would be tomorrow, late in the evening.
+    let today = i64::try_from(now).ok();
     let polls = |state, ask_in_s| UserStatus {
         ask_in_s: Some(ask_in_s),
         ..UserStatus::new(state)
