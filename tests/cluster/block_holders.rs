@@ -8,12 +8,6 @@ use api::v1::lease_service_client::LeaseServiceClient;
 use client::{Holder, Nodes};
 use testkit::{Cluster, TIMEOUT, until};
 
-async fn operate(cluster: &Cluster, command: &str) {
-    cluster
-        .run_eventually(&Vec::from_iter(command.split(' ')))
-        .await;
-}
-
 async fn holder(nodes: &Nodes, name: &str) -> Holder {
     let builder = Holder::on(Ok(nodes.clone())).pool("ent").region("corse");
     builder.name(name).spare(5).await.unwrap()
@@ -22,9 +16,9 @@ async fn holder(nodes: &Nodes, name: &str) -> Holder {
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_outlast_a_revocation_that_is_undone_and_a_pause() {
     let cluster = Cluster::start_secure(1).await;
-    operate(&cluster, "pool set ent --capacity 5").await;
-    operate(&cluster, "region set ent corse").await;
-    operate(&cluster, "access grant portal front-end").await;
+    cluster.operate("pool set ent --capacity 5").await;
+    cluster.operate("region set ent corse").await;
+    cluster.operate("access grant portal front-end").await;
     cluster.new_cert(&["portal", "--days", "3"]);
     let nodes = Nodes::with(cluster.addresses(), cluster.options_of("portal")).unwrap();
     let portal = holder(&nodes, "bastia").await;
@@ -44,8 +38,8 @@ async fn sessions_outlast_a_revocation_that_is_undone_and_a_pause() {
     let revoked = cluster.json(&["access", "revoke", "portal"]);
     assert_eq!(revoked["leases"][0]["holder"], "bastia");
     cluster.wait_for_finding("it has lost its role").await;
-    operate(&cluster, "pool pause ent --reason Test").await;
-    operate(&cluster, "access grant portal front-end").await;
+    cluster.operate("pool pause ent --reason Test").await;
+    cluster.operate("access grant portal front-end").await;
     until("the pause", async || {
         cluster.leases("ent").await[0].slots == 1
     })
@@ -60,8 +54,8 @@ async fn sessions_outlast_a_revocation_that_is_undone_and_a_pause() {
 #[ignore = "long: a problem must last for 20 s"]
 async fn doctor_names_holders_that_are_dead_deaf_or_above_their_target() {
     let cluster = Cluster::start_secure(1).await;
-    operate(&cluster, "pool set ent --capacity 100").await;
-    operate(&cluster, "region set ent corse").await;
+    cluster.operate("pool set ent --capacity 100").await;
+    cluster.operate("region set ent corse").await;
     let caller = |name| {
         cluster.new_cert(&[name]);
         cluster.run(&["access", "grant", name, "front-end"]);
@@ -103,7 +97,9 @@ async fn doctor_names_holders_that_are_dead_deaf_or_above_their_target() {
     let advice = cluster
         .wait_for_finding("\"dead\" of corse (ent): it has stopped")
         .await;
-    operate(&cluster, advice.split_once(": preau ").unwrap().1).await;
+    cluster
+        .operate(advice.split_once(": preau ").unwrap().1)
+        .await;
     assert_eq!(cluster.findings().unwrap().len(), 3);
     let advice = cluster.wait_for_finding("has the same name").await;
     assert!(!advice.contains("holder remove"), "{advice}");

@@ -52,13 +52,17 @@ impl Script {
         let cluster = Cluster::start_secure(3).await;
         let ttl_ms = TTL.as_millis();
         cluster.new_cert(&[CALLER]);
-        operate(
-            &cluster,
-            &format!("pool set {POOL} --capacity {SLOTS} --ttl-ms {ttl_ms}"),
-        )
-        .await;
-        operate(&cluster, &format!("region set {POOL} {REGION}")).await;
-        operate(&cluster, &format!("access grant {CALLER} front-end")).await;
+        cluster
+            .operate(&format!(
+                "pool set {POOL} --capacity {SLOTS} --ttl-ms {ttl_ms}"
+            ))
+            .await;
+        cluster
+            .operate(&format!("region set {POOL} {REGION}"))
+            .await;
+        cluster
+            .operate(&format!("access grant {CALLER} front-end"))
+            .await;
         let nodes = Nodes::with(cluster.addresses(), cluster.options_of(CALLER));
         let holder = Holder::on(nodes).pool(POOL).region(REGION).name(NEIGHBOUR);
         let holder = holder.spare(SLOTS).await.map_err(|why| why.to_string())?;
@@ -117,23 +121,21 @@ impl Script {
 
         self.step("the capacity falls, and answers get lost")?;
         lock(&self.traffic).answers = Answers::LostOnShrinking;
-        operate(
-            &self.cluster,
-            &format!("pool set {POOL} --capacity {FEWER}"),
-        )
-        .await;
+        self.cluster
+            .operate(&format!("pool set {POOL} --capacity {FEWER}"))
+            .await;
         self.come_down_to(FEWER).await?;
 
         self.step("an operator pauses the pool")?;
-        operate(&self.cluster, &format!("pool pause {POOL} --reason check")).await;
+        self.cluster
+            .operate(&format!("pool pause {POOL} --reason check"))
+            .await;
         self.come_down_to(0).await?;
         sleep(2 * GRACE).await;
-        operate(
-            &self.cluster,
-            &format!("pool set {POOL} --capacity {SLOTS}"),
-        )
-        .await;
-        operate(&self.cluster, &format!("pool open {POOL}")).await;
+        self.cluster
+            .operate(&format!("pool set {POOL} --capacity {SLOTS}"))
+            .await;
+        self.cluster.operate(&format!("pool open {POOL}")).await;
         self.fill().await?;
 
         self.step("one answer is late, and then the lease expires")?;
@@ -212,7 +214,9 @@ impl Script {
     /// Lets the next fault hit both the cluster and the front-end's connection.
     async fn lead_at_its_node(&self) -> u64 {
         let node = lock(&self.traffic).node;
-        operate(&self.cluster, &format!("leader transfer --to {node}")).await;
+        self.cluster
+            .operate(&format!("leader transfer --to {node}"))
+            .await;
         node
     }
 
@@ -280,10 +284,4 @@ impl Script {
         let earlier = self.judge().err();
         earlier.unwrap_or_else(|| Failure::new(&self.log.events(), self.log.now(), rule, what))
     }
-}
-
-async fn operate(cluster: &Cluster, command: &str) {
-    cluster
-        .run_eventually(&Vec::from_iter(command.split(' ')))
-        .await;
 }

@@ -51,6 +51,12 @@ impl Cluster {
         .await;
     }
 
+    /// Like [`Cluster::run_eventually`], for a command whose arguments have no spaces.
+    pub async fn operate(&self, command: &str) {
+        self.run_eventually(&Vec::from_iter(command.split(' ')))
+            .await;
+    }
+
     /// Runs a command that must succeed, and returns its JSON.
     #[track_caller]
     pub fn json(&self, args: &[&str]) -> Value {
