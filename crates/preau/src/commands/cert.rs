@@ -205,20 +205,15 @@ impl Revoke {
             .map_err(|error| failed(&revoked, &error))?;
         let from = |ending: &str| self.ca.join(format!("{}.{ending}", self.name));
         let mut certificates = tls::certificates("NAME", &from("pem")).map_err(invalid)?;
+        for path in pem_files(&revoked, "")? {
+            certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
+        }
         // The key that has leaked may be that from before a renewal.
-        let renewed = format!("{}.old-", self.name);
-        for (dir, start) in [(&revoked, ""), (&self.ca, renewed.as_str())] {
-            for entry in std::fs::read_dir(dir).map_err(|error| failed(dir, &error))? {
-                let entry = entry.map_err(|error| failed(dir, &error))?;
-                let (path, name) = (entry.path(), entry.file_name().display().to_string());
-                if name.starts_with(start) && path.extension().is_some_and(|it| it == "pem") {
-                    certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
-                    if *dir != revoked {
-                        let to = revoked.join(format!("{}-{name}", certificates.len()));
-                        std::fs::rename(&path, &to).map_err(|error| failed(&to, &error))?;
-                    }
-                }
-            }
+        for path in pem_files(&self.ca, &format!("{}.old-", self.name))? {
+            certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
+            let name = path.file_name().unwrap_or_default().display();
+            let to = revoked.join(format!("{}-{name}", certificates.len()));
+            std::fs::rename(&path, &to).map_err(|error| failed(&to, &error))?;
         }
         let list = write_list(&self.ca, &authority, &certificates)?;
         // A name can be revoked again after it has got a new certificate.
@@ -233,6 +228,19 @@ impl Revoke {
         }
         Ok(vec![list])
     }
+}
+
+/// Returns the PEM files of a directory whose names begin with `prefix`.
+fn pem_files(dir: &Path, prefix: &str) -> Result<Vec<PathBuf>, Failure> {
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(dir).map_err(|error| failed(dir, &error))? {
+        let entry = entry.map_err(|error| failed(dir, &error))?;
+        let is_pem = entry.path().extension().is_some_and(|it| it == "pem");
+        if is_pem && entry.file_name().to_string_lossy().starts_with(prefix) {
+            files.push(entry.path());
+        }
+    }
+    Ok(files)
 }
 
 /// Writes the list of revoked certificates.
