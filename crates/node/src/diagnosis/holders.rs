@@ -76,8 +76,8 @@ impl Holders {
             .max()
     }
 
-    /// Returns the problems of the front-ends that renew. `view` finds a lease that counts.
-    pub fn findings(&self, view: impl Fn(LeaseId) -> Option<LeaseView>) -> Vec<RegionFinding> {
+    /// Returns the problems of the front-ends that renew.
+    pub fn findings(&self, state: &State) -> Vec<RegionFinding> {
         let leases = self.lock();
         let found = leases.iter().filter_map(|(&lease, seen)| {
             let unanswered = seen.answer.filter(|it| seen.last >= it.1 + LATE);
@@ -93,7 +93,7 @@ impl Holders {
                 slots,
                 target,
                 ..
-            } = view(LeaseId(lease))?;
+            } = state.lease(LeaseId(lease))?;
             let (code, text) = match unanswered {
                 Some(_) => (
                     NO_ANSWER,
@@ -130,14 +130,18 @@ pub(crate) fn silent_holders(
         leases.iter().map(move |it| {
             let (slots, left_s) = (it.slots, it.free_in_ms.div_ceil(1_000));
             let mut text = format!("it {what}, and holds {slots} slots for {left_s} s more");
-            let named = state.leases(&health.pool, None, Some(&it.holder), None, MAX_LEASES);
-            let mut live = named.iter().filter(|it| it.phase == LeasePhase::Live);
-            if code == HOLDER_SILENT && live.nth(1).is_some() {
+            if code == HOLDER_SILENT && is_name_shared(state, &health.pool, &it.holder) {
                 text += "; don't remove it, because another front-end has the same name";
             }
             finding([&health.pool, &health.region, &it.holder], code, text)
         })
     })
+}
+
+fn is_name_shared(state: &State, pool: &str, holder: &str) -> bool {
+    let leases = state.leases(pool, None, Some(holder), None, MAX_LEASES);
+    let live = leases.iter().filter(|it| it.phase == LeasePhase::Live);
+    live.count() > 1
 }
 
 fn finding(names: [&str; 3], code: &str, text: String) -> RegionFinding {

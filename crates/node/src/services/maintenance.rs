@@ -58,9 +58,7 @@ impl MaintenanceService for Maintenance {
             response.findings = context.diagnosis.findings();
             replica.with_state(|state| {
                 let silent = health.iter().flat_map(|it| silent_holders(state, it));
-                response
-                    .findings
-                    .extend(holders.findings(|it| state.lease(it)));
+                response.findings.extend(holders.findings(state));
                 response.findings.extend(silent.take(MAX_LISTED));
             });
             response.findings.sort_by_key(|it| !it.urgent);
