@@ -183,6 +183,7 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
         step(&mut world, &mut now);
     }
     trace.record(Record::Drained(Moment { at_ns: now }));
+    // Distant reads need longer to finish. The checker's limit for free slots stays the same.
     let looked = now + 14 * S + 6 * call_ns;
     while now < looked {
         step(&mut world, &mut now);

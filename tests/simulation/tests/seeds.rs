@@ -50,6 +50,8 @@ fn fixed_seeds_have_no_violations() {
 fn seed_with_distant_machines_has_no_violations() {
     // The order holds only among front-ends that are answered about once a second.
     clean(5, 1, &["--min-judged", "0"]);
+    // Few distant seeds give every checker something to judge. If the runs shift, find another.
+    clean(161, 1, &["--min-judged", "1"]);
 }
 
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
