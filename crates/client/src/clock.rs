@@ -14,8 +14,10 @@ pub fn now() -> Duration {
 /// Identifies the clock of [`now`]. Processes that see the same id can compare their times.
 #[cfg(target_os = "linux")]
 pub fn id() -> String {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-    id.map_or_else(|_| fastrand::u64(..).to_string(), |id| id.trim().into())
+    static ID: OnceLock<Option<String>> = OnceLock::new();
+    let id = ID.get_or_init(|| std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok());
+    id.as_ref()
+        .map_or_else(|| fastrand::u64(..).to_string(), |id| id.trim().into())
 }
 
 /// Identifies the clock of [`now`]. Here, each process has its own.

@@ -4,6 +4,8 @@
 //! and Windows-1252, with or without a byte order mark.
 
 mod encoding;
+#[doc(hidden)]
+pub mod errands;
 
 use std::fs::File;
 use std::io::{Error, ErrorKind, Read, Result};

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use text_file::errands::Errands;
 use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier};
 use tokio_rustls::rustls::crypto::ring::default_provider;
@@ -21,6 +22,8 @@ use crate::names::Names;
 
 /// How often to look for changed files.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A process that was idle must see new files at its next connection. A hung disk costs this once.
+const LOOK_WITHIN: Duration = Duration::from_millis(250);
 /// Both sides speak HTTP/2, and nothing else.
 const ALPN: &[u8] = b"h2";
 
@@ -29,7 +32,7 @@ pub type Chain = Arc<[CertificateDer<'static>]>;
 
 /// The certificate of this process, and the authorities that it trusts. Cheap to clone; clones share them.
 #[derive(Clone)]
-pub struct Credentials(Arc<Shared>);
+pub struct Credentials(Arc<Shared>, Errands);
 
 struct Shared {
     files: Files,
@@ -82,17 +85,20 @@ impl Credentials {
     ) -> Result<Self, TlsError> {
         let stamp = files.stamp();
         let loaded = Loaded::read(&files)?;
-        Ok(Self(Arc::new(Shared {
-            files,
-            server_names,
-            current: Mutex::new(Current {
-                loaded,
-                stamp,
-                looked_at: Instant::now(),
-                reloads: 0,
-                refusal: None,
+        Ok(Self(
+            Arc::new(Shared {
+                files,
+                server_names,
+                current: Mutex::new(Current {
+                    loaded,
+                    stamp,
+                    looked_at: Instant::now(),
+                    reloads: 0,
+                    refusal: None,
+                }),
             }),
-        })))
+            Errands::default(),
+        ))
     }
 
     /// Returns the configuration for a connection to another process.
@@ -154,29 +160,44 @@ impl Credentials {
     /// Returns the current configuration. Reloads the files if they have changed. If the new files can't be used, the
     /// old configuration stays.
     fn current(&self) -> MutexGuard<'_, Current> {
-        let shared = &self.0;
-        let current = shared.current.lock();
-        let mut current = current.unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.0.lock();
         if current.looked_at.elapsed() < LOOK_EVERY {
             return current;
         }
         current.looked_at = Instant::now();
-        let stamp = shared.files.stamp();
-        let is_early = current.refusal.iter().any(|it| it.why == NOT_VALID_YET);
-        if stamp == current.stamp && !is_early {
-            return current;
+        drop(current);
+        let shared = Arc::clone(&self.0);
+        self.1.submit(move || shared.reload());
+        self.1.wait(LOOK_WITHIN);
+        self.0.lock()
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Current> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Holds no lock while it reads.
+    fn reload(&self) {
+        let stamp = self.files.stamp();
+        let is_early = self.lock().refusal.iter().any(|it| it.why == NOT_VALID_YET);
+        if stamp == self.lock().stamp && !is_early {
+            return;
         }
-        let read = Loaded::read(&shared.files).and_then(|new| {
-            match new.worse_than(&current.loaded, &shared.server_names) {
-                Some(why) => Err(unfit(&shared.files, why)),
+        let read = Loaded::read(&self.files);
+        let mut current = self.lock();
+        let read = read.and_then(
+            |new| match new.worse_than(&current.loaded, &self.server_names) {
+                Some(why) => Err(unfit(&self.files, why)),
                 None => Ok(new),
-            }
-        });
+            },
+        );
         match read {
             Ok(loaded) => {
                 (current.loaded, current.refusal) = (loaded, None);
                 current.reloads += 1;
-                tracing::info!(cert = %shared.files.cert.display(), "reloaded the certificates");
+                tracing::info!(cert = %self.files.cert.display(), "reloaded the certificates");
             }
             Err(error) if current.refusal.as_ref() == Some(&error) => {}
             // Someone may have replaced only some of the files yet. The next change is read again.
@@ -186,7 +207,6 @@ impl Credentials {
             }
         }
         current.stamp = stamp;
-        current
     }
 }
 

@@ -15,6 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quota::limits::DEFAULT_TTL_MS;
 use serde::{Deserialize, Serialize};
+use text_file::errands::Errands;
 
 use crate::clock;
 use crate::queue::SavedQueue;
@@ -132,11 +133,20 @@ pub enum LeaseFileError {
 
 /// The lease file, locked. It stays locked until the last clone is dropped.
 #[derive(Debug, Clone)]
-pub struct LeaseFile(Arc<Mutex<Inner>>);
+pub struct LeaseFile {
+    stored: Arc<Stored>,
+    pub(super) writes: Errands,
+}
+
+#[derive(Debug)]
+struct Stored {
+    file: File,
+    /// Never locked during a write.
+    inner: Mutex<Inner>,
+}
 
 #[derive(Debug)]
 struct Inner {
-    file: File,
     /// Content of the file.
     run: Option<Run>,
     /// Why the last write has failed.
@@ -174,47 +184,79 @@ impl LeaseFile {
         let read = (&file).take(MAX_BYTES).read_to_end(&mut bytes);
         read.map_err(unusable)?;
         let run = parse(&bytes).map_err(|Foreign| LeaseFileError::Foreign { path: shown })?;
-        let failure = None;
-        Ok(Self(Arc::new(Mutex::new(Inner { file, run, failure }))))
+        let inner = Mutex::new(Inner { run, failure: None });
+        Ok(Self {
+            stored: Arc::new(Stored { file, inner }),
+            writes: Errands::default(),
+        })
     }
 
     /// Returns the address that the last run has announced to other gates.
     #[doc(hidden)]
     pub fn gate_address(&self) -> Option<String> {
-        Some(self.lock().run.as_ref()?.gates.address()?.to_owned())
+        Some(self.stored.lock().run.as_ref()?.gates.address()?.to_owned())
     }
 
     /// Says why the last write has failed, if it has.
     #[doc(hidden)]
     pub fn failure(&self) -> Option<String> {
-        self.lock().failure.clone()
+        self.stored.lock().failure.clone()
     }
 
     /// The last run that was saved.
     pub(crate) fn run(&self) -> Option<Run> {
-        self.lock().run.clone()
+        self.stored.lock().run.clone()
     }
 
+    /// Returns for how long a write has been under way.
+    #[doc(hidden)]
+    pub fn busy_for(&self) -> Duration {
+        self.writes.busy_for().unwrap_or_default()
+    }
+
+    /// The lease that a next process would resume.
+    pub(super) fn lease(&self) -> Option<SavedLease> {
+        let lease = self.stored.lock().run.as_ref()?.lease;
+        lease.filter(|it| clock::now() < it.deadline)
+    }
+
+    /// Saves a run in the background, and calls `then`, unless a later run replaces it.
+    pub(super) fn submit(&self, run: Run, then: impl FnOnce() + Send + 'static) {
+        let stored = Arc::clone(&self.stored);
+        self.writes.submit(move || {
+            stored.save(run);
+            then();
+        });
+    }
+}
+
+impl Stored {
     /// Saves the current run. If that fails, the next process takes a new lease.
-    pub(crate) fn save(&self, run: Run) {
-        let inner = &mut *self.lock();
-        let reserve = inner.run.as_ref().map_or(0, |before| before.queue.reserve);
+    fn save(&self, run: Run) {
         // A power failure ends the use of the lease, but not of the reserve.
-        let is_bound = inner.run.iter().any(|it| run.gates.must_outlast(&it.gates));
-        let must_last = reserve != run.queue.reserve || is_bound;
-        inner.failure = write(&inner.file, &run, must_last)
+        let must_last = self
+            .lock()
+            .run
+            .as_ref()
+            .map_or(run.queue.reserve > 0, |before| {
+                before.queue.reserve != run.queue.reserve || run.gates.must_outlast(&before.gates)
+            });
+        let failure = write(&self.file, &run, must_last)
             .err()
             .map(|it| it.to_string());
-        if let Some(error) = &inner.failure {
+        if let Some(error) = &failure {
             tracing::warn!(%error, "can't write the lease file; a restart would end all sessions");
             // An old content could name slots that others have by now.
-            let _ = inner.file.set_len(0);
+            let _ = self.file.set_len(0);
         }
-        inner.run = Some(run);
+        *self.lock() = Inner {
+            run: Some(run),
+            failure,
+        };
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -294,11 +336,11 @@ mod tests {
         let path = dir.path().join("lease");
         let first = LeaseFile::open(&path).unwrap();
         assert_eq!(first.run(), None);
-        first.save(run(
+        first.stored.save(run(
             1,
             "a long reason that makes the line longer than the next one",
         ));
-        first.save(run(2, "exams"));
+        first.stored.save(run(2, "exams"));
         let lock = first.clone();
         drop(first);
         let locked = LeaseFile::open(&path);
@@ -345,7 +387,7 @@ mod tests {
     fn files_that_a_power_failure_cut_off_say_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lease");
-        LeaseFile::open(&path).unwrap().save(run(7, "exams"));
+        LeaseFile::open(&path).unwrap().stored.save(run(7, "exams"));
         let whole = std::fs::read(&path).unwrap();
         assert_eq!(parse(&whole), Ok(Some(run(7, "exams"))));
         for len in 0..whole.len() - 1 {
@@ -365,7 +407,7 @@ mod tests {
                 seats,
                 ..run(id, "")
             };
-            LeaseFile::open(&path).unwrap().save(run.clone());
+            LeaseFile::open(&path).unwrap().stored.save(run.clone());
             (run, std::fs::read(&path).unwrap())
         });
         assert_eq!(parse(&new), Ok(Some(listed)));
@@ -391,7 +433,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lease");
         for (run, format) in [(fenced, FENCED_FORMAT), (run(8, "exams"), FORMAT)] {
-            LeaseFile::open(&path).unwrap().save(run.clone());
+            LeaseFile::open(&path).unwrap().stored.save(run.clone());
             let bytes = std::fs::read(&path).unwrap();
             assert!(bytes.starts_with(format.as_bytes()));
             assert_eq!(parse(&bytes), Ok(Some(run)));

@@ -6,6 +6,7 @@
 mod file;
 mod known;
 mod queue_reports;
+mod saver;
 mod task;
 mod wire;
 

@@ -5,17 +5,18 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use text_file::errands::Errands;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use super::file::{LeaseFile, Moment, Run};
+use super::file::LeaseFile;
 use super::known::Known;
+use super::saver::Saver;
 use super::wire::{self, Outcome};
 use crate::clock;
 use crate::error::ConnectError;
 use crate::nodes::Nodes;
 use crate::shared_queue::SharedQueue;
-use front_end::gates::{Gate, SavedGates, SavedSeats};
 use front_end::lease::Admitter;
 use front_end::lease::Keeper;
 use front_end::lease::Status;
@@ -24,6 +25,8 @@ use front_end::seats::SeatCounter;
 
 /// How often the keeper checks demand and deadlines.
 pub const POLL_EVERY: Duration = Duration::from_millis(50);
+/// How often a front-end checks its key file for changes.
+const CHECK_KEYS_EVERY: Duration = Duration::from_secs(5);
 /// Shortest and longest time limit of one request, retries on other nodes included.
 const REQUEST_TIME: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(3));
 
@@ -53,11 +56,6 @@ impl SharedAdmitter {
         }
     }
 
-    /// Whether another gate or a logout waits for the lease file to be written.
-    fn is_unsaved(&self) -> bool {
-        matches!(self, Self::Queue(queue) if queue.lock().gate.is_unsaved())
-    }
-
     fn known(&self) -> Known {
         match self {
             Self::Seats(_) => Known::default(),
@@ -76,9 +74,6 @@ impl SharedAdmitter {
 /// A request that waits for its answer.
 type Call = Pin<Box<dyn Future<Output = (Tag, Outcome)> + Send>>;
 
-/// Returns the sessions for the lease file.
-type ListSeats = fn(&mut Gate) -> Option<SavedSeats>;
-
 /// Keeps a lease alive.
 pub struct Task {
     nodes: Nodes,
@@ -88,8 +83,10 @@ pub struct Task {
     status: watch::Sender<Status>,
     /// When the lease of that status expires.
     expiry: watch::Sender<Duration>,
-    /// File from which the next process goes on.
-    lease_file: Option<LeaseFile>,
+    /// Set for a queue.
+    saver: Option<Saver>,
+    /// Reads the key file, next at this time.
+    key_checks: (Errands, Duration),
     /// Pauses between attempts while no node answers.
     pauses: Option<Box<dyn Iterator<Item = Duration> + Send>>,
     /// When the last answer came, or else when the task began.
@@ -104,6 +101,10 @@ impl Task {
         admitter: SharedAdmitter,
         lease_file: Option<LeaseFile>,
     ) -> Self {
+        let saver = match &admitter {
+            SharedAdmitter::Queue(queue) => Some(Saver::new(Arc::clone(queue), lease_file)),
+            SharedAdmitter::Seats(_) => None,
+        };
         Self {
             nodes,
             names,
@@ -111,7 +112,8 @@ impl Task {
             admitter,
             status: watch::Sender::new(Status::default()),
             expiry: watch::Sender::new(Duration::ZERO),
-            lease_file,
+            saver,
+            key_checks: (Errands::default(), clock::now() + CHECK_KEYS_EVERY),
             pauses: None,
             answered: clock::now(),
         }
@@ -158,7 +160,7 @@ impl Task {
                 ..self.known()
             };
             let time = (left, limit.map_or(START_TIME.1, |_| left));
-            let outcome = wire::send(&self.nodes, time, &self.names, &known, &request).await;
+            let outcome = self.send(request, time, known).await;
             match &outcome {
                 // After a stale epoch, the keeper tries again with a higher one.
                 Outcome::Refused(refused, status)
@@ -210,9 +212,10 @@ impl Task {
             if let Some((tag, request)) = self.poll() {
                 call = Some(Box::pin(self.call(tag, request)));
             }
-            if self.admitter.is_unsaved() {
+            if self.saver.as_ref().is_some_and(Saver::is_due) {
                 self.save();
             }
+            self.check_keys();
             self.publish();
         }
         self.admitter.with(|mut admitter| admitter.end());
@@ -233,67 +236,32 @@ impl Task {
     }
 
     fn poll(&mut self) -> Option<(Tag, Request)> {
+        self.keeper
+            .limit_cover(self.saver.as_ref().and_then(Saver::frozen_slots));
         let request = self
             .admitter
             .with(|admitter| self.keeper.poll(clock::now(), admitter));
         if request.is_some() {
-            // The cluster may give slots away as soon as it reads the request.
             self.save();
         }
         request
     }
 
-    /// Saves what the next process needs to go on.
-    fn save(&self) {
-        self.save_with(|gate| gate.saved_seats(clock::now()));
-    }
-
-    fn save_with(&self, list: ListSeats) {
-        let SharedAdmitter::Queue(queue) = &self.admitter else {
-            return;
-        };
-        let gates = queue.lock().gate.saved();
-        if let Some(file) = &self.lease_file {
-            self.write(file, queue, gates.clone(), list);
+    fn save(&mut self) {
+        if let Some(saver) = &mut self.saver {
+            saver.save(&self.names, &self.keeper);
         }
-        queue.lock().gate.note_saved(&gates);
     }
 
-    fn write(&self, file: &LeaseFile, queue: &SharedQueue, gates: SavedGates, list: ListSeats) {
-        let (queue, seats, rules, cluster) = {
-            let mut inner = queue.lock();
-            if inner.gate.is_gone() {
-                // An heir may have the slots by the time that the next process starts.
-                return file.save(Run::default());
-            }
-            // The very first renewal can already get slots, which a new epoch would leave stuck.
-            let cluster = inner
-                .gate
-                .queue
-                .cluster_time(clock::now())
-                .unwrap_or_default();
-            let seats = list(&mut inner.gate);
-            (
-                inner.gate.queue.saved(),
-                seats,
-                inner.rules.clone(),
-                cluster,
-            )
-        };
-        let (seq, lease) = self.keeper.saved();
-        file.save(Run {
-            pool: self.names.pool.clone(),
-            region: self.names.region.clone(),
-            holder: self.names.holder.clone(),
-            epoch: self.keeper.epoch(),
-            seq,
-            lease,
-            queue,
-            gates,
-            seats,
-            rules,
-            saved: Moment::now(cluster),
-        });
+    fn check_keys(&mut self) {
+        let (now, (errands, due)) = (clock::now(), &mut self.key_checks);
+        if let SharedAdmitter::Queue(queue) = &self.admitter
+            && now >= *due
+        {
+            *due = now + CHECK_KEYS_EVERY;
+            let queue = Arc::clone(queue);
+            errands.submit(move || queue.keys.refresh(|| queue.seats.clear()));
+        }
     }
 
     fn known(&self) -> Known {
@@ -306,11 +274,26 @@ impl Task {
     fn call(&self, tag: Tag, request: Request) -> impl Future<Output = (Tag, Outcome)> + use<> {
         let within = (self.keeper.ttl() / 3).clamp(REQUEST_TIME.0, REQUEST_TIME.1);
         let time = (within, SLOW_REQUEST_TIME.min(self.keeper.ttl()));
+        let outcome = self.send(request, time, self.known());
+        async move { (tag, outcome.await) }
+    }
+
+    fn send(
+        &self,
+        mut request: Request,
+        time: (Duration, Duration),
+        known: Known,
+    ) -> impl Future<Output = Outcome> + use<> {
         let (nodes, names) = (self.nodes.clone(), self.names.clone());
-        let known = self.known();
+        let clear = |saver: &Saver| saver.clear(&mut request, (time.0, self.keeper.ttl()));
+        let cleared = self.saver.as_ref().map(clear);
         async move {
-            let outcome = wire::send(&nodes, time, &names, &known, &request).await;
-            (tag, outcome)
+            if let Some(cleared) = cleared
+                && let Err(status) = cleared.await
+            {
+                return Outcome::Failed(status);
+            }
+            wire::send(&nodes, time, &names, &known, &request).await
         }
     }
 
@@ -360,7 +343,6 @@ impl Task {
     fn publish(&self) {
         if let SharedAdmitter::Queue(queue) = &self.admitter {
             queue.publish_events(&self.names.holder, self.keeper.epoch());
-            queue.keys.refresh(|| queue.seats.clear());
         }
         let now = clock::now();
         let status = self
@@ -377,13 +359,9 @@ impl Task {
 }
 
 impl Drop for Task {
-    /// A gate that stops drops the task after its last request, so only this list is exact.
     fn drop(&mut self) {
-        let keeps_lease = |queue: &SharedQueue| queue.lock().gate.keeps_lease();
-        if !std::thread::panicking()
-            && matches!(&self.admitter, SharedAdmitter::Queue(queue) if keeps_lease(queue))
-        {
-            self.save_with(|gate| Some(gate.last_seats(clock::now())));
+        if let Some(saver) = self.saver.as_mut().filter(|_| !std::thread::panicking()) {
+            saver.finish(&self.names, &self.keeper);
         }
     }
 }

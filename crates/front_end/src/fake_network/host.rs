@@ -122,7 +122,9 @@ impl Host {
             saved: (now, self.gate.queue.cluster_time(now).unwrap_or_default()),
         });
         if self.has_file || self.gate.is_unsaved() {
-            self.gate.note_saved(&self.gate.saved());
+            let has_list = self.file.iter().any(|it| it.seats.is_some());
+            self.gate
+                .note_saved(&self.gate.saved(), has_list.then_some(now));
         }
     }
 

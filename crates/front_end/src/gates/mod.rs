@@ -250,9 +250,10 @@ impl Gate {
     }
 
     /// Notes that the lease file has this, or that no next process can resume without it.
-    pub fn note_saved(&mut self, saved: &SavedGates) {
+    /// `listed` is the time of the file's list of sessions.
+    pub fn note_saved(&mut self, saved: &SavedGates, listed: Option<Duration>) {
         self.promises.note_saved(&saved.promises);
-        self.list_age.note_written();
+        self.list_age.written = listed;
     }
 
     /// Sets the slots that may carry shared seats, and the time before which all of them count.

@@ -41,17 +41,12 @@ type SavedSession = (u64, u8, u32, u32, u32, bool, Option<Hold>);
 /// Whether the list in the file lacks a logout, so that a crash would bring that session back.
 #[derive(Debug, Default)]
 pub struct ListAge {
-    /// The times of the last list and of the one in the file; `None` without a list.
-    made: Option<Duration>,
-    written: Option<Duration>,
+    /// The time of the list in the file; `None` without a list.
+    pub written: Option<Duration>,
     pub last_logout: Option<Duration>,
 }
 
 impl ListAge {
-    pub fn note_written(&mut self) {
-        self.written = self.made;
-    }
-
     pub fn lacks_logout(&self) -> bool {
         self.written.is_some() && self.written <= self.last_logout
     }
@@ -64,9 +59,8 @@ impl ListAge {
 impl Gate {
     /// Returns the list of a running gate. It has none if it has readers: after a crash they may
     /// honour a newer seat on the slot of a listed one.
-    pub fn saved_seats(&mut self, now: Duration) -> Option<SavedSeats> {
+    pub fn saved_seats(&self, now: Duration) -> Option<SavedSeats> {
         let is_alone = self.address.is_some() && self.queue.readers.all.is_empty();
-        self.list_age.made = is_alone.then_some(now);
         is_alone.then(|| self.list_seats(now, MOST_RUNNING))
     }
 

@@ -114,6 +114,8 @@ pub struct Keeper {
     /// Slots that can no longer be renewed but still cover seats, and their deadline. They belong to an earlier lease, or
     /// the cluster has reclaimed them.
     closing: Option<(u64, Duration)>,
+    /// Most slots whose seats other gates may copy.
+    cover_limit: Option<u64>,
     pending: Option<Pending>,
     sizing: Sizing,
     /// Whether the last attempt reached no node.
@@ -135,6 +137,7 @@ impl Keeper {
             ever_granted: false,
             lease: None,
             closing: None,
+            cover_limit: None,
             pending: None,
             sizing: Sizing::new(settings.spare.min(MAX_SEATS)),
             unreachable: false,
@@ -173,6 +176,11 @@ impl Keeper {
             deadline: lease.deadline,
         });
         (self.seq, lease)
+    }
+
+    /// Shares the seats of at most this many slots, because a next process would free any others.
+    pub fn limit_cover(&mut self, slots: Option<u64>) {
+        self.cover_limit = slots;
     }
 
     /// Stops admitting users. The keeper returns the lease once the last seat is free.
@@ -332,7 +340,7 @@ impl Keeper {
             gate.set_lease_end(usable.clone().map(|it| it.1).max().unwrap_or_default());
             let all = usable.reduce(|a, b| (a.0 + b.0, a.1.min(b.1)));
             let (slots, until) = all.unwrap_or_default();
-            gate.set_cover(slots, until);
+            gate.set_cover(slots.min(self.cover_limit.unwrap_or(slots)), until);
             gate.queue.release_held(now);
         }
     }
