@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use front_end::gates::{Obstacle, Query, Route, Search, StopStep};
+use front_end::gates::{Gate, Obstacle, Query, Route, Search, StopStep};
 
 use crate::clock;
 use crate::queue::ForeignToken;
@@ -46,6 +46,12 @@ pub struct PendingPull {
 impl<'a> Peers<'a> {
     pub(crate) fn new(queue: &'a SharedQueue) -> Self {
         Self(queue)
+    }
+
+    /// Calls the gate's state machine, with the time. The queue is locked meanwhile.
+    #[doc(hidden)]
+    pub fn with<R>(self, f: impl FnOnce(&mut Gate, Duration) -> R) -> R {
+        f(&mut self.0.lock().gate, clock::now())
     }
 
     /// Returns the other gates.

@@ -7,11 +7,9 @@ use std::time::Duration;
 use api::resolve;
 use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
@@ -21,11 +19,13 @@ use crate::health::Health;
 use crate::lease::{self, NodesError};
 use crate::page::{Page, PageError};
 use crate::proxy::{HealthAddress, Probe, Proxy, Upstream};
+use crate::region::{Carrier, Http};
 use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
 use crate::secrets::Secrets;
 use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError, Workers};
+use crate::service::Service;
 use crate::session_api::{self, Portals};
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
@@ -34,8 +34,8 @@ use crate::waiting_room::WaitingRoom;
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Connections that may wait to be accepted. Tokio's 128 would cost a burst seconds of retries.
 const BACKLOG: u32 = 4_096;
-/// How long a gate that stops tries to return its lease.
-const RETURNED_WITHIN: Duration = Duration::from_secs(3);
+/// Longest time for which a reload waits for the disk.
+const RELOAD_WITHIN: Duration = Duration::from_millis(250);
 
 /// Reason why a gate can't start.
 #[derive(Debug, thiserror::Error)]
@@ -81,18 +81,13 @@ pub struct Gate {
     admin: SocketAddr,
     ext_authz: Option<SocketAddr>,
     session_api: Option<SocketAddr>,
-    secrets: Secrets,
-    tasks: Tasks,
+    secrets: Arc<Secrets>,
+    service: Service,
     /// Answers operators, and watches the portal, until the gate has stopped.
     monitoring: JoinSet<()>,
     probe: Option<Probe>,
     /// A certificate that had expired at the start, or nearly.
     expiry: Option<String>,
-    room: Arc<WaitingRoom>,
-    /// Keeps the lease file locked while requests are still in progress, so that no other gate resumes the lease.
-    lease_file: Option<LeaseFile>,
-    /// Time for load balancers to notice that the gate stops.
-    drain: Duration,
 }
 
 impl Gate {
@@ -161,8 +156,7 @@ impl Gate {
             why,
         })?;
         if let Some(upstream) = &upstream {
-            let sweep = stop.clone().run_until_cancelled_owned(upstream.sweep());
-            tasks.spawn("the task for the portal's connections", sweep.map(|_| ()));
+            tasks.spawn_endless("the task for the portal's connections", upstream.sweep());
         }
         let probe = upstream.as_ref().map(Probe::new);
         let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
@@ -180,15 +174,17 @@ impl Gate {
                 stop.clone(),
             ),
         );
-        let secrets = Secrets {
-            room: Arc::clone(&room),
-            portals: api.as_ref().map(|api| Arc::clone(&api.portals)),
-            failure: Arc::default(),
-        };
         let https = https
             .into_iter()
             .chain(api.iter().flat_map(|api| api.https.clone()));
         let https = Vec::from_iter(https);
+        let secrets = Arc::new(Secrets {
+            room: Arc::clone(&room),
+            portals: api.as_ref().map(|api| Arc::clone(&api.portals)),
+            https: https.clone(),
+            keys: config.keys.clone(),
+            state: Default::default(),
+        });
         let session_api = for_portals.as_ref().map(|(_, address)| *address);
         if let Some((api, (listener, _))) = api.zip(for_portals) {
             let tls = api.https.map(Certificate::acceptor);
@@ -201,12 +197,9 @@ impl Gate {
             secrets: secrets.clone(),
             lease_file: lease_file.clone(),
             node_tls: node_tls.clone(),
-            https: https.clone(),
         };
         let expiry = health.expiry();
-        let reports = health.report(nodes.clone());
-        let reports = stop.clone().run_until_cancelled_owned(reports);
-        tasks.spawn("the reports of problems", reports.map(|_| ()));
+        tasks.spawn_endless("the reports of problems", health.report(nodes.clone()));
         let monitored = admin::Monitored {
             room: Arc::clone(&room),
             tls: node_tls,
@@ -225,50 +218,18 @@ impl Gate {
             let watch = health_address.watch(Arc::clone(&room), stop.clone());
             tasks.spawn("the portal's health check", watch);
         }
-        tasks.spawn("the task for secrets", secrets.clone().keep(stop.clone()));
-        if room.region.is_shared() {
-            let pulls = Arc::clone(&room.region).keep_copies();
-            let pulls = stop.clone().run_until_cancelled_owned(pulls);
-            tasks.spawn("the task for other gates", pulls.map(|_| ()));
-            let polls = Arc::clone(&room.region).pass_on_polls();
-            let polls = stop.clone().run_until_cancelled_owned(polls);
-            tasks.spawn(
-                "the task for polls of other gates' users",
-                polls.map(|_| ()),
-            );
-        }
+        tasks.spawn_endless("the task for secrets", Arc::clone(&secrets).keep());
         if config.observe {
             tracing::warn!("the gate only observes, and lets every request through");
         }
+        let mut service = Service {
+            tasks,
+            room,
+            lease_file,
+            drain,
+        };
         if let Some(nodes) = nodes {
-            let (room, stop) = (Arc::clone(&room), stop.clone());
-            if config.observe {
-                tasks.spawn(
-                    "the observer",
-                    lease::watch_capacity(config, nodes, room, stop),
-                );
-            } else {
-                tasks.spawn(
-                    "the task for openings",
-                    lease::watch_reopening(
-                        config.clone(),
-                        nodes.clone(),
-                        Arc::clone(&room),
-                        stop.clone(),
-                    ),
-                );
-                tasks.spawn(
-                    "the lease",
-                    lease::keep(
-                        (config, options),
-                        nodes,
-                        listen,
-                        room,
-                        lease_file.clone(),
-                        stop,
-                    ),
-                );
-            }
+            service.start((config, options), nodes, listen);
         }
         Ok(Self {
             listen,
@@ -276,13 +237,10 @@ impl Gate {
             ext_authz,
             session_api,
             secrets,
-            tasks,
+            service,
             monitoring,
             probe,
             expiry,
-            room,
-            lease_file,
-            drain,
         })
     }
 
@@ -304,7 +262,7 @@ impl Gate {
             let cure = "start it, or correct `upstream`";
             found.extend(failure.iter().map(|why| format!("{why}; {cure}")));
             self.monitoring
-                .spawn(probe.watch(Arc::clone(&self.room), failure));
+                .spawn(probe.watch(Arc::clone(&self.service.room), failure));
         }
         found
     }
@@ -331,44 +289,21 @@ impl Gate {
 
     /// Waits until the gate can't go on, and returns why. The process should then end.
     pub async fn stopped(&self) -> String {
-        let task = self.tasks.failure().await;
+        let task = self.service.tasks.failure().await;
         format!("{task} has ended, which is a bug: start the gate again, and report its log")
     }
 
     /// Reads the keys that verify identities, and the secrets of portals, again now.
     pub fn reload(&self) {
-        self.secrets.refresh();
+        self.secrets.look(true);
+        self.secrets.errands().wait(RELOAD_WITHIN);
     }
 
     /// Stops the gate after the requests in progress. Other gates of the region take over its
     /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
     /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
-        // The only gate of a region would just be away for longer.
-        if self.room.readiness.stop() && !self.room.region.is_only_gate() {
-            let drain_s = self.drain.as_secs();
-            tracing::info!(drain_s, "serving on until load balancers have noticed");
-            sleep(self.drain).await;
-        }
-        let has_file = self.lease_file.is_some();
-        let returns = match self.room.admission.front_end() {
-            Some(front_end) => self.room.region.stop(front_end, has_file).await,
-            None => !has_file,
-        };
-        self.tasks.stop().await;
-        if returns {
-            let returned = timeout(RETURNED_WITHIN, self.room.admission.hand_over());
-            if returned.await.is_err() {
-                tracing::warn!("no node answers, so the lease is not returned and has to expire");
-            }
-        } else if self
-            .room
-            .status_cache
-            .get()
-            .is_some_and(|it| it.queue.lease.slots > 0)
-        {
-            tracing::info!("the slots stay in the lease file; start this gate before the others");
-        }
+        self.service.shutdown().await;
     }
 }
 
@@ -414,7 +349,8 @@ impl Parts {
         let page = page.framed_by(&config.frame_origins);
         let node_tls = lease::node_tls(config)?;
         let nodes = (!config.nodes.is_empty()).then(|| lease::nodes(config, node_tls.clone()));
-        let room = WaitingRoom::new(config, options, page, RequestReader::new(config)?);
+        let carrier = Http::new().map(|it| Arc::new(it) as Arc<dyn Carrier>);
+        let room = WaitingRoom::new(config, options, page, RequestReader::new(config)?, carrier);
         let api = config.session_api.as_ref();
         let load = |https| Certificate::load(https, ["https.cert", "https.key"]);
         Ok(Self {

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant, SystemTime};
 use api::health::MAX_PROBLEMS;
 use api::v1::gate_service_client::GateServiceClient;
 use api::v1::{GateProblem, ReportHealthRequest};
-use client::keys::KeyFile;
 use client::{FrontEnd, LeaseFile, Nodes};
 use tokio::time::sleep;
 use tonic::Code;
@@ -16,7 +15,6 @@ use crate::config::Config;
 use crate::problems::Level::{self, Urgent, Warning};
 use crate::problems::{codes, problem};
 use crate::secrets::Secrets;
-use crate::server::Certificate;
 
 /// Interval between two reports, and the timeout of each.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
@@ -32,10 +30,9 @@ const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 86_400);
 /// The parts of a gate whose health it reports.
 pub struct Health {
     pub config: Config,
-    pub secrets: Secrets,
+    pub secrets: Arc<Secrets>,
     pub lease_file: Option<LeaseFile>,
     pub node_tls: Option<tls::Client>,
-    pub https: Vec<Arc<Certificate>>,
 }
 
 impl Health {
@@ -91,6 +88,7 @@ impl Health {
         vec![
             (Urgent, "unready", unready),
             (Urgent, "peer_unreachable", unreachable),
+            (Urgent, "disk_hangs", self.hung_disk()),
             (Urgent, "certificate_expired", expired),
             (Warning, "certificate_expires", expiring),
             (Warning, "unfit_certificate", unfit),
@@ -143,6 +141,7 @@ impl Health {
 
     fn unfit_certificate(&self) -> Option<String> {
         let https = self
+            .secrets
             .https
             .iter()
             .find_map(|it| Some(it.fault()?.to_string()));
@@ -156,6 +155,7 @@ impl Health {
             .iter()
             .map(|it| ("tls.cert", it.certificate_expires()));
         let all = self
+            .secrets
             .https
             .iter()
             .map(|it| (it.setting(), it.expires()))
@@ -169,20 +169,26 @@ impl Health {
         })
     }
 
+    fn hung_disk(&self) -> Option<String> {
+        let writes = self.lease_file.as_ref().map(LeaseFile::busy_for);
+        let (files, effect) = match (writes, self.secrets.errands().busy_for()) {
+            (Some(time), _) if time >= REPORT_EVERY => ("lease_file", "without the cluster"),
+            (_, Some(time)) if time >= REPORT_EVERY => ("keys", "with their old content"),
+            _ => return None,
+        };
+        Some(format!(
+            "the disk with the gate's {files} hangs, and it serves on {effect}; mend the disk, \
+             or stop the gate if others run"
+        ))
+    }
+
     fn unusable_file(&self) -> Option<String> {
         if let Some(why) = self.lease_file.as_ref().and_then(LeaseFile::failure) {
             return Some(format!(
                 "lease_file: {why}; a restart would end all sessions"
             ));
         }
-        let keys = self
-            .config
-            .keys
-            .as_ref()
-            .filter(|it| !it.exists() || it.is_file());
-        let keys = keys.and_then(|it| Some(KeyFile::open(it).err()?.to_string()));
-        let https = || self.https.iter().find_map(|it| it.failure());
-        let why = keys.or_else(https).or_else(|| self.secrets.failure())?;
+        let why = self.secrets.failure()?;
         Some(format!(
             "the gate goes on with a file's old content, and could not restart: {why}"
         ))

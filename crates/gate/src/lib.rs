@@ -24,7 +24,8 @@
 //!
 //! | folder or file | content |
 //! | --- | --- |
-//! | `gate.rs` | starts and stops the gate |
+//! | `gate.rs`, `simulated.rs` | start the gate: on sockets, or on a simulated network |
+//! | `service.rs` | the tasks that both have, and how they stop |
 //! | `health.rs` | tells the cluster of the gate's problems |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
@@ -66,7 +67,10 @@ mod return_path;
 mod routes;
 mod secrets;
 mod server;
+mod service;
 mod session_api;
+#[doc(hidden)]
+pub mod simulated;
 mod tasks;
 mod user_status;
 mod waiting_room;

@@ -35,6 +35,21 @@ impl Tasks {
         });
     }
 
+    /// Runs a task that has no end of its own.
+    pub fn spawn_endless(
+        &mut self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let task = self.stop.clone().run_until_cancelled_owned(task);
+        self.spawn(name, task.map(|_| ()));
+    }
+
+    /// Returns the signal by which the tasks stop.
+    pub fn signal(&self) -> CancellationToken {
+        self.stop.clone()
+    }
+
     /// Waits until a task ends before its time, and returns its name.
     pub async fn failure(&self) -> &'static str {
         let mut failed = self.failed.subscribe();

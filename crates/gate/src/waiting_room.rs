@@ -23,7 +23,7 @@ use crate::page::{Page, Submission, Unanswered};
 use crate::path_log::{PathLog, path_of_server};
 use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
-use crate::region::Region;
+use crate::region::{Carrier, Region};
 use crate::request::{
     PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites,
     has_browser_name, peer,
@@ -64,13 +64,14 @@ impl WaitingRoom {
         options: &Options,
         page: Page,
         requests: RequestReader,
+        carrier: Option<Arc<dyn Carrier>>,
     ) -> Arc<Self> {
         let status_cache = Arc::default();
         let admission = Arc::new(Admission::new(config, options, Arc::clone(&status_cache)));
         Arc::new(Self {
             pool: config.pool.clone(),
             region_name: config.region.clone(),
-            region: Arc::new(Region::new(config, Arc::clone(&admission))),
+            region: Arc::new(Region::new(config, Arc::clone(&admission), carrier)),
             admission,
             status_cache,
             page,
@@ -407,6 +408,7 @@ impl WaitingRoom {
             &Options::default(),
             page,
             RequestReader::new(config).unwrap(),
+            None,
         )
     }
 }

@@ -30,6 +30,20 @@ impl Gate {
         has_seat && !self.queue.is_lapsed(now)
     }
 
+    /// Returns this gate's issuer, and all users whom it would let through.
+    pub fn let_in(&self, now: Duration) -> (u32, Vec<u64>) {
+        let own = self
+            .queue
+            .users
+            .sessions_within(..)
+            .map(|at| self.queue.users[at].id);
+        let all = own.chain(self.copies.ids_within(0..=u64::MAX));
+        (
+            self.issuer,
+            all.filter(|&id| self.is_let_in(now, id)).collect(),
+        )
+    }
+
     /// Returns the seats of other gates that this one honours, and that have such an id.
     pub(super) fn copied_within(
         &self,

@@ -41,7 +41,7 @@ use transport::Transport;
 
 pub use address::OwnAddress;
 pub use messages::{Message, Response};
-pub use transport::{PEER_PATH, allowed_bytes};
+pub use transport::{Carrier, Http, PEER_PATH, allowed_bytes};
 
 /// Interval at which the gate looks at the list of gates.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -72,9 +72,13 @@ pub struct Region {
 
 impl Region {
     /// Creates a region in which this gate is alone until the cluster lists others.
-    pub fn new(config: &Config, admission: Arc<Admission>) -> Self {
+    pub fn new(
+        config: &Config,
+        admission: Arc<Admission>,
+        carrier: Option<Arc<dyn Carrier>>,
+    ) -> Self {
         let has_peers = config.keys.is_some() && !config.observe;
-        let transport = has_peers.then(Transport::new).flatten();
+        let transport = carrier.filter(|_| has_peers).map(Transport);
         Self {
             admission,
             is_warm: transport.is_none().into(),

@@ -6,9 +6,11 @@ use std::time::Duration;
 use api::resolve::{self, Resolver};
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
+use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::peers::{Peer, Peers};
+use futures_util::future::BoxFuture;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -33,11 +35,28 @@ const LONG_BYTES: usize = 4 << 20;
 /// Shorter than the time after which the other gate closes an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(900);
 
+/// The way to other gates: HTTP, or a simulated network.
+pub trait Carrier: std::fmt::Debug + Send + Sync {
+    /// Returns the answer to a request, or the reason why there is none.
+    fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>>;
+}
+
 /// A pool of connections to other gates.
 #[derive(Debug)]
-pub struct Transport(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
+pub struct Http(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
 
-impl Transport {
+/// Seals messages, and opens their replies.
+#[derive(Debug)]
+pub struct Transport(pub Arc<dyn Carrier>);
+
+impl Carrier for Http {
+    fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
+        let sent = self.0.request(request.map(Body::from));
+        Box::pin(async { Ok(sent.await.map_err(|it| it.to_string())?.map(Body::new)) })
+    }
+}
+
+impl Http {
     /// Returns `None` if TLS can't be set up, which only a faulty build can cause.
     pub fn new() -> Option<Self> {
         let provider = Arc::new(crypto::ring::default_provider());
@@ -61,7 +80,9 @@ impl Transport {
             .pool_timer(TokioTimer::new());
         Some(Self(client.build(connector)))
     }
+}
 
+impl Transport {
     /// Sends a message, and returns the reply or the reason why there is none.
     pub async fn call<R: DeserializeOwned>(
         &self,
@@ -85,20 +106,14 @@ impl Transport {
         if sealed.len() > SHORT_BYTES {
             request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
         }
-        let request = request
-            .body(Body::from(sealed))
-            .map_err(|error| error.to_string())?;
-        let response = self
-            .0
-            .request(request)
-            .await
-            .map_err(|error| error.to_string())?;
+        let request = request.body(sealed).map_err(|error| error.to_string())?;
+        let response = self.0.carry(request).await?;
         match response.status() {
             StatusCode::OK => {}
             StatusCode::FORBIDDEN => return Err(REFUSED.into()),
             status => return Err(format!("it answers {status}")),
         }
-        let body = axum::body::to_bytes(Body::new(response.into_body()), LONG_BYTES).await;
+        let body = axum::body::to_bytes(response.into_body(), LONG_BYTES).await;
         let reply = key.open(&body.map_err(|error| error.to_string())?);
         reply.ok_or_else(|| "the reply is not that gate's".into())
     }

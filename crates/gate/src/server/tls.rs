@@ -1,7 +1,7 @@
 //! TLS for connections from users.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
 
 use tls::Stamp;
 use tokio_rustls::TlsAcceptor;
@@ -28,9 +28,6 @@ pub enum TlsError {
 /// Keys of the settings that name the certificate and its key.
 type Fields = [&'static str; 2];
 
-/// How often to look for changed files.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-
 /// The certificate for users. It follows its files: a renewed one applies to the next connection.
 #[derive(Debug)]
 pub struct Certificate {
@@ -43,7 +40,6 @@ pub struct Certificate {
 struct Current {
     key: Arc<CertifiedKey>,
     stamp: Stamp,
-    looked_at: Instant,
     /// Why the files could not be read after their last change.
     failure: Option<String>,
 }
@@ -57,7 +53,6 @@ impl Certificate {
         let current = Current {
             stamp: Stamp::of([&https.cert, &https.key]),
             key: read(https, fields)?,
-            looked_at: Instant::now(),
             failure: None,
         };
         Ok(Arc::new(Self {
@@ -92,8 +87,7 @@ impl Certificate {
 
     /// Says why the gate keeps an earlier certificate, if it does.
     pub fn failure(&self) -> Option<String> {
-        let current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        current.failure.clone()
+        self.lock().failure.clone()
     }
 
     /// Says why browsers refuse the certificate in use, if they do.
@@ -111,35 +105,39 @@ impl Certificate {
     }
 
     fn current(&self) -> Arc<CertifiedKey> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if current.looked_at.elapsed() >= LOOK_EVERY {
-            current.looked_at = Instant::now();
-            let stamp = Stamp::of([&self.https.cert, &self.https.key]);
-            let is_early = current
-                .failure
-                .iter()
-                .any(|it| it.contains(tls::NOT_VALID_YET));
-            if stamp != current.stamp || is_early {
-                current.stamp = stamp;
-                let read = read(&self.https, self.fields).and_then(|key| {
-                    match (self.fault_of(&current.key), self.fault_of(&key)) {
-                        (None, Some(fault)) => Err(fault.into()),
-                        _ => Ok(key),
-                    }
-                });
-                current.failure = read.as_ref().err().map(ToString::to_string);
-                match read {
-                    Ok(key) => {
-                        current.key = key;
-                        tracing::info!("reloaded {}", self.fields[0]);
-                    }
-                    Err(_) if is_early => {}
-                    // The other file may follow in a moment.
-                    Err(error) => tracing::warn!(%error, "keeping the old {}", self.fields[0]),
-                }
-            }
+        Arc::clone(&self.lock().key)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Current> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the files again if they have changed. No handshake waits meanwhile.
+    pub fn refresh(&self) {
+        let stamp = Stamp::of([&self.https.cert, &self.https.key]);
+        let is_early = self
+            .failure()
+            .is_some_and(|it| it.contains(tls::NOT_VALID_YET));
+        if stamp == self.lock().stamp && !is_early {
+            return;
         }
-        Arc::clone(&current.key)
+        let read = read(&self.https, self.fields).and_then(|key| {
+            match (self.fault(), self.fault_of(&key)) {
+                (None, Some(fault)) => Err(fault.into()),
+                _ => Ok(key),
+            }
+        });
+        let mut current = self.lock();
+        (current.stamp, current.failure) = (stamp, read.as_ref().err().map(ToString::to_string));
+        match read {
+            Ok(key) => {
+                current.key = key;
+                tracing::info!("reloaded {}", self.fields[0]);
+            }
+            Err(_) if is_early => {}
+            // The other file may follow in a moment.
+            Err(error) => tracing::warn!(%error, "keeping the old {}", self.fields[0]),
+        }
     }
 }
 
