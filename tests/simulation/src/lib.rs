@@ -6,6 +6,8 @@
 //!
 //! Everything runs on one thread, and all randomness comes from the seed ([`system_calls`]). The same seed
 //! therefore always gives the same run.
+//!
+//! [`gates`] runs the gates of one region on the same machines.
 
 pub mod certificates;
 pub mod crowd;
@@ -13,6 +15,7 @@ pub mod disk;
 pub mod distances;
 pub mod faults;
 pub mod front_end;
+pub mod gates;
 pub mod machine;
 pub mod names;
 pub mod net;

@@ -133,6 +133,16 @@ impl SimulatedMachine {
         BEGAN.set(None);
     }
 
+    /// Calls a function with the machine's clock, unless the machine is off or paused.
+    pub fn inspect<R>(&self, f: impl FnOnce() -> R) -> Option<R> {
+        let (runtime, began) = self.runtime.as_ref().filter(|_| self.paused_ns == 0)?;
+        let _in = runtime.enter();
+        BEGAN.set(Some(*began));
+        let result = f();
+        BEGAN.set(None);
+        Some(result)
+    }
+
     /// Crashes the machine after `steps` more steps of its tasks.
     pub fn kill(&mut self, steps: u32) {
         let Some((runtime, began)) = self.runtime.take() else {

@@ -31,6 +31,9 @@ struct Args {
     /// Run a single seed.
     #[arg(long, conflicts_with = "seeds")]
     seed: Option<u64>,
+    /// Simulate the gates of one region and their users, instead of a cluster's nodes.
+    #[arg(long, conflicts_with = "history")]
+    gates: bool,
     /// Print everything that happens.
     #[arg(long, requires = "seed")]
     verbose: bool,
@@ -71,7 +74,7 @@ fn main() -> ExitCode {
         return planted::run(only, *most);
     }
     match (&args.seeds, args.seed) {
-        (_, Some(seed)) => one(seed, args.verbose, args.history.as_deref()),
+        (_, Some(seed)) => one(seed, &args),
         (Some(seeds), None) => match parse(seeds) {
             Some((from, to)) => many(from, to, &args),
             None => {
@@ -93,7 +96,12 @@ fn parse(seeds: &str) -> Option<(u64, u64)> {
 }
 
 /// Runs one seed in this process. The last line of output is the hash of the trace.
-fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
+fn one(seed: u64, args: &Args) -> ExitCode {
+    let (verbose, history) = (args.verbose, args.history.as_deref());
+    let simulate = match args.gates {
+        true => simulation::gates::run,
+        false => simulation::run::run,
+    };
     if verbose {
         let filter = tracing_subscriber::EnvFilter::try_from_default_env()
             .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new("info,openraft=warn"));
@@ -113,7 +121,7 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
     // run.
     let run = |dir: tempfile::TempDir| {
         end_if_stuck(seed, dir.path().into(), Arc::clone(&ended));
-        let run = move || simulation::run::run(seed, dir.path(), verbose);
+        let run = move || simulate(seed, dir.path(), verbose);
         let ran = std::thread::spawn(run).join();
         ran.unwrap_or_else(|_| Err(std::io::Error::other("the simulation itself panicked")))
     };
@@ -136,13 +144,15 @@ fn one(seed: u64, verbose: bool, history: Option<&Path>) -> ExitCode {
         println!("count {count} {what}");
     }
     println!("count {} simulated seconds", outcome.seconds);
-    let limits = Limits::of(&outcome.history);
-    let (violations, judged) = judge_and_count(&outcome.history, &limits);
-    for &subject in Subject::ALL {
-        println!("count {} {}", judged.of(subject), subject.text());
-    }
     let mut found = outcome.found;
-    found.extend(violations.iter().map(ToString::to_string));
+    if !args.gates {
+        let limits = Limits::of(&outcome.history);
+        let (violations, judged) = judge_and_count(&outcome.history, &limits);
+        for &subject in Subject::ALL {
+            println!("count {} {}", judged.of(subject), subject.text());
+        }
+        found.extend(violations.iter().map(ToString::to_string));
+    }
     for found in &found {
         println!("found {found}");
     }
@@ -215,6 +225,7 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
                     let ran = Command::new(&me)
                         .arg("--seed")
                         .arg(seed.to_string())
+                        .args(args.gates.then_some("--gates"))
                         .output();
                     let mut totals = lock();
                     totals.1 += 1;
@@ -264,7 +275,10 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         println!("{count:>12}  {what}");
     }
     let Some(first) = failed.iter().min() else {
-        let gaps = judged_too_little(&counts, ran.saturating_mul(args.min_judged));
+        let gaps = match args.gates {
+            true => Vec::from_iter(simulation::gates::unjudged(&counts)),
+            false => judged_too_little(&counts, ran.saturating_mul(args.min_judged)),
+        };
         gaps.iter().for_each(|gap| println!("{gap}"));
         return match gaps.is_empty() {
             true => ExitCode::SUCCESS,
@@ -276,6 +290,7 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         let seed = first.to_string();
         let shown = Command::new(&me)
             .args(["--seed", &seed, "--verbose"])
+            .args(args.gates.then_some("--gates"))
             .status();
         if let Err(error) = shown {
             println!("seed {seed} can't be started: {error}");

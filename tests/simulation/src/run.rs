@@ -39,7 +39,7 @@ const CLIENTS_START: u64 = 5 * S;
 const OBSERVER: u64 = 400;
 
 /// The key that signs tickets.
-const KEY: &str = "1 = AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+pub(crate) const KEY: &str = "1 = AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
 /// Result of a run.
 pub struct Outcome {
@@ -122,12 +122,9 @@ pub struct World {
     keys: PathBuf,
 }
 
-/// Runs a seed.
-///
-/// # Errors
-///
-/// Returns an error if the directory for snapshots can't be used.
-pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
+/// Puts this process under simulation.
+pub(crate) fn begin(seed: u64, verbose: bool) -> Trace {
+    text_file::errands::simulate(|job| job());
     system_calls::simulate(seed);
     client::clock::simulate(crate::machine::clock);
     let trace = Trace::new(verbose);
@@ -136,7 +133,16 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
         eprintln!("{info}");
         panics.failed(format!("panic: {info}"));
     }));
+    trace
+}
 
+/// Runs a seed.
+///
+/// # Errors
+///
+/// Returns an error if the directory for snapshots can't be used.
+pub fn run(seed: u64, dir: &Path, verbose: bool) -> std::io::Result<Outcome> {
+    let trace = begin(seed, verbose);
     let mut world = World::new(seed, dir, trace.clone())?;
     let mut faults = Faults::new(seed ^ 0xfa01, crowd::ttl_ms(seed));
     let tick = [3, 5, 8, 10][world.random.usize(0..4)] * MS;

@@ -55,6 +55,13 @@ impl Trace {
         *self.lock().counts.entry(what).or_default() += 1;
     }
 
+    /// Prints an event, if the run is verbose.
+    pub fn tell(&self, what: std::fmt::Arguments<'_>) {
+        if self.lock().verbose {
+            eprintln!("{:>10.3} {what}", system_calls::now_ns() as f64 / 1e9);
+        }
+    }
+
     /// Counts a fault and adds it to the history.
     pub fn fault(&self, kind: &'static str, what: impl Into<String>) {
         self.count(kind);

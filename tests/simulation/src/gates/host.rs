@@ -1,0 +1,232 @@
+//! A gate's machine: its process, its clock and its disk.
+
+use std::cell::RefCell;
+use std::io;
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
+
+use gate::simulated::SimulatedGate;
+use gate::{Config, Options};
+use serde_json::{from_value, json};
+use text_file::errands::Job;
+use tokio::sync::Notify;
+
+use super::cluster::nodes;
+use super::judge::View;
+use super::links::{Call, Links, Outlet};
+use super::now_ms;
+use super::plan::{OUTSIDE, POOL, Plan, REGION, SECRET, WORK_S, machine_of};
+use crate::machine::SimulatedMachine;
+use crate::net::Net;
+use crate::run::KEY;
+
+thread_local! {
+    /// The jobs before the disk of the machine that runs now, if that disk hangs.
+    static HUNG: RefCell<Option<Vec<Job>>> = const { RefCell::new(None) };
+}
+
+pub fn use_disk(job: Job) {
+    match HUNG.take() {
+        Some(mut jobs) => {
+            jobs.push(job);
+            HUNG.set(Some(jobs));
+        }
+        None => job(),
+    }
+}
+
+#[derive(Default)]
+struct Process {
+    gate: OnceLock<SimulatedGate>,
+    sigterm: Notify,
+    has_exited: AtomicBool,
+}
+
+pub struct Host {
+    at: usize,
+    settings: (Config, Options),
+    machine: SimulatedMachine,
+    process: Arc<Process>,
+    hung: Option<Vec<Job>>,
+    /// Whether a supervisor starts the next process as soon as there is none.
+    is_wanted: bool,
+    net: Net,
+    links: Links,
+}
+
+impl Host {
+    pub fn new(
+        at: usize,
+        plan: &Plan,
+        dir: &Path,
+        (net, links): (&Net, &Links),
+    ) -> io::Result<Self> {
+        let (keys, secret, own) = (dir.join("keys"), dir.join("secret"), plan.gates[at]);
+        std::fs::write(&keys, KEY)?;
+        std::fs::write(&secret, SECRET)?;
+        let config = json!({
+            "pool": POOL,
+            "region": REGION,
+            "name": format!("gate-{at}"),
+            "advertise": format!("gate-{at}:{}", machine_of(at)),
+            "keys": keys,
+            "lease_file": dir.join(format!("lease-{at}")),
+            "identity": { "secret": secret },
+            "session_api": { "portals": [{ "name": "ent", "secret": secret }] },
+            "rules": [
+                { "action": "logout", "path": "/logout" },
+                { "action": "work", "path": "/quiz" },
+            ],
+        });
+        let options = json!({
+            "fencing": own.is_fenced,
+            "fence_s": plan.fence_s,
+            "site": plan.names_sites.then(|| format!("room-{}", own.site)),
+            "work_s": WORK_S,
+        });
+        Ok(Self {
+            at,
+            settings: (from_value(config)?, from_value(options)?),
+            machine: SimulatedMachine::new(own.drift_ppm),
+            process: Arc::default(),
+            hung: None,
+            is_wanted: false,
+            net: net.clone(),
+            links: links.clone(),
+        })
+    }
+
+    pub fn start(&mut self) {
+        self.is_wanted = true;
+    }
+
+    pub fn stop(&mut self) {
+        self.is_wanted = false;
+        self.process.sigterm.notify_one();
+    }
+
+    pub fn kill(&mut self, is_silent: bool) {
+        self.is_wanted = false;
+        // A killed process writes nothing more.
+        let hangs = self.hung.replace(Vec::new()).is_some();
+        self.end(is_silent);
+        self.hung = hangs.then(Vec::new);
+    }
+
+    pub fn lose_file(&self) {
+        if let Some(path) = self
+            .settings
+            .0
+            .lease_file
+            .as_ref()
+            .filter(|_| !self.machine.is_up())
+        {
+            let _ = std::fs::remove_file(path);
+        }
+    }
+
+    pub fn freeze(&mut self, ms: u64) {
+        self.machine.paused_until_ns = (now_ms() + ms) * 1_000_000;
+    }
+
+    pub fn set_disk(&mut self, hangs: bool) {
+        let jobs = self.hung.take().unwrap_or_default();
+        match hangs {
+            true => self.hung = Some(jobs),
+            false => jobs.into_iter().for_each(|job| job()),
+        }
+    }
+
+    pub fn step(&mut self, tick_ns: u64) {
+        if self.process.has_exited.load(Relaxed) {
+            self.end(false);
+        }
+        // No process can read its settings from a disk that hangs.
+        if self.is_wanted && !self.machine.is_up() && self.hung.is_none() {
+            self.spawn();
+        }
+        let _gate = tracing::info_span!("gate", at = self.at, ms = now_ms()).entered();
+        HUNG.set(self.hung.take());
+        self.machine.step(tick_ns);
+        self.hung = HUNG.take();
+    }
+
+    /// Returns whom the gate would let through now.
+    pub fn view(&self) -> Option<View> {
+        let peers = self.process.gate.get()?.front_end()?.peers();
+        let (issuer, let_in) = self
+            .machine
+            .inspect(|| peers.with(|gate, now| gate.let_in(now)))?;
+        Some(View {
+            gate: self.at,
+            issuer,
+            let_in,
+        })
+    }
+
+    fn end(&mut self, is_silent: bool) {
+        HUNG.set(self.hung.take());
+        self.process = Arc::default();
+        self.machine.kill(0);
+        self.hung = HUNG.take().map(|_| Vec::new());
+        self.net.end(machine_of(self.at), is_silent);
+        if is_silent {
+            self.links.power_off(machine_of(self.at));
+        }
+    }
+
+    fn spawn(&mut self) {
+        self.process = Arc::default();
+        let (id, process) = (machine_of(self.at), Arc::clone(&self.process));
+        let (net, links, settings) = (self.net.clone(), self.links.clone(), self.settings.clone());
+        net.back(id);
+        let mut calls = links.listen(id);
+        self.machine.start(async move {
+            let outlet = Arc::new(Outlet(links.clone(), id));
+            let started = SimulatedGate::start(settings, nodes(&net, id), outlet);
+            let (gate, shutdown) = started.expect("the gate starts");
+            process.gate.get_or_init(|| gate);
+            let serve = async {
+                while let Some(call) = calls.recv().await {
+                    tokio::spawn(answer(
+                        Arc::clone(&process),
+                        Outlet(links.clone(), id),
+                        call,
+                    ));
+                }
+            };
+            let stop = async {
+                process.sigterm.notified().await;
+                shutdown.await;
+            };
+            tokio::select! { () = serve => {}, () = stop => {} }
+            process.has_exited.store(true, Relaxed);
+        });
+    }
+}
+
+async fn answer(process: Arc<Process>, Outlet(links, own): Outlet, call: Call) {
+    let (
+        Call {
+            from,
+            request,
+            mut answer,
+        },
+        Some(gate),
+    ) = (call, process.gate.get())
+    else {
+        return;
+    };
+    let response = tokio::select! {
+        biased;
+        // A balancer that gives up closes its connection, and the server then drops the request.
+        () = answer.closed(), if from == OUTSIDE => None,
+        response = gate.answer(request.map(Into::into)) => response,
+    };
+    links.send(
+        (own, from),
+        Box::new(move || _ = response.and_then(|it| answer.send(it).ok())),
+    );
+}
