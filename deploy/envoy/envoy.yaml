@@ -97,7 +97,7 @@ static_resources:
                           route:
                             cluster: gate
                             timeout: 10s
-                            retry_policy: { retry_on: "connect-failure,reset", num_retries: 2 }
+                            retry_policy: { retry_on: "connect-failure,reset", num_retries: 5 }
                           typed_per_filter_config:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute

@@ -115,7 +115,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
-            periodSeconds: 1 # a gate is unready for 5 s before it pauses
+            periodSeconds: 1 # a gate that has paused should get no users
             timeoutSeconds: 10
           resources:
             requests: {cpu: 500m, memory: 512Mi}

@@ -26,18 +26,38 @@ http:
       rule: PathPrefix(`/`)
       priority: 1
       middlewares: [no-tunnel, no-claims, seated]
-      service: portal
     # The portal's WebSockets.
     socket:
       entryPoints: [portal]
       rule: PathPrefix(`/`) && HeaderRegexp(`Upgrade`, `(?i)^websocket$`)
       priority: 2
       middlewares: [socket-alone, no-claims, seated]
+    # After the gate has allowed a request, with a new cookie or without.
+    with-seat:
+      parentRefs: [portal, socket]
+      rule: HeaderRegexp(`Set-Cookie`, `.`)
+      priority: 2
+      middlewares: [private]
+      service: portal
+    allowed:
+      parentRefs: [portal, socket]
+      rule: PathPrefix(`/`)
+      priority: 1
       service: portal
 
   middlewares:
+    # A shared cache would give an answer's seat to all users.
+    private:
+      headers:
+        customRequestHeaders: { Set-Cookie: "" }
+        customResponseHeaders:
+          Cache-Control: "private, no-store"
+          CDN-Cache-Control: private
+          Surrogate-Control: ""
+          Edge-Control: ""
+          X-Accel-Expires: ""
     next-gate:
-      retry: { attempts: 3 }
+      retry: { attempts: 6 }
     # Only WebSockets may upgrade a connection. An upgrade to HTTP/2 (h2c) would open a tunnel to the portal, and Traefik
     # would not ask the gate about the requests inside it.
     no-tunnel:
@@ -61,6 +81,7 @@ http:
         # The gate renews a session's token every minute. This passes the new cookie to the browser. The second name is for
         # portals without HTTPS.
         addAuthCookiesToResponse: [__Host-preau-ent, preau-ent]
+        authResponseHeaders: [Set-Cookie] # for the router `with-seat`
         maxResponseBodySize: 262144
 
     # Clients must not forge these headers. A trusted balancer may pass them on.
