@@ -1,14 +1,15 @@
 # shellcheck shell=bash
 # The settings, programs and steps that `run` and `release` share.
 
-# The waiting room's proxies and browser; the wiki; SAML and CAS servers; the connectors' packages
-# and servers; their linters; stubs for Java and Go; a machine for the Debian package; faults of
-# disks and networks.
+# The waiting room's proxies and browser; the wiki; SAML, CAS and OpenID Connect; the connectors'
+# packages and servers; their linters; stubs for Java and Go; a machine for the Debian package;
+# faults of disks and networks.
 PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     dokuwiki php-cli
     simplesamlphp php-xml php-mbstring openssl
     lemonldap-ng-fastcgi-server
     lib{lemonldap-ng-portal,plack,io-string,xml-simple,gd-securityimage,image-magick}-perl
+    libapache2-mod-auth-openidc lib{string-random,crypt-openssl-bignum}-perl
     default-jdk-headless maven libmaven-{compiler,jar,resources}-plugin-java junit5 tomcat10
     libgoogle-gson-java composer php-curl php-zip
     checkstyle php-codesniffer shellcheck

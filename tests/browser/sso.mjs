@@ -1,6 +1,6 @@
-// Pupils log in to an ENT of one slot by SAML and CAS, work, and log out.
+// Pupils log in to an ENT of one slot by SAML, CAS and OpenID Connect, work, and log out.
 //
-//   node sso.mjs morning|latecomers
+//   node sso.mjs morning|latecomers|openid
 //
 // tests/gate/sso.rs starts the servers, and names their ports in the environment. The files
 // `overtime` and `done` mark the time in which it kills a gate.
@@ -14,12 +14,17 @@ import { expect, launch } from './chromium.mjs';
 const { SSO_DIR, ENT_PORT, COUNTER_PORT, OUTSIDE_PORT, SESSION_S, GRACE_S } = process.env;
 const PORTAL = `https://portal.ent.localhost:${ENT_PORT}`;
 const MOODLE = `https://moodle.ent.localhost:${ENT_PORT}`;
+// Two applications behind mod_auth_openidc. The CAS server is their provider.
+const MAIL = `https://mail.ent.localhost:${ENT_PORT}`;
+const MARKS = `https://marks.ent.localhost:${ENT_PORT}`;
 // A page of the same site that is not behind the gates.
 const SCHOOL = `https://school.ent.localhost:${OUTSIDE_PORT}`;
 // Without a `work` rule, no session lasts this long.
 const PAST_LIMIT_MS = (Number(SESSION_S) + Number(GRACE_S) + 2) * 1000;
 // A loan waits at most 10 s for its cookie.
 const PAST_LOAN_MS = 12_000;
+// A session lasts for 20 s after a page of its logout.
+const PAST_LOGOUT_MS = 25_000;
 // A turn takes a session's end and a poll of the waiting page.
 const TURN = { timeout: 120_000 };
 const SAML_PASSWORD = 'input#password';
@@ -51,7 +56,8 @@ function forward(request, response) {
     return;
   }
   const isPage = headers['sec-fetch-dest'] === 'document';
-  requests.push({ user: headers['x-user'], server, place: server + url.split('?')[0], isPage });
+  const place = server + url.split('?')[0];
+  requests.push({ user: headers['x-user'], server, method, place, isPage });
   const port = process.env[`${server.toUpperCase()}_PORT`];
   const options = { host: '127.0.0.1', port, method, path: url, headers, agent: false };
   const inner = http.request(options, (answer) => {
@@ -83,11 +89,14 @@ async function computer(browser, firstUser) {
       self.user = user;
       await context.setExtraHTTPHeaders({ 'x-user': user });
     },
-    async queue(address) {
+    async arrive(address) {
       await page.goto(address);
       // The page of an ended session has a button that joins the queue.
       const again = page.locator('form[action^="/preau/again"] button');
       if (await again.count() > 0) await again.click();
+    },
+    async queue(address) {
+      await self.arrive(address);
       await page.waitForSelector('[data-state=waiting]');
     },
     async expectWaiting() {
@@ -96,6 +105,19 @@ async function computer(browser, firstUser) {
     },
     async leave() {
       await page.evaluate(() => fetch('/preau/leave', { method: 'POST' }));
+    },
+    // Leaves from an empty page, which makes no request that could take a slot again.
+    async leaveForGood() {
+      const empty = { contentType: 'text/html', body: '<link rel=icon href=data:,>' };
+      await page.route(`${MAIL}/empty`, (route) => route.fulfill(empty), { times: 1 });
+      await page.goto(`${MAIL}/empty`);
+      await self.leave();
+    },
+    // As after a limit, the browser keeps the cookie of the ended session.
+    async endSession() {
+      const cookies = await context.cookies();
+      await self.leave();
+      await context.addCookies(cookies);
     },
     // The demo accounts' passwords are their names.
     async typePassword(nameField, passwordField) {
@@ -111,6 +133,33 @@ async function computer(browser, firstUser) {
       await page.click('text=Moodle');
       await self.typePassword('input#userfield', CAS_PASSWORD);
       await page.waitForSelector(`#moodle:text-is("${self.user}")`);
+    },
+    async logInByOpenId() {
+      await self.expectClosed(MAIL);
+      await self.typePassword('input#userfield', CAS_PASSWORD);
+      await page.waitForSelector(`#account:text-is("${self.user}")`);
+      await page.goto(MARKS);
+      await page.waitForSelector(`#account:text-is("${self.user}")`);
+    },
+    // Confirms the provider's question without a slot. Its answer has a frame for each application.
+    async confirmLogout() {
+      const frames = [MAIL, MARKS].map((it) => `${it}/redirect_uri?logout=get`);
+      const [, ...answers] = await Promise.all([
+        page.click('form.confirm button.positive'),
+        ...frames.map((frame) => page.waitForResponse(frame)),
+      ]);
+      for (const it of answers) expect(it.ok(), `${it.url()} answered ${it.status()}`);
+      // The ordinary page after the logout shows that the user had no slot.
+      await page.click('form.info button.positive');
+      await page.waitForSelector('[data-state]');
+    },
+    // Checks, at the user's turn, that neither an application nor its provider knows this browser.
+    async expectClosed(address) {
+      await self.arrive(address);
+      await page.waitForSelector(`${CAS_PASSWORD}, #account, #moodle`, TURN);
+      expect(await page.isVisible(CAS_PASSWORD), `an account is open at ${address}`);
+      // A late request for a font or a text would begin a session after the user has left.
+      await page.waitForLoadState('networkidle');
     },
     async logOut(lastPage) {
       const from = requests.length;
@@ -228,6 +277,56 @@ async function latecomers(browser) {
   expectOneAtATime('rtyler', 'msmith', 'rtyler', 'later', 'next');
 }
 
+async function openid(browser) {
+  const users = ['rtyler', 'msmith', 'dwho', 'rtyler', 'holder'];
+  const [late, linker, typist, slow, holder] =
+    await Promise.all(users.map((user) => computer(browser, user)));
+  for (const pupil of [late, linker]) {
+    await pupil.logInByOpenId();
+    await pupil.endSession();
+  }
+  await typist.expectClosed(MAIL);
+  await typist.endSession();
+
+  // While a pupil hesitates to confirm, her slot goes to a user who then keeps the ENT full.
+  await slow.logInByOpenId();
+  await holder.queue(MAIL);
+  await slow.page.click('text=Log out');
+  await slow.page.waitForSelector('form.confirm');
+  await Promise.all([pause(PAST_LOGOUT_MS), holder.page.waitForSelector(CAS_PASSWORD, TURN)]);
+  await slow.confirmLogout();
+
+  await late.page.click('text=Log out');
+  await late.confirmLogout();
+
+  // The guide's link names Moodle, which this pupil has never opened.
+  await linker.page.goto(MAIL);
+  const [tab] = await Promise.all([
+    linker.page.context().waitForEvent('page'),
+    linker.page.click('text=Se déconnecter'),
+  ]);
+  await tab.waitForSelector('[data-state]');
+  await tab.close();
+  // A gate that expected room may have queued a pupil, who would take the next turn.
+  for (const pupil of [slow, late, linker]) await pupil.leaveForGood();
+
+  // A pupil sends her password and walks away. Her tab gets its turn without her.
+  await typist.typePassword('input#userfield', CAS_PASSWORD);
+  await typist.page.waitForSelector('[data-state=waiting]');
+  await holder.leaveForGood();
+  await typist.page.waitForSelector(CAS_PASSWORD, TURN);
+  const posts = requests.filter((it) => it.user === typist.user && it.method === 'POST');
+  expect(posts.length === 0, `the password has reached ${posts.map((it) => it.place)}`);
+
+  // LemonLDAP::NG's CAS logout sends no frames, so the link closes only the provider.
+  const checks = [[typist, MAIL], [late, MAIL, MARKS], [slow, MAIL, MARKS], [linker, MOODLE]];
+  for (const [next, ...addresses] of checks) {
+    await next.seat('next');
+    for (const address of addresses) await next.expectClosed(address);
+    await next.leaveForGood();
+  }
+}
+
 const [key, cert] = ['key', 'pem'].map((ending) => readFileSync(`${SSO_DIR}/tls.${ending}`));
 const servers = [
   http.createServer({ keepAliveTimeout: 0 }, forward).listen(COUNTER_PORT, '127.0.0.1'),
@@ -240,16 +339,19 @@ try {
   browser = await launch([
     // Playwright's `ignoreHTTPSErrors` doesn't cover speculative requests.
     '--ignore-certificate-errors',
-    '--host-resolver-rules=MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND',
+    // The guide's link has no port.
+    `--host-resolver-rules=MAP *.localhost:443 127.0.0.1:${ENT_PORT}, `
+      + 'MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND',
   ]);
-  await { morning, latecomers }[process.argv[2]](browser);
+  await { morning, latecomers, openid }[process.argv[2]](browser);
 } catch (error) {
   console.error(history.join('\n'));
   for (const page of browser?.contexts().flatMap((context) => context.pages()) ?? []) {
     const text = await page.innerText('body').catch(String);
     console.error(`${page.url()} shows: ${text.replace(/\s+/g, ' ').slice(0, 400)}`);
   }
-  for (const server of ['idp', 'portal', 'moodle', 'cas']) {
+  for (const server of ['idp', 'portal', 'moodle', 'cas', 'mail', 'marks']) {
+    if (!existsSync(`${SSO_DIR}/${server}.log`)) continue;
     const lines = readFileSync(`${SSO_DIR}/${server}.log`, 'utf8').split('\n');
     const errors = lines.filter((line) => /error|warn/i.test(line));
     console.error(`errors of ${server}:\n${errors.slice(-5).join('\n')}`);

@@ -24,12 +24,14 @@ run_java() {
     local libraries=("$home"/lib/{annotations-api,catalina,jaspic-api,servlet-api}.jar
         "$home"/lib/tomcat-{api,coyote,jni,util,util-scan}.jar)
     (IFS=, && echo "common.loader=${libraries[*]}") >"$base/conf/catalina.properties"
+    # On two cores, the JVM would not use its common pool.
     exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Xmx256m \
         --add-opens=java.base/{java.lang,java.io,java.util,java.util.concurrent}=ALL-UNNAMED \
         --add-opens=java.rmi/sun.rmi.transport=ALL-UNNAMED \
         -Dcatalina.home="$home" -Dcatalina.base="$base" -Djava.io.tmpdir="$base/tmp" \
         -Dorg.apache.catalina.startup.EXIT_ON_INIT_FAILURE=true \
         -Dorg.apache.tomcat.util.modeler.disable=true \
+        -Djava.util.concurrent.ForkJoinPool.common.parallelism=2 \
         -Dportal.port="$port" -Dportal.webapp="$dir/java" \
         -cp "$home/bin/bootstrap.jar:$home/bin/tomcat-juli.jar" \
         org.apache.catalina.startup.Bootstrap start

@@ -153,7 +153,7 @@ impl Chaos {
         });
         let leaving = Vec::from_iter(self.full.seated.drain(..LOGOUTS));
         let logouts = leaving.iter().zip(ports.iter().cycle());
-        join_all(logouts.map(|(user, &port)| try_to_leave(user.clone(), port))).await;
+        let failed = join_all(logouts.map(|(user, &port)| try_to_leave(user.clone(), port))).await;
         self.gone = leaving;
         while Instant::now() < end {
             self.count().await;
@@ -168,12 +168,10 @@ impl Chaos {
             fault.repair(&mut self.full.site, &self.proxies.links).await;
             self.up.extend(fault.gate());
         }
-        // A restarted gate may keep the slot of a session that ended just before the kill.
-        let is_resumed = faults
-            .iter()
-            .any(|it| matches!(it, Fault::Killed(_) | Fault::Stopped(_)));
-        let kept_s = if is_resumed { BACK_WITHIN_S } else { 0 };
-        self.refill(Duration::from_secs(30 + u64::from(kept_s)))
+        // Only a gate that has restarted without any copy of its seats keeps slots for their users.
+        let kept_s = if faults.len() > 2 { BACK_WITHIN_S } else { 0 };
+        let within = Duration::from_secs(30 + u64::from(kept_s));
+        self.refill(within, failed.into_iter().flatten().collect())
             .await;
     }
 
@@ -222,15 +220,16 @@ impl Chaos {
     }
 
     /// Waits until waiting users have the slots of those who have left, so that no slot is stuck.
-    async fn refill(&mut self, within: Duration) {
+    /// Only the users who were told that their logout has `failed` repeat it.
+    async fn refill(&mut self, within: Duration, mut failed: Vec<User>) {
         for nth in 0..3 {
             self.full.wait_for_peers(nth, 2).await;
             self.full.site.wait_until_ready(nth).await;
         }
         let (end, port) = (Instant::now() + within, self.ports()[0]);
         loop {
-            // A logout fails while the user's gate is out of reach.
-            join_all(self.gone.iter().map(|it| try_to_leave(it.clone(), port))).await;
+            let again = join_all(failed.into_iter().map(|it| try_to_leave(it, port))).await;
+            failed = again.into_iter().flatten().collect();
             self.count().await;
             let is_in = |user: &mut User| self.last.contains(&id(user.token.as_deref().unwrap()));
             let entered = Vec::from_iter(self.full.waiting.extract_if(.., is_in));
@@ -257,8 +256,10 @@ async fn ready_ports(ports: &[u16]) -> Vec<u16> {
     ports.into_iter().flatten().collect()
 }
 
-async fn try_to_leave(mut user: User, port: u16) {
-    user.at(port).try_to_leave().await;
+/// Returns the user unless the gate confirms their logout.
+async fn try_to_leave(mut user: User, port: u16) -> Option<User> {
+    let answer = user.at(port).try_to_leave().await;
+    (!answer.header("location").contains("left=")).then_some(user)
 }
 
 /// Returns the id of a user's session if a gate lets them through to the portal.

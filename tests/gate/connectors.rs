@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use axum::http::{Method, StatusCode, Uri};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, SECRET, install, settings, start, start_before};
 use crate::site::{Site, secure_cluster};
-use crate::user::{APP, Answer, BROWSER, User};
+use crate::user::{APP, Answer, BROWSER, User, attribute};
 
 const KINDS: [&str; 3] = ["java", "php", "node"];
 const PAGE: &str = "/course?id=%C3%A9&tab=2";
@@ -111,14 +111,7 @@ impl Pupil {
         let mut browser = User::new(gate);
         let page = browser.get(&self.wait_path, BROWSER).await?;
         if page.status != 303 {
-            let html = String::from_utf8_lossy(&page.body);
-            let state = html
-                .split("data-state=\"")
-                .nth(1)
-                .unwrap()
-                .split('"')
-                .next();
-            return Err(state.unwrap().to_owned());
+            return Err(attribute(&page, "data-state"));
         }
         let back = browser.get(page.header("location"), BROWSER).await?;
         Ok(back.header("location").to_owned())
@@ -376,6 +369,8 @@ struct ScriptedGate {
     /// A field that the gate refuses with a 400.
     refused: Mutex<&'static str>,
     calls: Mutex<Vec<Value>>,
+    /// Whether the last call allowed the gate to wait for a slot.
+    may_wait: Mutex<bool>,
     /// Answers to Acquire wait while the test holds this lock.
     hold: RwLock<()>,
 }
@@ -385,15 +380,18 @@ impl ScriptedGate {
     const WAIT_URL: &str = "http://127.0.0.1/wait?a=\"<b>$&";
 
     async fn serve(self: Arc<Self>, listener: TcpListener) {
-        let router = axum::Router::new().fallback(move |uri: Uri, body: Bytes| {
-            let gate = self.clone();
-            async move {
-                match uri.path().ends_with("/Acquire") {
-                    true => gate.acquire(serde_json::from_slice(&body).unwrap()).await,
-                    false => (StatusCode::OK, "{}".into()),
+        let router =
+            axum::Router::new().fallback(move |uri: Uri, headers: HeaderMap, body: Bytes| {
+                let gate = self.clone();
+                async move {
+                    *gate.may_wait.lock().unwrap() = !headers.contains_key("prefer");
+                    match uri.path().ends_with("/Acquire") {
+                        true => gate.acquire(serde_json::from_slice(&body).unwrap()).await,
+                        // Gates answer so while one that may have the user is silent.
+                        false => (StatusCode::SERVICE_UNAVAILABLE, "{}".into()),
+                    }
                 }
-            }
-        });
+            });
         axum::serve(listener, router).await.unwrap();
     }
 
@@ -439,6 +437,7 @@ impl ScriptedGate {
 struct Scripted {
     gate: Arc<ScriptedGate>,
     port: u16,
+    dir: PathBuf,
     log: PathBuf,
     server: Process,
     _files: tempfile::TempDir,
@@ -458,6 +457,7 @@ impl Scripted {
             port,
             log: file(&format!("{kind}.log")),
             server: start_before(&dir, &gates, file, (kind, port), "admit").await,
+            dir,
             _files: files,
         })
     }
@@ -533,6 +533,73 @@ impl Scripted {
         *self.gate.refused.lock().unwrap() = "";
     }
 
+    async fn check_work_begins_only_with_a_session(&self) {
+        for (last_page, wanted) in [("/marks", true), (PAGE, true), ("/quiz", false)] {
+            self.gate.admit_for(0);
+            let mut pupil = Pupil::log_in(self.port, "starter").await;
+            assert_eq!(pupil.get(last_page).await.status, 200);
+            self.gate.refuse(Some(false));
+            let form = pupil
+                .send(Method::POST, "/quiz", BROWSER, "go".into())
+                .await;
+            assert_eq!(form.status == 503, wanted, "after {last_page}");
+        }
+        self.gate.take_calls();
+    }
+
+    async fn check_start_never_passes_late(&self) {
+        self.gate.refuse(Some(true));
+        let mut pupil = Pupil::log_in(self.port, "resitter").await;
+        let form = pupil.send(Method::POST, "/quiz?start", BROWSER, "go".into());
+        assert_eq!(form.await.status, 503);
+    }
+
+    /// Node has no workers to spend.
+    async fn check_no_page_waits_in_the_portal(&self, kind: &str) {
+        self.gate.refuse(Some(false));
+        let mut pupil = Pupil::log_in(self.port, "hurried").await;
+        assert_eq!(pupil.get(PAGE).await.status, 303);
+        assert_eq!(*self.gate.may_wait.lock().unwrap(), kind == "node");
+        assert_eq!(pupil.post(APP).await.status, 429);
+        assert!(*self.gate.may_wait.lock().unwrap());
+        self.gate.take_calls();
+
+        // PHP's own server has one worker, so the test takes the lock as another one would.
+        let (mut others, mut locks) = (Vec::new(), Vec::new());
+        let temporary = self.dir.join(format!("php-{}/tmp", self.port));
+        for entry in temporary.read_dir().into_iter().flatten().flatten() {
+            locks.extend(std::fs::File::open(entry.path().join("waiting")));
+        }
+        locks.iter().for_each(|it| it.lock().unwrap());
+        for name in &["first", "second"][locks.len()..] {
+            others.push(Pupil::log_in(self.port, name).await);
+        }
+        let (hold, mut posts) = (self.gate.hold.write().await, Vec::new());
+        for mut other in others {
+            posts.push(tokio::spawn(async move { other.post(APP).await }));
+            self.gate.await_call().await;
+        }
+        assert_eq!(*self.gate.may_wait.lock().unwrap(), kind == "node");
+        drop(hold);
+        join_all(posts).await;
+    }
+
+    async fn check_unconfirmed_logout_is_no_outage(&self) {
+        self.gate.admit_for(3_600);
+        let mut pupil = Pupil::log_in(self.port, "unheard").await;
+        pupil.check_is_in().await;
+        let before = self.logged("Release failed");
+        pupil.get("/logout").await;
+        testkit::until("the logout", async || {
+            self.logged("Release failed") > before
+        })
+        .await;
+        self.gate.refuse(Some(false));
+        let mut newcomer = Pupil::log_in(self.port, "after").await;
+        assert_eq!(newcomer.get(PAGE).await.status, 303);
+        self.gate.take_calls();
+    }
+
     async fn check_speculation(&self) {
         self.gate.admit_for(3_600);
         let mut pupil = Pupil::log_in(self.port, "hoverer").await;
@@ -595,11 +662,16 @@ async fn connectors_follow_a_scripted_gate_alike() {
         portal.check_session_is_only_read().await;
         portal.check_submissions().await;
         portal.check_work().await;
+        portal.check_work_begins_only_with_a_session().await;
+        portal.check_no_page_waits_in_the_portal(kind).await;
+        portal.check_unconfirmed_logout_is_no_outage().await;
         portal.check_speculation().await;
         portal.check_stall_is_no_outage(kind).await;
         // PHP's own server runs one request at a time.
         if kind != "php" {
             portal.check_logout_during_a_slow_page().await;
+        } else {
+            portal.check_start_never_passes_late().await;
         }
     }
 }
@@ -629,4 +701,32 @@ async fn php_guard_after_output_leads_to_the_waiting_page() {
         assert!(text(&page).contains(&link), "{page:?}");
     }
     assert_eq!(portal.logged("output began at"), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the connectors' packages"]
+async fn java_portal_needs_no_common_pool_and_lets_one_thread_wait() {
+    let Some(portal) = Scripted::start("java").await else {
+        return;
+    };
+    portal.gate.refuse(Some(false));
+    assert_eq!(
+        User::new(portal.port)
+            .get("/busy", &[])
+            .await
+            .unwrap()
+            .status,
+        200
+    );
+    let (hold, mut scripts) = (portal.gate.hold.write().await, Vec::new());
+    for may_wait in [true, false] {
+        let mut pupil = Pupil::log_in(portal.port, "new").await;
+        scripts.push(tokio::spawn(async move { pupil.post(APP).await.status }));
+        portal.gate.await_call().await;
+        assert_eq!(*portal.gate.may_wait.lock().unwrap(), may_wait);
+    }
+    drop(hold);
+    for script in scripts {
+        assert_eq!(script.await.unwrap(), 429);
+    }
 }

@@ -126,9 +126,16 @@ impl Judge {
         self.check_shown(faults, "seated_refused");
     }
 
+    /// A pause goes on showing after its end, and so tells nothing of the present.
+    fn present_findings(&self) -> Vec<serde_json::Value> {
+        let mut findings = self.region.site.cluster.findings().unwrap();
+        findings.retain(|it| !it.to_string().contains("the gate was cut from"));
+        findings
+    }
+
     fn check_shown(&self, faults: &[Fault], symptom: &str) {
         let (site, alerts) = (&self.region.site, |it| self.prometheus.query(it).unwrap());
-        let findings = site.cluster.findings().unwrap();
+        let findings = self.present_findings();
         println!("{faults:?}: {findings:#?}\n{}", alerts("ALERTS"));
         assert!(!findings.is_empty() && !alerts(URGENT_ALERTS).is_empty());
         if !faults.iter().any(|it| matches!(it, Fault::NoCluster)) {
@@ -150,7 +157,7 @@ impl Judge {
     async fn wait_until_green(&self) {
         let end = Instant::now() + HARM * 3;
         loop {
-            let findings = self.region.site.cluster.findings().unwrap();
+            let findings = self.present_findings();
             let alerts = self.prometheus.query(URGENT_ALERTS);
             if findings.is_empty() && alerts.as_deref() == Ok("") && !self.is_emptied() {
                 return;

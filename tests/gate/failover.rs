@@ -213,7 +213,7 @@ pub struct Region {
 }
 
 impl Region {
-    async fn start(gates: usize) -> Option<Self> {
+    pub async fn start(gates: usize) -> Option<Self> {
         Self::start_with(gates, "").await
     }
 
@@ -264,7 +264,7 @@ impl Region {
         self.site.spawn_gate(nth);
     }
 
-    fn cut_from_peers(&self, nth: usize) {
+    pub fn cut_from_peers(&self, nth: usize) {
         let peers = Vec::from_iter((0..self.site.gates().len()).map(server));
         self.proxies.links.part(&[caller(nth)], &peers);
         cut_ways_to(&self.site, nth, &self.proxies.links);
@@ -280,7 +280,7 @@ impl Region {
     }
 
     /// Mends all links, and waits until every gate takes users again.
-    async fn heal(&mut self) {
+    pub async fn heal(&mut self) {
         self.users.haunt(None);
         self.proxies.links.heal();
         self.site.wait_until_met().await;
@@ -290,7 +290,7 @@ impl Region {
         sleep(WINDOW / 2).await;
     }
 
-    async fn check_unready(&self, nth: usize, why: &str) {
+    pub async fn check_unready(&self, nth: usize, why: &str) {
         let mut operator = User::new(self.site.gate(nth).admin_port);
         let answer = operator.get("/readyz", &[]).await.unwrap();
         let text = String::from_utf8_lossy(&answer.body);
@@ -299,7 +299,7 @@ impl Region {
 
     /// Checks that the region gets over a fault, and that seated users notice nothing. Returns the
     /// time by which the portal has been as full as before, for a while.
-    async fn check_recovery(&mut self, fault: &str, began: Instant) -> Duration {
+    pub async fn check_recovery(&mut self, fault: &str, began: Instant) -> Duration {
         sleep(OUTLASTS_PROMISE.saturating_sub(began.elapsed())).await;
         let (end, mean) = loop {
             // Of later moments, the portal can't tell yet who was still in.
@@ -334,7 +334,7 @@ impl Region {
     }
 
     /// Lets held users go on after a fault, and checks that each of them gets further turns.
-    async fn check_turns(&mut self, fault: &str) {
+    pub async fn check_turns(&mut self, fault: &str) {
         let (began, failed) = (Instant::now(), self.users.failed_calls());
         sleep(WINDOW / 3).await;
         self.users.set_held(false);
@@ -346,7 +346,7 @@ impl Region {
     }
 
     /// While no user leaves, shows that no slot is stuck.
-    async fn wait_until_all_slots_are_used(&mut self, began: Instant) {
+    pub async fn wait_until_all_slots_are_used(&mut self, began: Instant) {
         loop {
             let at = Instant::now();
             sleep(EVERY * 3).await;

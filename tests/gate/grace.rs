@@ -13,7 +13,7 @@ use crate::proxy_process::ProxyProcess;
 use crate::site::{POOL, Site};
 use crate::user::{APP, Answer, BROWSER, IMAGE, User};
 
-const RULES: [&str; 4] = [
+pub const RULES: [&str; 4] = [
     include_str!("../../deploy/rules/cas.toml"),
     include_str!("../../deploy/rules/saml.toml"),
     include_str!("../../deploy/rules/oidc.toml"),
@@ -23,11 +23,11 @@ const PRERENDER: &[(&str, &str)] = &[
     ("sec-fetch-mode", "navigate"),
     ("sec-purpose", "prefetch;prerender"),
 ];
-const FRAME: &[(&str, &str)] = &[("sec-fetch-mode", "navigate"), ("sec-fetch-dest", "iframe")];
+pub const FRAME: &[(&str, &str)] = &[("sec-fetch-mode", "navigate"), ("sec-fetch-dest", "iframe")];
 /// Time for which a session outlasts the last page of its logout.
 pub const LOGOUT: Duration = Duration::from_secs(20);
-const QUIZ: &str = "/mod/quiz/attempt.php?attempt=1";
-const LOG_OUT: &str = "/login/logout.php?sesskey=1";
+pub const QUIZ: &str = "/mod/quiz/attempt.php?attempt=1";
+pub const LOG_OUT: &str = "/login/logout.php?sesskey=1";
 const SAML_ANSWER: &str = "/Shibboleth.sso/SAML2/POST";
 
 /// Starts gates with the shipped rules and defaults, before a portal of one slot.
@@ -43,18 +43,18 @@ async fn start(session: &str, gates: usize) -> Option<(Site, ProxyProcess)> {
 }
 
 /// Returns a user who is in, and one who waits.
-async fn fill(port: u16) -> [User; 2] {
+pub async fn fill(port: u16) -> [User; 2] {
     let (mut pupil, mut next) = (User::new(port), User::new(port));
     pupil.get_in().await;
     next.queue().await;
     [pupil, next]
 }
 
-async fn status(user: &mut User, path: &str, headers: &[(&str, &str)]) -> u16 {
+pub async fn status(user: &mut User, path: &str, headers: &[(&str, &str)]) -> u16 {
     user.get(path, headers).await.unwrap().status.as_u16()
 }
 
-async fn post(user: &mut User, path: &str, headers: &[(&str, &str)]) -> Answer {
+pub async fn post(user: &mut User, path: &str, headers: &[(&str, &str)]) -> Answer {
     let sent = user.send(Method::POST, path, headers, Bytes::from("answer=4"));
     sent.await.unwrap()
 }
@@ -64,7 +64,7 @@ fn shows(page: &Answer, text: &str) -> bool {
 }
 
 /// Polls like a page whose user is away, until the user is in a state.
-async fn look_until(user: &User, state: &str) {
+pub async fn look_until(user: &User, state: &str) {
     look_for(user, &format!("\"state\":\"{state}\"")).await;
 }
 
@@ -119,7 +119,7 @@ async fn limit_that_a_reset_restores_waits_for_the_next_page_but_one_that_answer
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts nginx, and waits for limits"]
-async fn quiz_outlasts_all_limits_and_gives_no_other_page_and_no_waiting_user_a_way_in() {
+async fn quiz_outlasts_all_limits_with_its_documents_and_gives_no_waiting_user_a_way_in() {
     let Some((site, proxy)) = start("idle_s = 900", 3).await else {
         return;
     };
@@ -130,9 +130,7 @@ async fn quiz_outlasts_all_limits_and_gives_no_other_page_and_no_waiting_user_a_
         .run(&[&["pool", "set", POOL], &limits[..]].concat());
     sleep(Duration::from_secs(7)).await;
     for _ in 0..3 {
-        let other_tab = pupil.get("/course", BROWSER).await.unwrap();
-        assert!(other_tab.status == 503 && shows(&other_tab, "id=\"unfinished\""));
-        assert!(shows(&other_tab, "ne vous déconnecte pas"));
+        assert_eq!(status(&mut pupil, "/map.pdf", BROWSER).await, 200);
         assert_eq!(status(&mut pupil, QUIZ, BROWSER).await, 200);
         assert_eq!(status(&mut next, QUIZ, BROWSER).await, 503);
     }
@@ -142,12 +140,8 @@ async fn quiz_outlasts_all_limits_and_gives_no_other_page_and_no_waiting_user_a_
         status(&mut pupil, "/mod/quiz/review.php", BROWSER).await,
         200
     );
-    assert_eq!(status(&mut pupil, "/course", BROWSER).await, 503);
     assert_eq!(site.portal.requests().sessions.len(), 1);
-
-    // The button of the page frees the slot at once.
-    let again = pupil.send(Method::POST, "/preau/again", BROWSER, Bytes::new());
-    assert_eq!(again.await.unwrap().status, 303);
+    pupil.leave().await;
     next.get_in().await;
 }
 
@@ -207,6 +201,8 @@ async fn logout_passes_on_every_hop_and_then_frees_its_slot_also_with_room() {
     assert_eq!(first.set_cookies("preau-ent-pass"), [""]);
     for path in chain {
         assert_eq!(status(&mut pupil, path, BROWSER).await, 200, "{path}");
+    }
+    for path in chain {
         // A waiting user's logout gets them nothing else.
         let wanted = if path.contains("logout") { 200 } else { 503 };
         assert_eq!(status(&mut next, path, BROWSER).await, wanted, "{path}");

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use crate::proxy_process::Proxy;
 use crate::site::Site;
 
+const CONNECTIONS: usize = 128;
 const TABLE: &str = include_str!("exchanges.txt");
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Headers that belong to a hop, or that a proxy writes itself.
@@ -114,22 +115,72 @@ async fn exchange(port: u16, request: &str, script: &Mutex<Script>) -> String {
     let answer = timeout(PATIENCE, message(&mut stream, request.starts_with("HEAD"))).await;
     let answer = answer
         .unwrap_or(Some("no end".into()))
-        .unwrap_or("cut short".into());
+        .unwrap_or("no answer".into());
     let mut received = std::mem::take(&mut script.lock().unwrap().received);
     received.retain(|it| it != "cut short");
     format!("[{}] => {answer}", received.join(", "))
 }
 
-fn nginx_settings(dir: &str, port: u16, portal: u16) -> String {
+/// Sends a form with curl. Returns the status, and the answer if it is whole.
+async fn post_securely(
+    port: u16,
+    version: &str,
+    script: &Mutex<Script>,
+) -> (String, Option<String>) {
+    let mut curl = Command::new("curl");
+    curl.args([
+        "-sk",
+        "--noproxy",
+        "*",
+        "-m",
+        "20",
+        "-d",
+        "form",
+        "-w",
+        "%{http_code}",
+        version,
+    ]);
+    curl.arg(format!("https://127.0.0.1:{port}/"));
+    let output = tokio::task::spawn_blocking(move || curl.output().unwrap())
+        .await
+        .unwrap();
+    assert_eq!(
+        std::mem::take(&mut script.lock().unwrap().received).len(),
+        1
+    );
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    let status = text[text.len() - 3..].to_owned();
+    let answer = if status == "502" {
+        status.clone()
+    } else {
+        text
+    };
+    (status, output.status.success().then_some(answer))
+}
+
+/// Opens more silent connections than a server takes.
+async fn crowd(port: u16) -> Vec<TcpStream> {
+    let mut silent = Vec::new();
+    for _ in 0..CONNECTIONS + 20 {
+        silent.push(TcpStream::connect(("127.0.0.1", port)).await.unwrap());
+    }
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    silent
+}
+
+fn nginx_settings(dir: &str, [port, secure]: [u16; 2], portal: u16) -> String {
     let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let folders = folders
         .map(|it| format!("{it}_temp_path {dir}/{it};"))
         .concat();
     format!(
-        "daemon off; master_process off; pid {dir}/nginx.pid; events {{}}
+        "daemon off; master_process off; pid {dir}/nginx.pid;
+         events {{ worker_connections {CONNECTIONS}; }}
          http {{ access_log off; {folders} underscores_in_headers on;
            large_client_header_buffers 4 64k; proxy_buffer_size 64k; proxy_buffers 4 64k;
-           server {{ listen 127.0.0.1:{port}; location / {{ proxy_pass http://127.0.0.1:{portal};
+           ssl_certificate {dir}/tls.pem; ssl_certificate_key {dir}/tls.pem;
+           server {{ listen 127.0.0.1:{port}; listen 127.0.0.1:{secure} ssl http2;
+           location / {{ proxy_pass http://127.0.0.1:{portal};
              proxy_http_version 1.1; proxy_set_header Host $http_host; }} }} }}"
     )
 }
@@ -148,6 +199,9 @@ async fn requests_and_answers_pass_as_through_nginx() {
     site.set_upstream(0, &format!("http://127.0.0.1:{portal}"));
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
+    let made = rcgen::generate_simple_self_signed(vec!["a".into()]).unwrap();
+    let (pem, secure) = (site.cluster.file("tls.pem"), free_port());
+    std::fs::write(&pem, made.cert.pem() + &made.signing_key.serialize_pem()).unwrap();
     let (dir, settings, port) = (
         site.cluster.file(""),
         site.cluster.file("n.conf"),
@@ -155,7 +209,7 @@ async fn requests_and_answers_pass_as_through_nginx() {
     );
     std::fs::write(
         &settings,
-        nginx_settings(dir.to_str().unwrap(), port, portal),
+        nginx_settings(dir.to_str().unwrap(), [port, secure], portal),
     )
     .unwrap();
     let mut nginx = Command::new(binary);
@@ -188,5 +242,31 @@ async fn requests_and_answers_pass_as_through_nginx() {
             faults.extend((!gate.contains(gates_own)).then(|| format!("{name}: {gate:.300}")));
         }
     }
+    let https = format!("[https]\ncert = {pem:?}\nkey = {pem:?}\n");
+    let https = format!("{https}[limits]\nconnections = {CONNECTIONS}\n");
+    site.restart_with(0, |config| config + &https).await;
+    for row in TABLE.lines().filter(|it| !it.starts_with('#')) {
+        let [name, "-", answer, ref difference @ ..] = Vec::from_iter(row.split(" | "))[..] else {
+            continue;
+        };
+        script.lock().unwrap().answer = expand(answer);
+        for version in ["--http1.1", "--http2"] {
+            let gate = post_securely(site.gate(0).port, version, &script).await;
+            let nginx = post_securely(secure, version, &script).await;
+            // Without a status, a browser would send the form again.
+            if gate.0 == "000" || difference.is_empty() && gate.1 != nginx.1 {
+                faults.push(format!("{name}, {version}: nginx {nginx:?}, gate {gate:?}"));
+            }
+        }
+    }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+
+    script.lock().unwrap().answer = expand("HTTP/1.1 200 OK~Connection: close~~page");
+    for version in ["--http1.1", "--http2"] {
+        for port in [secure, site.gate(0).port] {
+            let _silent = crowd(port).await;
+            let (_, answer) = post_securely(port, version, &script).await;
+            assert_eq!(answer.as_deref(), Some("page200"), "{version}");
+        }
+    }
 }

@@ -7,8 +7,9 @@ use axum::http::Method;
 use bytes::Bytes;
 use client::tokens::Kind;
 use jsonwebtoken::{EncodingKey, Header, encode};
-use testkit::eventually;
+use testkit::{Cluster, eventually};
 
+use crate::full::SETTINGS;
 use crate::portal::id;
 use crate::site::{COOKIE_NAME, IDENTITY_HEADER, IDENTITY_SECRET, POOL, Site};
 use crate::user::{APP, Answer, BROWSER, IMAGE, User};
@@ -339,4 +340,31 @@ async fn portal_frees_the_slot_of_a_user_who_logs_out_with_one_call() {
     assert_eq!(logout.await.unwrap().status, 204);
     assert_eq!(state(&leaving).await, "over");
     next.get_in().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: stops a gate several times"]
+async fn newcomers_get_a_place_while_another_gate_stops() {
+    let settings = format!("drain_s = 0\n{SETTINGS}");
+    let mut site = Site::prepare(Cluster::start(1).await, "", &settings, 1, 2).await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    site.spawn_gate(0);
+    site.wait_until_ready(0).await;
+    let port = site.gate(0).port;
+    for _ in 0..4 {
+        site.spawn_gate(1);
+        site.wait_until_ready(1).await;
+        site.wait_until_met().await;
+        let newcomers = async {
+            loop {
+                User::new(port).queue().await;
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::select! {
+            () = site.stop_gate(1) => {}
+            _ = newcomers => {}
+        }
+    }
 }

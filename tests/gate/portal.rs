@@ -296,7 +296,12 @@ async fn page() -> Response {
         (SET_COOKIE, "portal=1; Path=/"),
         (CACHE_CONTROL, "public, max-age=60"),
     ];
-    (headers, "the portal").into_response()
+    let shared = [
+        ("cdn-cache-control", "max-age=77"),
+        ("surrogate-control", "max-age=77"),
+        ("x-accel-expires", "77"),
+    ];
+    (headers, shared, "the portal").into_response()
 }
 
 async fn status(axum::extract::Path(code): axum::extract::Path<u16>) -> StatusCode {

@@ -80,6 +80,7 @@ async fn check_proxy(proxy: Proxy, users: usize, capacity: usize) {
     site.cluster.run(&["pool", "open", POOL]);
     let mut seated = User::new(port);
     seated.get_in().await;
+    check_no_cache_stores_a_seat(proxy, port).await;
     check_portal_is_unchanged(&mut seated).await;
     check_many_sockets(&seated).await;
     if proxy == Proxy::Traefik {
@@ -138,12 +139,61 @@ async fn check_answers_without_seat(port: u16) {
     let answer = User::new(port).get_by_url("/news?of=today").await;
     let redirect = "\nlocation: /preau/enter?to=%2fnews%3fof%3dtoday\r";
     assert!(answer.contains(redirect), "{answer}");
+    // Word opens the browser only if it gets a page.
+    let word = [(
+        "user-agent",
+        "Mozilla/4.0 (compatible; ms-office; MSOffice 16)",
+    )];
+    let mut page = User::new(port).get("/news", &word).await.unwrap();
+    if page.status == 303 {
+        page = User::new(port)
+            .get(page.header("location"), &word)
+            .await
+            .unwrap();
+    }
+    assert!(page.status == 200 && page.header("content-type").starts_with("text/html"));
+    assert!(page.set_cookies(COOKIE_NAME).is_empty());
     // Other sites send forms to this path, and so it needs no seat.
     let body = Bytes::from_static(b"a form");
     let form = User::new(port)
         .send(Method::POST, UNGATED, BROWSER, body)
         .await;
     assert_eq!(&form.unwrap().body[..], b"6");
+}
+
+/// The portal calls its page public. An answer with the gate's cookie must become private.
+async fn check_no_cache_stores_a_seat(proxy: Proxy, port: u16) {
+    let (mut user, page) = eventually("a page with a seat", || async {
+        let mut user = User::new(port);
+        let page = user.get("/", BROWSER).await?;
+        (page.status == 200)
+            .then_some((user, page))
+            .ok_or(String::new())
+    })
+    .await;
+    assert_eq!(page.set_cookies(COOKIE_NAME).len(), 1);
+    let lines = format!(
+        "{:?}",
+        Vec::from_iter(page.headers.get_all("cache-control"))
+    );
+    // Envoy can only add a directive. With both, `private` counts (RFC 9111, section 3).
+    assert!(
+        lines.contains("private") && (!lines.contains("public") || proxy == Proxy::Envoy),
+        "{lines}"
+    );
+    for name in ["cdn-cache-control", "surrogate-control", "x-accel-expires"] {
+        assert!(
+            !page.header(name).contains("77") || proxy == Proxy::Envoy,
+            "{name}"
+        );
+    }
+    let image = user.get("/logo.png", IMAGE).await.unwrap();
+    assert_eq!(image.header("surrogate-control"), "max-age=77");
+    assert_eq!(
+        Vec::from_iter(image.headers.get_all("cache-control")),
+        ["public, max-age=60"]
+    );
+    user.leave().await;
 }
 
 /// For a user with a seat, the portal behaves as it does without a gate.

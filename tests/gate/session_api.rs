@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use crate::connected_portal::{PORTAL, SECRET, is_installed, settings};
 use crate::portal::id;
 use crate::site::{POOL, Site, run};
-use crate::user::{Answer, BROWSER, User};
+use crate::user::{Answer, BROWSER, User, attribute};
 
 async fn start(capacity: usize, pool: &str, gates: usize) -> Site {
     start_on(Cluster::start(1).await, capacity, pool, gates).await
@@ -44,11 +44,11 @@ async fn call(site: &Site, gate: usize, call: &str, request: Value) -> Value {
     serde_json::from_slice(&answer.body).unwrap()
 }
 
-async fn acquire(site: &Site, gate: usize, user: &str) -> Value {
+pub async fn acquire(site: &Site, gate: usize, user: &str) -> Value {
     call(site, gate, "Acquire", json!({ "user": user })).await
 }
 
-async fn release(site: &Site, gate: usize, user: &str) {
+pub async fn release(site: &Site, gate: usize, user: &str) {
     call(site, gate, "Release", json!({ "user": user })).await;
 }
 
@@ -69,7 +69,7 @@ async fn wait_for(
     .await
 }
 
-async fn get_in(site: &Site, gate: usize, user: &str) -> Value {
+pub async fn get_in(site: &Site, gate: usize, user: &str) -> Value {
     wait_for(
         site,
         gate,
@@ -343,13 +343,6 @@ async fn token_keeps_a_session_and_a_place_through_the_crash_of_a_lone_gate() {
     let used_up = call(&site, 0, "Acquire", json!({ "user": "in", "token": seat })).await;
     assert_eq!(used_up["state"], "waiting");
     get_in(&site, 0, "first").await;
-}
-
-/// Returns the value of an attribute of the waiting page.
-fn attribute(page: &Answer, name: &str) -> String {
-    let html = String::from_utf8_lossy(&page.body);
-    let (_, rest) = html.split_once(&format!(" {name}=\"")).expect(&html);
-    rest.split('"').next().unwrap().replace("&#38;", "&")
 }
 
 #[tokio::test(flavor = "multi_thread")]

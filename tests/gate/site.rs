@@ -43,8 +43,8 @@ pub struct Site {
     gates: Vec<Gate>,
     pub cluster: Cluster,
     pub portal: Portal,
-    /// A library for the gates that start from now on.
-    preloaded: Option<PathBuf>,
+    /// Variables for the gates that start from now on.
+    env: Vec<(&'static str, String)>,
 }
 
 /// A gate's process and its ports.
@@ -128,7 +128,7 @@ impl Site {
         let mut this = Self {
             portal: Portal::start(&cluster.file("keys")).await,
             cluster,
-            preloaded: None,
+            env: Vec::new(),
             gates: Vec::new(),
         };
         for nth in 0..gates {
@@ -157,6 +157,7 @@ impl Site {
         let gate = self.gate(nth);
         let settings = settings.replace("API_PORT", &gate.api_port.to_string());
         let settings = settings.replace("GATE_PORT", &gate.port.to_string());
+        let settings = settings.replace("GATE_ROOM", ["east", "west"][nth % 2]);
         let config = format!(
             "pool = \"{POOL}\"\nregion = \"{REGION}\"\nname = \"gate-{nth}\"\nnodes = {nodes:?}\nkeys = {keys:?}\n\
              lease_file = {lease_file:?}\n\
@@ -265,7 +266,8 @@ impl Site {
         command
             .args(["gate", "--config"])
             .arg(self.gate_file(nth, "toml"))
-            .envs(self.preloaded.iter().map(|it| ("LD_PRELOAD", it)))
+            .envs(self.env.clone())
+            .env("TEST_FAULTS", self.gate_file(nth, "faults"))
             .env("TEST_END", caller(nth).to_string());
         let process = Process::start_with(&mut command, &log, change).unwrap();
         let before = self.gates[nth].process.replace(process);
@@ -302,12 +304,29 @@ impl Site {
     }
 
     pub fn spawn_gates_behind(&mut self, proxies: &Proxies) {
-        self.preloaded = Some(self.cluster.compile(OWN_ADDRESS));
+        let libraries =
+            ["gate/faults.c", OWN_ADDRESS].map(|it| self.cluster.compile(it).display().to_string());
+        // With two threads, a blocked task stops the whole gate, which is a clean failure.
+        let threads = std::env::var("TOKIO_WORKER_THREADS").unwrap_or("8".into());
+        self.env = vec![
+            ("LD_PRELOAD", libraries.join(":")),
+            ("TEST_PORTAL_PORT", self.portal.port.to_string()),
+            ("TOKIO_WORKER_THREADS", threads),
+        ];
         for nth in 0..self.gates.len() {
             let own = format!("127.0.0.1:{}", self.gate(nth).port);
             let proxy = proxies.add(server(nth), &own).unwrap();
             self.reconfigure(nth, |config| format!("advertise = '{proxy}'\n{config}"));
             self.spawn_gate(nth);
+        }
+    }
+
+    /// Begins or ends a fault of `faults.c`, at a gate behind proxies.
+    pub fn set_fault(&self, nth: usize, fault: &str, is_on: bool) {
+        let file = self.gate_file(nth, &format!("faults.{fault}"));
+        match is_on {
+            true => std::fs::write(file, "").unwrap(),
+            false => std::fs::remove_file(file).unwrap(),
         }
     }
 

@@ -18,6 +18,7 @@ const GUIDE: &str = concat!(
     "cookie.domain = \"ent.localhost\"\n",
     include_str!("../../deploy/rules/cas.toml"),
     include_str!("../../deploy/rules/saml.toml"),
+    include_str!("../../deploy/rules/oidc.toml"),
     include_str!("../../deploy/rules/moodle.toml"),
 );
 /// Length of a session, in seconds. Two logins fit into it on a busy machine.
@@ -26,19 +27,22 @@ const SESSION_S: u32 = 30;
 const GRACE_S: u32 = 10;
 
 const SERVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/sso/serve.sh");
-const PROGRAMS: [&str; 5] = [
+const PROGRAMS: [&str; 6] = [
     "/usr/bin/openssl",
     "/usr/bin/php",
     "/usr/bin/plackup",
     "/usr/share/simplesamlphp",
     "/usr/share/lemonldap-ng/portal",
+    "/usr/lib/apache2/modules/mod_auth_openidc.so",
 ];
+const SAML_AND_CAS: [&str; 4] = ["idp", "portal", "moodle", "cas"];
+const OPENID_CONNECT: [&str; 4] = ["mail", "marks", "moodle", "cas"];
 const HOSTS: &str = "subjectAltName=DNS:*.ent.localhost,DNS:idp.educonnect.localhost";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts SAML and CAS servers and Chromium"]
 async fn pupil_logs_in_works_past_her_limit_and_logs_out_of_a_full_ent_while_a_gate_dies() {
-    let Some((mut site, ent)) = Ent::start().await else {
+    let Some((mut site, ent)) = Ent::start(SAML_AND_CAS, SESSION_S).await else {
         return;
     };
     let (overtime, done) = (site.cluster.file("overtime"), site.cluster.file("done"));
@@ -62,9 +66,26 @@ async fn pupil_logs_in_works_past_her_limit_and_logs_out_of_a_full_ent_while_a_g
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: starts SAML and CAS servers and Chromium"]
 async fn slow_login_keeps_its_place_and_logout_passes_after_the_session_has_ended() {
-    if let Some((_site, ent)) = Ent::start().await {
+    if let Some((_site, ent)) = Ent::start(SAML_AND_CAS, SESSION_S).await {
         ent.play("latecomers").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts an OpenID Connect provider, Apache and Chromium"]
+async fn openid_connect_leaves_no_account_open_for_the_next_pupil_in_a_full_ent() {
+    // The script ends the sessions, so that no step races against a limit.
+    if let Some((_site, ent)) = Ent::start(OPENID_CONNECT, 3600).await {
+        ent.play("openid").await;
+    }
+}
+
+/// Returns the guide's settings for a logout link on the waiting page.
+fn logout_link() -> String {
+    let guide = include_str!("../../docs/src/how-to/sso.md");
+    let mut blocks = guide.split("```").filter_map(|it| it.strip_prefix("toml"));
+    let link = blocks.find(|it| it.contains("[[page.links]]")).unwrap();
+    link.replace("ent.example", "ent.localhost")
 }
 
 /// The servers around the gates. Dropping it stops them.
@@ -78,14 +99,14 @@ struct Ent {
 
 impl Ent {
     /// Starts an ENT of one slot. Returns `None` if a program is missing.
-    async fn start() -> Option<(Site, Self)> {
+    async fn start(servers: [&str; 4], session_s: u32) -> Option<(Site, Self)> {
         if let Some(missing) = PROGRAMS.iter().find(|path| !Path::new(path).exists()) {
             needs::skip(format!("{missing} is not installed"));
             return None;
         }
         let (binary, scripts) = (Proxy::Nginx.find_or_skip().await?, browser_scripts().await?);
-        let pool = format!("[pool.session]\nmax_s = {SESSION_S}");
-        let settings = format!("grace_s = {GRACE_S}\n{GUIDE}");
+        let pool = format!("[pool.session]\nmax_s = {session_s}");
+        let settings = format!("grace_s = {GRACE_S}\n{GUIDE}{}", logout_link());
         let mut site = Site::start_with(Cluster::start(1).await, &pool, &settings, 1, 3).await;
         site.wait_until_met().await;
         // The browser's script listens here, and counts the users.
@@ -99,12 +120,12 @@ impl Ent {
         .unwrap();
         let nginx = Proxy::start_nginx_with_tls(&binary, &site).await;
 
-        let ports = ["idp", "portal", "moodle", "cas"].map(|name| (name, free_port()));
+        let ports = servers.map(|name| (name, free_port()));
         let numbers = [
             ("ENT_PORT", nginx.tls_port.unwrap().into()),
             ("COUNTER_PORT", site.portal.port.into()),
             ("OUTSIDE_PORT", free_port().into()),
-            ("SESSION_S", SESSION_S),
+            ("SESSION_S", session_s),
             ("GRACE_S", GRACE_S),
         ];
         let mut env = vec![("SSO_DIR".to_owned(), dir.display().to_string())];
@@ -115,7 +136,8 @@ impl Ent {
             server
                 .args([name, &port.to_string()])
                 .envs(env.iter().cloned());
-            Process::start(&mut server, &dir.join(format!("{name}.log"))).unwrap()
+            let process = Process::start(&mut server, &dir.join(format!("{name}.log")));
+            process.unwrap().with_workers()
         });
         for (name, port) in ports {
             eventually(&format!("{name} answers"), || async {

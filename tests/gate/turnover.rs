@@ -22,8 +22,10 @@ use crate::user::{BROWSER, IMAGE, User};
 pub const EVERY: Duration = Duration::from_millis(400);
 /// Pages of a visit.
 const PAGES: std::ops::Range<u32> = 10..30;
-/// The connectors' timeout for one gate.
-const API_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time after which a user's page tries the next gate.
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The connectors' timeout. A logout waits up to 2 s for a gate that has just gone silent.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The users. They go on until this is dropped.
 pub struct Turnover {
@@ -219,11 +221,15 @@ impl Shared {
     ) -> Option<Value> {
         let path = format!("/preau.v1.SessionService/{method}");
         let secret = format!("Bearer portal-{SECRET}");
+        let within = match method {
+            "Release" => RELEASE_TIMEOUT,
+            _ => ACQUIRE_TIMEOUT,
+        };
         for _ in &self.api_ports {
             let client = client.at(self.api_ports[*gate % self.api_ports.len()]);
             let headers = [("authorization", secret.as_str())];
             let answer = client.send(Method::POST, &path, &headers, request.to_string().into());
-            match timeout(API_TIMEOUT, answer).await {
+            match timeout(within, answer).await {
                 Ok(Ok(it)) if it.status == 200 => return serde_json::from_slice(&it.body).ok(),
                 failed => {
                     self.failed_calls

@@ -35,10 +35,14 @@ async fn upgrade_while_users_come_and_go(old: &Path) {
     full.check_unnoticed(3).await;
 
     let (admitted, is_done) = (Cell::new(0), Cell::new(false));
+    let is_stopping = Cell::new(false);
     let operator = async {
         upgrade_nodes(&mut full.site).await;
         for nth in 0..3 {
-            upgrade_gate(&mut full.site, nth).await;
+            is_stopping.set(true);
+            full.site.stop_gate(nth).await;
+            is_stopping.set(false);
+            start_gate(&mut full.site, nth).await;
             full.site.wait_until_met().await;
             // The balancer has to notice that the gate is back.
             sleep(Duration::from_secs(3)).await;
@@ -60,7 +64,10 @@ async fn upgrade_while_users_come_and_go(old: &Path) {
                     user.leave().await;
                 }
             }
-            admitted.set(admitted.get() + visit(seated, waiting, balancer.port).await);
+            admitted.set(admitted.get() + visit(seated, waiting).await);
+            while waiting.len() < SLOTS {
+                waiting.extend(arrive(balancer.port, is_stopping.get()).await);
+            }
         }
     };
     let both = async { tokio::join!(operator, users) };
@@ -73,9 +80,9 @@ async fn upgrade_while_users_come_and_go(old: &Path) {
     full.check_all_slots_move().await;
 }
 
-/// Each seated user opens a page, and each waiting one polls. Newcomers fill the queue again.
+/// Each seated user opens a page, and each waiting one polls.
 /// Returns how many users have got in.
-async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>, port: u16) -> usize {
+async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>) -> usize {
     for user in seated.iter_mut() {
         let session = id(user.token.as_deref().unwrap());
         assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
@@ -90,12 +97,18 @@ async fn visit(seated: &mut Vec<User>, waiting: &mut Vec<User>, port: u16) -> us
         }
     }
     assert!(seated.len() <= SLOTS, "{} users are in", seated.len());
-    while waiting.len() < SLOTS {
-        let mut newcomer = User::new(port);
-        newcomer.queue().await;
-        waiting.push(newcomer);
-    }
     seated.len() - before
+}
+
+/// Lets a newcomer queue. Up to release 0.3.0, a stopping gate briefly tells newcomers that the
+/// portal is closed. `places.rs` checks that today's gate doesn't.
+async fn arrive(port: u16, is_release_stopping: bool) -> Option<User> {
+    let mut newcomer = User::new(port);
+    match newcomer.try_to_queue().await {
+        Ok(()) => Some(newcomer),
+        Err(state) if is_release_stopping && state == "no-entry" => None,
+        Err(state) => panic!("a newcomer reads {state}"),
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +123,8 @@ async fn gates_of_older_releases_are_upgraded_one_by_one() {
         upgrade_nodes(&mut full.site).await;
         // Until the last gate of 0.1.0 is upgraded, each user stays with their gate.
         for nth in 0..3 {
-            upgrade_gate(&mut full.site, nth).await;
+            full.site.stop_gate(nth).await;
+            start_gate(&mut full.site, nth).await;
             for user in &mut full.seated {
                 assert_eq!(user.get("/", BROWSER).await.unwrap().status, 200);
             }
@@ -134,8 +148,7 @@ async fn upgrade_nodes(site: &mut Site) {
     }
 }
 
-async fn upgrade_gate(site: &mut Site, nth: usize) {
-    site.stop_gate(nth).await;
+async fn start_gate(site: &mut Site, nth: usize) {
     site.spawn_gate(nth);
     site.wait_until_ready(nth).await;
 }

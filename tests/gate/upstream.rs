@@ -7,11 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::extract::ConnectInfo;
+use testkit::http2::{post_before_cancelled, send_frames};
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
+use crate::connected_portal::{PORTAL, settings};
 use crate::site::{Site, run};
 use crate::user::{BROWSER, User};
 
@@ -134,4 +136,16 @@ async fn portal_with_a_private_authority_is_trusted_as_the_book_says_and_the_sea
         (status == 200).then_some(()).ok_or(status.to_string())
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn envoy_and_portals_get_their_answer_after_hundreds_of_cancelled_calls() {
+    let cluster = Cluster::start(1).await;
+    let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let site = Site::start_with(cluster, "", &api, 1, 1).await;
+    for port in [site.gate(0).ext_authz_port, site.gate(0).api_port] {
+        let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+        // This fails if the gate hangs up.
+        send_frames(&mut stream, &post_before_cancelled("/")).await;
+    }
 }

@@ -25,6 +25,13 @@ pub const IMAGE: &[(&str, &str)] = &[
     ("sec-fetch-mode", "no-cors"),
 ];
 
+/// Returns the value of an attribute of the waiting page.
+pub fn attribute(page: &Answer, name: &str) -> String {
+    let html = String::from_utf8_lossy(&page.body);
+    let (_, rest) = html.split_once(&format!(" {name}=\"")).expect(&html);
+    rest.split('"').next().unwrap().replace("&#38;", "&")
+}
+
 /// A user who keeps the gate's cookie.
 #[derive(Debug, Clone)]
 pub struct User {
@@ -138,10 +145,18 @@ impl User {
 
     /// Queues while all slots are taken.
     pub async fn queue(&mut self) {
+        self.try_to_queue().await.unwrap();
+    }
+
+    /// Returns the state on the page if the user gets no ticket.
+    pub async fn try_to_queue(&mut self) -> Result<(), String> {
         assert_eq!(self.get("/", BROWSER).await.unwrap().status, 303);
         let page = self.get("/preau/enter?to=/", BROWSER).await.unwrap();
         assert_eq!(page.status, 503);
-        assert_eq!(self.token.as_deref().and_then(Kind::of), Some(Kind::Ticket));
+        if self.token.as_deref().and_then(Kind::of) == Some(Kind::Ticket) {
+            return Ok(());
+        }
+        Err(attribute(&page, "data-state"))
     }
 
     /// Opens a WebSocket.

@@ -1,6 +1,8 @@
-# LemonLDAP::NG as a CAS server, with its demo accounts. It writes to the current directory only.
+# LemonLDAP::NG as a CAS server and an OpenID Connect provider, with its demo accounts. It writes
+# to the current directory only.
 use strict;
 use warnings;
+use Crypt::OpenSSL::RSA;
 use Cwd;
 use JSON;
 use Plack::Builder;
@@ -44,6 +46,38 @@ my %settings = (
     localSessionStorage        => 'Cache::FileCache',
     localSessionStorageOptions => { cache_root => "$dir/cache", namespace => 'sessions' },
 );
+
+sub client {
+    my ($name) = @_;
+    my $origin = "https://$name.ent.localhost:$ENV{ENT_PORT}";
+    return {
+        oidcRPMetaDataOptionsClientID               => $name,
+        oidcRPMetaDataOptionsClientSecret           => 'secret',
+        oidcRPMetaDataOptionsIDTokenSignAlg         => 'RS256',
+        oidcRPMetaDataOptionsBypassConsent          => 1,
+        oidcRPMetaDataOptionsRedirectUris           => "$origin/redirect_uri",
+        oidcRPMetaDataOptionsPostLogoutRedirectUris => "$origin/",
+        oidcRPMetaDataOptionsLogoutType             => 'front',
+        oidcRPMetaDataOptionsLogoutUrl              => "$origin/redirect_uri?logout=get",
+    };
+}
+
+if ( my @clients = grep { $ENV{ uc($_) . '_PORT' } } qw(mail marks) ) {
+    my $key = Crypt::OpenSSL::RSA->generate_key(2048);
+    %settings = (
+        %settings,
+        issuerDBOpenIDConnectActivation => 1,
+        oidcServicePrivateKeySig        => $key->get_private_key_string,
+        oidcServicePublicKeySig         => $key->get_public_key_x509_string,
+        oidcServiceKeyIdSig             => 'tests',
+        oidcRPMetaDataOptions           => { map { $_ => client($_) } @clients },
+        oidcRPMetaDataExportedVars      => { map { $_ => {} } @clients },
+
+        # A form that has expired would hide a password that the gate delivers late.
+        formTimeout    => 3600,
+        issuersTimeout => 3600,
+    );
+}
 write_file( 'conf/lmConf-1.json', encode_json( \%settings ) );
 write_file( 'lemonldap-ng.ini',   <<"END" );
 [all]

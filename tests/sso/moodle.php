@@ -37,6 +37,10 @@ if ($path === '/login/index.php') {
     $redirect('/my/');
 }
 if ($path === '/login/logout.php') {
+    // Moodle sends only its own users on to the CAS server.
+    if (!isset($_SESSION['user'])) {
+        $redirect('/');
+    }
     session_destroy();
     $query = http_build_query(['AuthId' => 'educonnect', 'ReturnTo' => PORTAL . '/goodbye']);
     $next = PORTAL . "/simplesaml/module.php/core/as_logout.php?$query";

@@ -52,6 +52,7 @@ impl From<Fence> for v1::Fence {
             joining: fence.is_joining,
             stopped_epochs: fence.stopped_epochs,
             left: fence.left,
+            records: fence.records.into(),
         }
     }
 }
@@ -62,7 +63,7 @@ impl From<v1::Fence> for Fence {
         (fence.witnesses, fence.needed) = (message.witnesses, message.needed);
         (fence.vouches, fence.unreached) = (message.vouches, message.unreached);
         (fence.is_joining, fence.stopped_epochs) = (message.joining, message.stopped_epochs);
-        fence.left = message.left;
+        (fence.left, fence.records) = (message.left, message.records.into());
         fence
     }
 }

@@ -17,6 +17,7 @@ use crate::queue;
 use crate::queue_front_end::FrontEnd;
 use crate::shared_queue::SharedQueue;
 use crate::tokens::Scope;
+use front_end::gates::Fencing;
 use front_end::lease::{Keeper, Names, Settings};
 use front_end::seats::SeatCounter;
 
@@ -38,7 +39,7 @@ pub struct Builder {
     poll_timeout: Option<Duration>,
     lease_file: Option<LeaseFile>,
     gate_address: Option<String>,
-    is_fenced: bool,
+    fencing: Option<Fencing>,
     takes_over: bool,
 }
 
@@ -71,7 +72,7 @@ impl Holder {
             poll_timeout: None,
             lease_file: None,
             gate_address: None,
-            is_fenced: false,
+            fencing: None,
             takes_over: false,
         }
     }
@@ -204,8 +205,8 @@ impl Builder {
     /// declare it stopped. Its program must take no users while it has an obstacle.
     #[doc(hidden)]
     #[must_use]
-    pub fn fenced(mut self, is_fenced: bool) -> Self {
-        self.is_fenced = is_fenced;
+    pub fn fenced(mut self, fencing: Option<Fencing>) -> Self {
+        self.fencing = fencing;
         self
     }
 
@@ -225,15 +226,15 @@ impl Builder {
         let (keys, timeout, takes_over) =
             (self.keys.clone(), self.connect_timeout, self.takes_over);
         let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
-        let is_fenced = self.is_fenced;
+        let fencing = self.fencing.clone();
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
         if let Some(address) = gate_address {
             let gate = &mut queue.lock().gate;
             gate.become_gate(address);
-            if is_fenced {
-                gate.use_fence();
+            if let Some(fencing) = fencing {
+                gate.use_fence(fencing);
             }
         }
         let run = lease_file.as_ref().and_then(LeaseFile::run);

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use front_end::gates::{Gate, Obstacle, Query, Route, Search, StopStep};
+use front_end::gates::{Gate, Obstacle};
 
 use crate::clock;
 use crate::queue::ForeignToken;
@@ -62,27 +62,9 @@ impl<'a> Peers<'a> {
             issuer,
             address: peer.address.clone(),
             is_reachable: peer.is_reachable(),
-            is_retiring: peer.is_retiring,
+            is_retiring: peer.is_retiring(),
         });
         peers.collect()
-    }
-
-    /// Tells the others of this gate's address, and returns whether it is a new one.
-    #[doc(hidden)]
-    pub fn announce(self, address: &str) -> bool {
-        self.0.lock().gate.announce(address)
-    }
-
-    /// Returns the time with which to stamp a question to a gate.
-    #[doc(hidden)]
-    pub fn clock_ms_of(self, gate: u32) -> Option<u64> {
-        self.0.lock().gate.clock_ms_of(clock::now(), gate)
-    }
-
-    /// Whether to answer a question about a user that has this stamp.
-    #[doc(hidden)]
-    pub fn takes_question(self, sent_ms: Option<u64>) -> bool {
-        self.0.lock().gate.takes_question(clock::now(), sent_ms)
     }
 
     /// Whether this gate is the only one that is running.
@@ -100,40 +82,14 @@ impl<'a> Peers<'a> {
 
     /// Takes the answer to a pull; `None` if none came.
     pub fn pulled(self, pending: &PendingPull, changes: Option<&Changes>) {
-        let gate = &mut self.0.lock().gate;
-        gate.pulled(
-            (pending.sent, clock::now()),
-            pending.issuer,
-            &pending.pull,
-            changes,
-        );
-    }
-
-    /// Notes that a gate could not open the pull that has just failed.
-    #[doc(hidden)]
-    pub fn refused_by(self, issuer: u32) {
-        self.0.lock().gate.refused_by(issuer);
+        let PendingPull { pull, issuer, sent } = pending;
+        self.with(|gate, now| gate.pulled((*sent, now), *issuer, pull, changes));
     }
 
     /// Returns the reason why this gate isn't ready for users, if there is one.
     #[doc(hidden)]
     pub fn obstacle(self) -> Option<Obstacle> {
         self.0.lock().gate.obstacle(clock::now())
-    }
-
-    /// Ends a session that no copy has, while its gate is out of reach. Returns whether it could.
-    #[doc(hidden)]
-    pub fn leave_unlisted(self, token: &str) -> bool {
-        let token = self.0.read(clock::now(), token);
-        token.is_ok_and(|token| self.0.lock().gate.leave_unlisted(&token))
-    }
-
-    /// Whether a logout that was this long ago can outlast this gate; `None` until that shows.
-    #[doc(hidden)]
-    pub fn is_heard_within(self, time: Duration) -> Option<bool> {
-        let now = clock::now();
-        let since = now.saturating_sub(time);
-        self.0.lock().gate.is_heard_since(now, since)
     }
 
     /// Whether this gate is passing its users on, because it stops.
@@ -151,37 +107,8 @@ impl<'a> Peers<'a> {
     pub fn owner(self, token: &str) -> Option<(u64, Owner)> {
         let now = clock::now();
         let token = self.0.read(now, token).ok()?;
-        Some((
-            token.id,
-            self.0.lock().gate.owner(now, &token, self.0.issuer()),
-        ))
-    }
-
-    /// Begins to look for the gate of a ticket's or seat's user; `None` if the token is invalid.
-    #[doc(hidden)]
-    pub fn route(self, token: &str) -> Option<Route> {
-        let now = clock::now();
-        let token = self.0.read(now, token).ok()?;
-        Some(self.0.lock().gate.route(now, &token, self.0.issuer()))
-    }
-
-    /// Goes on with a search, after the other gates have answered.
-    #[doc(hidden)]
-    pub fn search_on(self, search: Search, agreed: Option<u32>) -> Route {
-        self.0.lock().gate.search_on(search, agreed)
-    }
-
-    /// Answers the question of another gate's search.
-    #[doc(hidden)]
-    pub fn agrees(self, query: Query) -> bool {
-        self.0.lock().gate.agrees(clock::now(), query)
-    }
-
-    /// Returns the next step of a stop, which the first call begins.
-    #[doc(hidden)]
-    pub fn stop(self, has_lease_file: bool, is_connected: bool) -> StopStep {
-        let gate = &mut self.0.lock().gate;
-        gate.stop(clock::now(), has_lease_file, is_connected)
+        let owner = self.0.lock().gate.owner(now, &token, self.0.issuer());
+        Some((token.id, owner))
     }
 
     /// Returns the gate that all gates choose for a key; `None` for this one.

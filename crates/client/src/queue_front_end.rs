@@ -64,6 +64,12 @@ impl FrontEnd {
         self.queue.arrive(clock::now(), class)
     }
 
+    /// Like [`FrontEnd::arrive`], for a user who may have shown an invitation at another gate too.
+    #[doc(hidden)]
+    pub fn arrive_as(&self, class: &str, invitation: Option<u64>) -> Result<QueueAnswer, NoEntry> {
+        self.queue.arrive_as(clock::now(), class, invitation)
+    }
+
     /// Like [`FrontEnd::arrive`], for a user with a key. A user who is here already keeps their
     /// place.
     ///
@@ -76,6 +82,16 @@ impl FrontEnd {
     /// Returns a ticket or seat for the user with a key, if this front-end has or honours one.
     pub fn token_by_key(&self, key: UserKey) -> Option<String> {
         self.queue.token_by_key(clock::now(), key)
+    }
+
+    /// Returns a seat for the session of a person, unless that has the id `known`.
+    #[doc(hidden)]
+    pub fn seat_of(&self, person: u64, known: Option<u64>) -> Option<String> {
+        let now = clock::now();
+        self.queue.token_of(now, |gate| {
+            gate.find_by_person(now, person)
+                .filter(|&id| Some(id) != known)
+        })
     }
 
     /// Ends the sessions and places with a key that this front-end has or honours.

@@ -7,7 +7,7 @@
 //!
 //! | module | content |
 //! | --- | --- |
-//! | `fake_network` | carries their messages in the replay, and in the simulation of gates |
+//! | `fake_network` | carries their messages in the replay, and in the stories of gates |
 //! | `lease` | keeps a lease alive |
 //! | `gates` | every decision of the protocol between the gates of a region |
 //! | [`queue`] | the users who wait at this front-end, and their sessions |

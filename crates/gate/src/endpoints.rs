@@ -8,14 +8,14 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::http::header::SET_COOKIE;
-use axum::http::{Method, Request};
-use axum::response::Response;
+use axum::http::{Method, Request, StatusCode};
+use axum::response::{IntoResponse as _, Response};
 use tower::ServiceExt as _;
 
 use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
 use crate::problems::Level::Urgent;
-use crate::proxy::{Admitted, Login, Proxy, close_if_offered, make_private};
+use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
 use crate::request::{Target, host, is_from_balancer, peer};
 use crate::routes::{self, auth};
 use crate::server::{Handler, discard_body};
@@ -35,7 +35,7 @@ impl Endpoints {
         let room = Arc::clone(room);
         if let Some(proxy) = proxy.clone() {
             let room = Arc::clone(&room);
-            let rest = async move |it| pass_on(&room, &proxy, it, &Login::default()).await;
+            let rest = async move |it| pass_on(&room, &proxy, it, &Downstream::default()).await;
             router = router.merge(Router::new().fallback(rest));
         }
         Self {
@@ -47,9 +47,9 @@ impl Endpoints {
 }
 
 impl Handler for Endpoints {
-    type State = Login;
+    type State = Downstream;
 
-    async fn answer(&self, request: Request<Body>, login: &Login) -> Response {
+    async fn answer(&self, request: Request<Body>, downstream: &Downstream) -> Response {
         let (room, path) = (&self.room, request.uri().path());
         match &self.proxy {
             _ if path == auth::PATH && request.method() == Method::GET => {
@@ -59,13 +59,17 @@ impl Handler for Endpoints {
                 room.unless_cut(response, is_refused && is_from_balancer(&parts.headers))
             }
             Some(proxy) if !path.starts_with("/preau/") => {
-                Box::pin(pass_on(room, proxy, request, login)).await
+                Box::pin(pass_on(room, proxy, request, downstream)).await
             }
             _ => {
                 let may_retry = is_from_balancer(request.headers());
                 room.unless_cut(self.router.answer(request, &()).await, may_retry)
             }
         }
+    }
+
+    fn give_up(&self) {
+        self.proxy.iter().for_each(|it| it.give_up.cancel());
     }
 
     fn note_refused(&self) {
@@ -82,9 +86,9 @@ async fn pass_on(
     room: &Arc<WaitingRoom>,
     proxy: &Proxy,
     request: Request<Body>,
-    login: &Login,
+    downstream: &Downstream,
 ) -> Response {
-    let (parts, body) = request.into_parts();
+    let (parts, mut body) = request.into_parts();
     let headers = &parts.headers;
     let target = Target {
         method: parts.method.clone(),
@@ -98,6 +102,15 @@ async fn pass_on(
     let (mut user, wanted) = room
         .requests
         .portal_request(peer(&parts), Some(&target), headers);
+    let credentials = &room.requests.credentials;
+    let is_unknown = user.tokens.is_empty() && user.credential.is_none();
+    let memory = is_unknown.then(|| credentials.room_for(headers, &body));
+    if let Some(Some(_)) = &memory {
+        let Some(read) = Box::pin(credentials.in_form(body)).await else {
+            return (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
+        };
+        (body, user.credential) = read;
+    }
 
     let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
     if !reply.answer.is_in() {
@@ -118,7 +131,7 @@ async fn pass_on(
         wanted,
         basis,
     };
-    let mut response = proxy.send(admitted, (parts, body), login).await;
+    let mut response = proxy.send(admitted, (parts, body), downstream).await;
     if let Some(cookie) = cookie {
         make_private(response.headers_mut());
         response.headers_mut().append(SET_COOKIE, cookie);

@@ -9,7 +9,7 @@ use client::keys::{KeyFile, KeysError};
 use client::{LeaseFile, LeaseFileError, Nodes};
 use futures_util::future::BoxFuture;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use crate::address::TrustedProxies;
@@ -85,7 +85,7 @@ pub struct Gate {
     service: Service,
     /// Answers operators, and watches the portal, until the gate has stopped.
     monitoring: JoinSet<()>,
-    probe: Option<Probe>,
+    probe: Option<(Probe, AbortHandle)>,
     /// A certificate that had expired at the start, or nearly.
     expiry: Option<String>,
 }
@@ -197,6 +197,7 @@ impl Gate {
             secrets: secrets.clone(),
             lease_file: lease_file.clone(),
             node_tls: node_tls.clone(),
+            last_cut: Default::default(),
         };
         let expiry = health.expiry();
         tasks.spawn_endless("the reports of problems", health.report(nodes.clone()));
@@ -207,6 +208,10 @@ impl Gate {
         };
         let mut monitoring = JoinSet::new();
         monitoring.spawn(monitoring::serve(private, monitored));
+        let probe = probe.map(|probe| {
+            let watch = probe.clone().watch_among_gates(Arc::clone(&room));
+            (probe, monitoring.spawn(watch))
+        });
         let ext_authz = envoy.map(|(listener, address)| {
             let (room, stop) = (Arc::clone(&room), stop.clone());
             let serve = ext_authz::serve(listener, room, SHUTDOWN_TIMEOUT, stop);
@@ -257,7 +262,8 @@ impl Gate {
     /// expires. From here on, the gate also notices a dead portal while no user asks for it.
     pub async fn check_up(&mut self) -> Vec<String> {
         let mut found = Vec::from_iter(self.expiry.clone());
-        if let Some(probe) = self.probe.take() {
+        if let Some((probe, watch)) = self.probe.take() {
+            watch.abort();
             let failure = probe.failure().await;
             let cure = "start it, or correct `upstream`";
             found.extend(failure.iter().map(|why| format!("{why}; {cure}")));

@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
 use api::health::MAX_PROBLEMS;
 use api::v1::gate_service_client::GateServiceClient;
 use api::v1::{GateProblem, ReportHealthRequest};
 use client::{FrontEnd, LeaseFile, Nodes};
+use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::Code;
 
 use crate::config::Config;
+use crate::cuts;
 use crate::problems::Level::{self, Urgent, Warning};
 use crate::problems::{codes, problem};
+use crate::readiness::NO_PORTAL;
 use crate::secrets::Secrets;
 
 /// Interval between two reports, and the timeout of each.
@@ -33,11 +37,17 @@ pub struct Health {
     pub secrets: Arc<Secrets>,
     pub lease_file: Option<LeaseFile>,
     pub node_tls: Option<tls::Client>,
+    pub last_cut: watch::Sender<Option<String>>,
 }
 
 impl Health {
     /// Reports without end. A gate without nodes only logs.
-    pub async fn report(self, mut nodes: Option<Nodes>) {
+    pub async fn report(self, nodes: Option<Nodes>) {
+        let cuts = cuts::watch(&self.secrets.room, &self.last_cut);
+        tokio::join!(cuts, self.send_reports(nodes));
+    }
+
+    async fn send_reports(&self, mut nodes: Option<Nodes>) {
         let (mut since, mut logged) = (BTreeMap::new(), BTreeSet::new());
         let mut report = ReportHealthRequest::default();
         (report.pool, report.region) = (self.config.pool.clone(), self.config.region.clone());
@@ -103,6 +113,11 @@ impl Health {
         let status = room.status_cache.get();
         let users = status.map_or(0, |it| it.queue.lease.in_use);
         let mut problems = room.admission.problems.list(users);
+        if room.readiness.lacks_portal.load(Relaxed) {
+            problems.push(problem(Urgent, "portal_unreachable", NO_PORTAL));
+        }
+        let cut = self.last_cut.borrow().clone();
+        problems.extend(cut.map(|text| problem(Warning, "was_cut_off", &text)));
         for (level, code, text) in self.conditions() {
             let Some(text) = text else {
                 since.remove(code);

@@ -26,7 +26,7 @@
 //! | --- | --- |
 //! | `gate.rs`, `simulated.rs` | start the gate: on sockets, or on a simulated network |
 //! | `service.rs` | the tasks that both have, and how they stop |
-//! | `health.rs` | tells the cluster of the gate's problems |
+//! | `health.rs`, `cuts.rs` | tell the cluster of the gate's problems |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
 //! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
@@ -47,6 +47,7 @@
 mod address;
 mod admission;
 mod config;
+mod cuts;
 mod endpoints;
 #[doc(hidden)]
 pub mod fuzzing;

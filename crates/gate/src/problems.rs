@@ -3,8 +3,8 @@
 //! A new kind of problem needs only a call of [`Problems::note`], or a row in `health::conditions`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -35,6 +35,8 @@ pub struct Problems {
     by_code: Mutex<BTreeMap<&'static str, Noted>>,
     /// By how many the portal's failures lead its good answers.
     portal_lead: AtomicU32,
+    /// Whether those failures are this gate's own, because other gates reach the portal.
+    is_own_fault: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -77,6 +79,16 @@ impl Problems {
         self.count_portal(failure);
     }
 
+    /// Notes whether this gate alone can't reach the portal.
+    pub fn set_own_fault(&self, is_so: bool) {
+        self.is_own_fault.store(is_so, Relaxed);
+    }
+
+    /// Whether this gate's failures say nothing about the portal.
+    pub fn is_own_fault(&self) -> bool {
+        self.is_own_fault.load(Relaxed)
+    }
+
     fn add(&self, level: Level, code: &'static str, text: String, incident: Option<u64>) {
         let (at, mut all) = (Instant::now(), self.lock());
         let mut incidents = all.remove(code).map(|it| it.incidents).unwrap_or_default();
@@ -105,6 +117,7 @@ impl Problems {
                 false => it.at.elapsed() < LISTED_FOR,
             };
             let shows = match code {
+                PORTAL_FAILS if self.is_own_fault() => false,
                 PORTAL_FAILS => self.portal_lead.load(Relaxed) >= PORTAL_LEAD.0,
                 _ => !is_harm || it.incidents.len() >= needed,
             };

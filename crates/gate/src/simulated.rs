@@ -90,6 +90,11 @@ impl SimulatedGate {
         })
     }
 
+    /// Probes the portal as its proxy does. `connect` returns the reason for a failure.
+    pub async fn watch_portal<F: Future<Output = Option<String>>>(&self, connect: impl Fn() -> F) {
+        crate::proxy::watch_portal(Arc::clone(&self.room), None, connect).await;
+    }
+
     /// Returns the queue and its lease; `None` before the first lease.
     pub fn front_end(&self) -> Option<&FrontEnd> {
         self.room.admission.front_end()

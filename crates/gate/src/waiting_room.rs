@@ -1,6 +1,5 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
-use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -26,7 +25,7 @@ use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
     PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites,
-    has_browser_name, peer,
+    has_browser_name, is_from_balancer, is_office, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::server::HangUp;
@@ -122,7 +121,20 @@ impl WaitingRoom {
     /// Returns an answer of the gate's own. A gate that is cut from its region hangs up instead if
     /// the sender `may_retry`: proxies try another gate only after a failed connection.
     pub fn unless_cut(&self, mut response: Response, may_retry: bool) -> Response {
-        if may_retry && self.region.is_cut() {
+        if may_retry && self.region.is_out_of_service() {
+            response.extensions_mut().insert(HangUp::ToOtherGate);
+        }
+        response
+    }
+
+    /// Returns a refusal. If the user has a seat, the gate hangs up as soon as it may be cut off.
+    pub fn unless_unsure(
+        &self,
+        mut response: Response,
+        user: &User,
+        headers: &HeaderMap,
+    ) -> Response {
+        if user.shows_seat() && is_from_balancer(headers) && self.region.is_cut() {
             response.extensions_mut().insert(HangUp::ToOtherGate);
         }
         response
@@ -157,7 +169,7 @@ impl WaitingRoom {
     async fn ask(&self, entry: EntryPoint, user: &mut User, wanted: &PortalRequest) -> Reply {
         let explains = entry != EntryPoint::Auth;
         let question = Question::Decide {
-            wanted: Cow::Borrowed(wanted),
+            wanted: wanted.clone(),
             explains,
         };
         if wanted.is_speculation && self.admission.observer.is_none() {
@@ -170,7 +182,8 @@ impl WaitingRoom {
         let reply = self.region.ask(user, question).await;
         // An open account on a shared computer is worse than a slot that stays taken.
         let is_cut = reply.answer.state_name() == State::Unreachable.name();
-        match is_cut && wanted.is_logout_page && wanted.step.is_some() {
+        let is_browser = wanted.step.is_some() || wanted.is_browser == Some(true);
+        match is_cut && wanted.is_logout_page && is_browser {
             true => Decision::pass(Basis::Bypass).into(),
             false => reply,
         }
@@ -181,7 +194,7 @@ impl WaitingRoom {
         if wanted.is_speculation {
             return Decision::from(Answer::Invitation(None)).into();
         }
-        let question = Question::Explain(Cow::Borrowed(wanted));
+        let question = Question::Explain(wanted.clone());
         self.region.ask(user, question).await
     }
 
@@ -216,6 +229,13 @@ impl WaitingRoom {
         let answer = &reply.answer;
         self.record(entry, answer, user);
         let path = &wanted.path;
+        if is_office(headers) && !wanted.is_submission && user.credential.is_none() {
+            // These proxies would take the page for a permission.
+            return match entry {
+                EntryPoint::Forward => enter_queue(path),
+                _ => responses::open_in_browser(),
+            };
+        }
         let is_program = wanted.is_program() || !has_browser_name(headers);
         if is_program && user.tokens.is_empty() && user.credential.is_none() && !answer.is_in() {
             self.log_refused(path, user.address.filter(|_| wanted.is_program()));
@@ -245,6 +265,7 @@ impl WaitingRoom {
                 let is_logout = wanted.action == Some(Action::Logout);
                 let news = [
                     (is_logout, Submission::RefusedLogout),
+                    (reply.is_logged_out, Submission::DeliveredLogout),
                     (reply.is_delivered, Submission::Delivered),
                     (reply.is_overtime, Submission::Unfinished),
                 ];
@@ -270,7 +291,7 @@ impl WaitingRoom {
         if wanted.kind == RequestKind::Page || !matches!(answer, Answer::Invitation(_)) {
             self.set_cookie(&mut response, answer, user);
         }
-        response
+        self.unless_unsure(response, user, headers)
     }
 
     fn log_refused(&self, path: &str, program: Option<IpAddr>) {

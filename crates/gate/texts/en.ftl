@@ -50,6 +50,8 @@ over-title = Your turn is over
 over-what = Your place on { $service } can go to someone else.
 over-then = To come back, join the queue again. If there is room, you will get in at once.
 no-logout = This page does not log you out. If you are still logged in on a shared computer, close all of the browser’s windows before you leave.
+logout-delivered = Your request to log out has reached the portal. If the portal asked you to
+    confirm and you did not, you are still logged in. On a shared computer, close the browser too.
 logout-refused = You are not logged out yet. Wait for your turn, or close all of the browser’s windows before you leave this computer.
 
 seated-title = Your session is open

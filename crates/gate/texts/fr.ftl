@@ -52,6 +52,9 @@ over-title = Votre tour est terminé
 over-what = Votre place sur { $service } peut servir à quelqu’un d’autre.
 over-then = Pour revenir, reprenez la file. S’il reste de la place, vous entrerez tout de suite.
 no-logout = Cette page ne vous déconnecte pas. Si votre compte est encore ouvert sur un ordinateur partagé, fermez toutes les fenêtres du navigateur avant de partir.
+logout-delivered = Le portail a reçu votre demande de déconnexion. S’il attendait une confirmation
+    que vous n’avez pas donnée, votre compte reste ouvert. Sur un ordinateur partagé, fermez aussi
+    le navigateur.
 logout-refused = Votre compte est encore ouvert. Attendez votre tour, ou fermez toutes les fenêtres du navigateur avant de quitter cet ordinateur.
 
 seated-title = Votre session est ouverte

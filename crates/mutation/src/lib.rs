@@ -167,6 +167,38 @@ pub const ALL: &[Bug] = &[
         "unknown-witness",
         "a gate counts the promises of witnesses that the cluster doesn't know",
     ),
+    bug(
+        "idle-anew",
+        "an heir starts the idle time of silent users anew",
+    ),
+    bug(
+        "release-unheard",
+        "a gate confirms a `Release` without an answer of the user's gate",
+    ),
+    bug(
+        "release-by-key",
+        "a `Release` between gates names the user, and counts however late it comes",
+    ),
+    bug(
+        "half-is-enough",
+        "two lost gates of four vouch for each other",
+    ),
+    bug(
+        "witness-at-own-site",
+        "the gates of a lost site vouch for each other",
+    ),
+    bug(
+        "ready-without-portal",
+        "a gate that alone can't reach the portal stays ready",
+    ),
+    bug(
+        "wait-for-disk",
+        "the task that keeps the lease stops while its disk hangs",
+    ),
+    bug(
+        "unready-early",
+        "a gate that is cut off refuses users before its fence has run out",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

@@ -228,7 +228,8 @@ fn heading(bytes: &[u8], time_ms: u64) -> String {
 
 fn written(entries: Vec<impl Logged>, state: &mut State) -> String {
     let parts = entries.iter().map(|entry| entry.played(state) + "----\n");
-    parts.collect()
+    // No log or snapshot has a fence's records, so no sample names the field.
+    parts.collect::<String>().replace(", records: []", "")
 }
 
 /// Returns the bytes of each batch in a golden log.

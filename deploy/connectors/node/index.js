@@ -172,7 +172,7 @@ class Client {
       // Only this call probes the gates, so that one page pays the timeouts and not all.
       this.#pausedUntil = performance.now() + count * this.#timeoutMs;
     }
-    let [invalid, badClass] = [false, false];
+    let [invalid, badClass, unconfirmed] = [false, false, false];
     for (let tried = 0; tried < count; tried++) {
       const index = (first + tried) % count;
       const url = `${this.#gates[index]}/preau.v1.SessionService/${method}`;
@@ -188,6 +188,7 @@ class Client {
           return answer;
         }
         invalid ||= status === 400;
+        unconfirmed ||= status === 503 && method === "Release";
         problem = `HTTP ${status}: ${answer?.message ?? "unreadable answer"}`;
         badClass ||= problem.startsWith("HTTP 400: class");
       } catch (error) {
@@ -198,8 +199,8 @@ class Client {
       }
       this.#log(`preau: ${url} failed: ${problem.replace(/\p{Cc}/gu, " ").slice(0, 300)}`);
     }
-    // One user's invalid request must not cut off all other users.
-    this.#pausedUntil = invalid ? 0 : performance.now() + PAUSE_MS;
+    // One user's invalid request or unconfirmed logout must not cut off all other users.
+    this.#pausedUntil = invalid || unconfirmed ? 0 : performance.now() + PAUSE_MS;
     // Gates of version 0.2.0 don't know this field.
     if (invalid && !badClass && request.at_work !== undefined) {
       return this.#call(method, { ...request, at_work: undefined }, isReadable);
@@ -342,7 +343,9 @@ function guard(options) {
     const { admitted, token, ask_in_s, wait_url, may_submit } = answer;
     const untilMs = Date.now() + ask_in_s * 1000;
     remember(key, { token, admitted, untilMs, sessionId: store?.id, atWork });
-    if (admitted || (submission && (last?.admitted || may_submit !== false))) return true;
+    // Work begins only with a session, or its clock would run while the user waits.
+    const mayBeLate = last?.admitted && (!atWork || last.atWork);
+    if (admitted || (submission && (mayBeLate || may_submit !== false))) return true;
     const retry = { "Retry-After": Math.max(1, ask_in_s) };
     if (!wait_url || !isPage(req)) return turnAway(res, 429, retry, WAITING_TEXT);
     if (!submission) return turnAway(res, 303, { Location: wait_url }, "");

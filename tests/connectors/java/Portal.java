@@ -19,6 +19,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import preau.connector.Client;
 import preau.connector.PreauFilter;
@@ -92,6 +94,12 @@ public final class Portal extends HttpServlet implements ServletContextListener 
     PrintWriter out = response.getWriter();
     switch (request.getServletPath()) {
       case "/health":
+        break;
+      case "/busy":
+        // Lets a test see a portal whose own work fills the common pool.
+        for (int nth = 0; nth < ForkJoinPool.getCommonPoolParallelism(); nth++) {
+          ForkJoinPool.commonPool().execute(new Semaphore(0)::acquireUninterruptibly);
+        }
         break;
       case "/login":
         logIn(request);

@@ -31,6 +31,7 @@ $preau->guard(
     user: fn () => in_array($path, EXEMPT, true) ? null : $user,
     userClass: fn () => str_starts_with($user, 'prof-') ? 'teachers' : null,
     atWork: fn () => ['/quiz' => true, '/marks' => false][$path] ?? null,
+    startsWork: $path === '/quiz' && isset($_GET['start']),
 );
 
 if ($path === '/logout' && $user !== null) {

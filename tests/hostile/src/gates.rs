@@ -111,7 +111,7 @@ fn start() -> Network<Cluster> {
 fn new_process(seed: u64) -> (Gate, Keeper) {
     let mut gate = Gate::new(Queue::new(Settings::default(), seed));
     gate.become_gate(format!("http://gate-{seed}"));
-    gate.use_fence();
+    gate.use_fence(Default::default());
     let settings = lease::Settings {
         spare: 0,
         renew_every: None,

@@ -17,6 +17,7 @@ mod cluster;
 mod command;
 pub mod golden;
 pub mod http;
+pub mod http2;
 pub mod network;
 pub mod node;
 pub mod paths;

@@ -103,6 +103,23 @@ fn three_gates_are_fenced() {
     assert_safe(THREE, &[DECLARED, ON_WITNESSES, ON_PLEDGE, ON_LATER]);
 }
 
+/// The subject needs two of three witnesses, or one of the two that another site has.
+#[test]
+fn four_gates_are_fenced_although_one_that_is_lost_too_still_vouches() {
+    let four = Fences {
+        peers: &[Founder; 3],
+        fewest_witnesses: 3,
+        ..FIVE
+    };
+    assert_safe(four, &[DECLARED, OUTVOTED, ON_WITNESSES, ON_FORGOTTEN]);
+    let in_sites = Fences {
+        peers: four.peers,
+        fewest_witnesses: 2,
+        ..FIVE_CHANGING
+    };
+    assert_safe(in_sites, &[DECLARED, OUTVOTED, ON_WITNESSES]);
+}
+
 #[test]
 fn five_gates_are_fenced() {
     assert_safe(FIVE, &[DECLARED, OUTVOTED, ON_WITNESSES, ON_FORGOTTEN]);
@@ -149,7 +166,6 @@ fn three_gates_are_fenced_when_messages_are_late() {
     assert_safe(model, &[DECLARED, ON_WITNESSES, ON_LATER]);
 }
 
-/// The subject needs one of three witnesses, but two of four.
 #[test]
 #[ignore = "long: a hundred thousand states"]
 fn five_gates_are_fenced_while_the_witnesses_change() {

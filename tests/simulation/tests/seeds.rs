@@ -54,6 +54,20 @@ fn seed_with_distant_machines_has_no_violations() {
     clean(161, 1, &["--min-judged", "1"]);
 }
 
+#[test]
+#[ignore = "long: a region's gates, twice"]
+fn the_same_seed_gives_the_same_run_of_gates() {
+    let runs = [(); 2].map(|()| text(&sim(&["--gates", "--seed", "3"])));
+    assert!(runs[0].contains("trace "), "{}", runs[0]);
+    assert_eq!(runs[0], runs[1]);
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn fixed_seeds_of_gates_have_no_violations() {
+    clean(0, 16, &["--gates"]);
+}
+
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
 /// doesn't depend on the date. A failure names its seed.
 #[test]

@@ -196,8 +196,8 @@ impl Problem {
                     thousands(*slots)
                 ),
                 "No gate can take over while it may still serve: if other gates hear it, if it is \
-                 alone or has no fence, or if half of the gates are gone. Start it, or repair its \
-                 network. Only if it has stopped for good, free its slots",
+                 alone or has no fence, or if most of the gates are gone. Start it, or repair its \
+                 network or disk. Only if it has stopped for good, free its slots",
             ),
             Self::GatesMissing {
                 pool,

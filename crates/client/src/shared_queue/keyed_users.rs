@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use front_end::gates::Gate;
+
 use super::{QueueAnswer, SharedQueue};
 use crate::queue::{NoEntry, UserKey};
 use crate::tokens::{SeatTerm, Token};
@@ -9,9 +11,16 @@ use crate::tokens::{SeatTerm, Token};
 impl SharedQueue {
     /// Returns a ticket or seat for the user with a key, if this front-end has or honours one.
     pub fn token_by_key(&self, now: Duration, key: UserKey) -> Option<String> {
+        self.token_of(now, |gate| gate.find_by_key(now, key).next())
+    }
+
+    /// Returns a ticket or seat for the user whose id `find` returns.
+    pub fn token_of(&self, now: Duration, find: impl Fn(&Gate) -> Option<u64>) -> Option<String> {
         let (user, issued_s) = {
             let gate = &self.lock().gate;
-            let user = gate.find_by_key(now, key, self.issuer()).next()?;
+            let mut user = gate.token_of(now, find(gate)?, self.issuer())?;
+            user.start_s
+                .take_if(|_| gate.is_let_in(now, user.id) && gate.is_withheld(now, user.id));
             (user, gate.queue.second(now)?)
         };
         let max_s = None;
@@ -44,9 +53,8 @@ impl SharedQueue {
     /// Ends the sessions and places with a key that this front-end has or honours.
     pub fn leave_by_key(&self, now: Duration, key: UserKey) {
         let gate = &mut self.lock().gate;
-        let users = Vec::from_iter(gate.find_by_key(now, key, self.issuer()));
-        for user in users {
-            gate.leave(now, user.id);
+        for id in Vec::from_iter(gate.find_by_key(now, key)) {
+            gate.leave(now, id);
         }
     }
 }

@@ -121,9 +121,18 @@ impl SharedQueue {
     }
 
     pub fn arrive(&self, now: Duration, class: &str) -> Result<QueueAnswer, NoEntry> {
+        self.arrive_as(now, class, None)
+    }
+
+    pub fn arrive_as(
+        &self,
+        now: Duration,
+        class: &str,
+        invitation: Option<u64>,
+    ) -> Result<QueueAnswer, NoEntry> {
         let inner = &mut *self.lock();
         let class = inner.rules.class(class).ok_or(NoEntry::NoSuchClass)?;
-        let (user, state) = match inner.gate.queue.arrive(now, class) {
+        let (user, state) = match inner.gate.arrive(now, class, invitation) {
             Arrival::Refused(why) => return Err(why),
             Arrival::Waiting(user, place) => (user, UserState::Waiting(place)),
             Arrival::Seated(user) => (user, inner.gate.queue.poll(now, user.id)),

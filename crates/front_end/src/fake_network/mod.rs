@@ -1,7 +1,7 @@
 //! A fake network between front-ends and their cluster, on a simulated clock.
 //!
 //! It stands for the tasks of `client` and `gate`: it polls keepers, and carries renewals and
-//! pulls. It decides nothing. The replay and the simulation of gates both run on it.
+//! pulls. It decides nothing. The replay and the stories of gates both run on it.
 
 mod host;
 mod operations;

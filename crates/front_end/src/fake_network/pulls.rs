@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Event, Links, Network};
-use crate::gates::{Changes, PULL_TIMEOUT, Pull, Route, Shown, Target, Visit, pause_after};
+use crate::gates::{Changes, Owner, PULL_TIMEOUT, Pull, Shown, Visit, pause_after};
 use crate::tokens::Token;
 
 /// A pull on its way.
@@ -35,13 +35,10 @@ impl<L: Links> Network<L> {
 
     /// Returns the host that answers a user who shows a token at a gate. Questions take no time.
     pub fn route(&mut self, from: usize, token: &Token) -> usize {
-        let target = self.search(from, token);
-        let Some(to) = target.gate.and_then(|gate| self.reach(from, gate)) else {
-            return from;
-        };
-        let onward = (!target.is_final).then(|| self.search(to, token).gate);
-        let onward = onward.flatten().and_then(|gate| self.reach(to, gate));
-        onward.unwrap_or(to)
+        match self.search(from, token) {
+            (to, false) => self.search(to, token).0,
+            (to, true) => to,
+        }
     }
 
     /// Lets a user show a token at a gate. Returns the host that answers, and its answer.
@@ -57,21 +54,29 @@ impl<L: Links> Network<L> {
         )
     }
 
-    fn search(&mut self, at: usize, token: &Token) -> Target {
+    /// Returns the next host to ask, and whether that one answers by itself.
+    fn search(&mut self, at: usize, token: &Token) -> (usize, bool) {
         let (now, host) = (self.clock(at), &mut self.hosts[at]);
-        let mut route = host.gate.route(now, token, host.issuer);
-        loop {
-            let search = match route {
-                Route::Found(target) => return target,
-                Route::Ask(search) => search,
-            };
-            let gate = &self.hosts[at].gate;
-            let agrees = |to: usize| self.hosts[to].gate.agrees(self.clock(to), search.query);
-            let peers = gate.peers().filter(|(_, peer)| peer.is_reachable());
-            let mut peers = peers.map(|(issuer, _)| issuer);
-            let agreed = peers.find(|&issuer| self.reach(at, issuer).is_some_and(agrees));
-            route = gate.search_on(search, agreed);
-        }
+        let is_lost = match host.gate.owner(now, token, host.issuer) {
+            Owner::Here => return (at, true),
+            Owner::Copy(gate) | Owner::Gate(gate) => {
+                return self.reach(at, gate).map_or((at, true), |to| (to, false));
+            }
+            owner => owner == Owner::Lost,
+        };
+        let gate = |at: usize| &self.hosts[at].gate;
+        let peers = gate(at).peers().filter(|(_, peer)| peer.is_reachable());
+        let peers = Vec::from_iter(peers.filter_map(|(issuer, _)| self.reach(at, issuer)));
+        let knowing = peers
+            .iter()
+            .copied()
+            .find(|&to| gate(to).answers_for(self.clock(to), token.id));
+        let awaiting = [at]
+            .into_iter()
+            .chain(peers)
+            .find(|&to| token.seat.is_some() && gate(to).awaits_seats());
+        let next = awaiting.or_else(|| self.reach(at, gate(at).home(token.id)?));
+        (knowing.or(next.filter(|_| is_lost)).unwrap_or(at), true)
     }
 
     /// Begins to pull from the gates that are new in a host's directory.

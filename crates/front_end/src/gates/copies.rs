@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::messages::{Changes, MAX_ROWS, Row, Version};
-use crate::queue::{Stay, Unsettled, ms};
+use super::messages::{Changes, Row, Seat, Version};
+use crate::queue::{Unsettled, ms};
 
 /// The copies, by issuer.
 #[derive(Debug, Default)]
@@ -18,8 +18,10 @@ pub struct SeatCopy {
     pub is_complete: bool,
     /// The copy is honoured before this time.
     pub until_ms: u64,
+    /// When an heir has revoked it. An answer that was on its way then must not revive it.
+    pub revoked: Option<Duration>,
     /// Each seat, with the time before which it is honoured.
-    seats: BTreeMap<u64, (Row, u64)>,
+    seats: BTreeMap<u64, (Seat, u64)>,
 }
 
 impl SeatCopy {
@@ -31,6 +33,10 @@ impl SeatCopy {
         own_deadline: Duration,
         unsettled: &mut Unsettled,
     ) {
+        self.revoked.take_if(|at| *at < sent);
+        if self.revoked.is_some() {
+            return;
+        }
         if changes.resets || changes.version.run != self.version.run {
             self.seats.clear();
             unsettled.note_all();
@@ -46,39 +52,26 @@ impl SeatCopy {
             self.seats.remove(id);
             unsettled.note(*id);
         }
-        for row in &changes.seats {
-            let until_ms = row.valid_ms.map_or(u64::MAX, |valid| after(valid.into()));
-            self.seats.insert(row.id, (*row, until_ms));
-            unsettled.note(row.id);
+        for &Row { record, seat } in &changes.seats {
+            let until_ms = seat.valid_ms.map_or(u64::MAX, |valid| after(valid.into()));
+            self.seats.insert(record.id, (seat, until_ms));
+            unsettled.note(record.id);
         }
     }
 
-    /// Whether a seat's user has begun their logout.
-    pub fn is_logging_out(&self, id: u64) -> bool {
-        let seat = self.seats.get(&id);
-        seat.is_some_and(|(row, _)| row.stay().is_logging_out())
-    }
-
-    /// Returns the sessions that have run out during their logout.
-    pub fn logged_out(&self, now: Duration) -> impl Iterator<Item = u64> {
-        let ended = self.seats.values().filter(move |it| it.1 <= ms(now));
-        ended.filter_map(|(row, _)| row.stay().is_logging_out().then_some(row.id))
-    }
-
-    /// Returns the sessions that have not run out, from an id on.
-    pub fn rows(&self, now: Duration, from: u64) -> impl Iterator<Item = Row> {
-        let seats = self.seats.range(from..).map(|(_, seat)| seat);
-        let open = seats.filter(move |(_, until_ms)| ms(now) < *until_ms);
-        open.map(|(row, _)| *row)
+    /// Returns the seats that have not expired, from an id on.
+    pub fn seats(&self, now: Duration, from: u64) -> impl Iterator<Item = (u64, Seat)> {
+        let valid = self.seats.range(from..).filter(move |it| ms(now) < it.1.1);
+        valid.map(|(&id, &(seat, _))| (id, seat))
     }
 }
 
 impl Copies {
     /// Returns a seat that this gate may honour now, and its issuer.
-    pub fn honoured(&self, now: Duration, id: u64) -> Option<(u32, Row)> {
+    pub fn honoured(&self, now: Duration, id: u64) -> Option<(u32, Seat)> {
         self.0.iter().find_map(|(&issuer, copy)| {
-            let &(row, until_ms) = copy.seats.get(&id)?;
-            (ms(now) < until_ms.min(copy.until_ms)).then_some((issuer, row))
+            let &(seat, until_ms) = copy.seats.get(&id)?;
+            (ms(now) < until_ms.min(copy.until_ms)).then_some((issuer, seat))
         })
     }
 
@@ -107,25 +100,10 @@ impl Copies {
         valid.map(|(&issuer, _)| issuer).collect()
     }
 
-    /// Returns a page of an issuer's seats.
-    pub fn page(&self, now: Duration, issuer: u32, from: u64) -> Vec<Row> {
-        let copy = self.0.get(&issuer).into_iter();
-        let rows = copy.flat_map(|copy| copy.rows(now, from));
-        rows.take(MAX_ROWS).collect()
-    }
-
     /// Stops honouring an issuer's seats. They are kept, because this gate may inherit them.
-    pub fn revoke(&mut self, issuer: u32) {
-        if let Some(copy) = self.0.get_mut(&issuer) {
-            copy.until_ms = 0;
-        }
-    }
-
-    /// Changes what a seat's limits wait for, ahead of its issuer. Its expiry here stays.
-    pub fn set_stay(&mut self, id: u64, stay: Stay) {
-        for (row, _) in self.0.values_mut().filter_map(|it| it.seats.get_mut(&id)) {
-            (row.is_on_page, row.hold) = (stay.is_on_page, stay.hold);
-        }
+    pub fn revoke(&mut self, now: Duration, issuer: u32) {
+        let copy = self.0.entry(issuer).or_default();
+        (copy.until_ms, copy.revoked) = (0, Some(now));
     }
 
     /// Removes a seat from all copies.

@@ -7,20 +7,23 @@ use quota::limits::MAX_GATES;
 
 use super::Gate;
 use super::fence::WARNING;
-use super::messages::{Changes, Curve, MAX_ROWS, Polled, Pull, Row, Version};
-use super::peers::Peer;
+use super::legacy::RECORDS;
+use super::messages::{Changes, Curve, MAX_ROWS, Polled, Presence, Pull, Row, Seat};
+use super::peers::{Link, Peer};
+use super::promises::PROMISE;
 use crate::queue::ms;
 use crate::queue::readers::Reader;
-use crate::queue::slab::{BySecond, NONE, State};
+use crate::queue::records::Record;
+use crate::queue::slab::{BySecond, NONE};
 
 /// Most arrival seconds in the curve of a class.
 const CURVE_SECONDS: u64 = 128;
-/// Interval at which a reader gets the queue, in milliseconds.
+/// Interval at which a reader gets the queue, in milliseconds. It only makes places exact.
 const TELL_WAITING_MS: u64 = 1_000;
 /// Pause between two pulls from one gate: usually, and while a slot waits for the next one.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(5));
-/// A gate that takes longer to answer counts as out of reach.
-pub const PULL_TIMEOUT: Duration = Duration::from_secs(2);
+/// A gate that takes longer to answer counts as out of reach. A promise has room for five tries.
+pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
@@ -37,37 +40,38 @@ impl Gate {
         let ask = self.ask_for_promise(now);
         let peer = self.peers.get(&issuer).filter(|_| !self.is_gone)?;
         // Long lists would be lost on a gate that is out of reach.
-        let most = if peer.has_failed { 0 } else { MAX_ROWS };
-        let first = |ids: &BTreeSet<u64>| ids.iter().copied().take(most).collect();
-        Some(Pull {
+        let most = if peer.is_reachable() { MAX_ROWS } else { 64 };
+        let mut untold = self.queue.records.untold.get(&issuer).into_iter().flatten();
+        let polled = peer.polled.iter().take(most);
+        // A gate that is back first gets its unseated users again.
+        let taken = peer.taken.iter().take_while(|_| peer.is_reachable());
+        let is_revoked = |it: &u32| self.copies.0.get(it).is_some_and(|it| it.revoked.is_some());
+        let pulled = self.peers().map(|it| it.0).filter(|it| !is_revoked(it));
+        let honours = BTreeSet::from_iter(pulled.chain(self.copies.issuers(now)));
+        self.version.number += 1;
+        let mut pull = Pull {
             from: self.issuer,
+            version: self.version,
             applied: self.copies.0.get(&issuer).map(|copy| copy.version),
-            honours: self.copies.issuers(now),
-            active: first(&peer.active),
-            steps: match peer.has_failed {
-                true => Vec::new(),
-                false => self.steps_for(issuer),
-            },
-            polled: Vec::from_iter(
-                peer.polled
-                    .iter()
-                    .take(most)
-                    .map(|(&id, &at)| Polled(id, at)),
-            ),
-            left: first(&peer.left),
-            ended: first(&peer.ended),
-            taken: first(&peer.taken),
+            honours: honours.into_iter().collect(),
+            records: Vec::from_iter((&mut untold).take(most).map(|&id| self.record(id))),
+            has_more: untold.next().is_some(),
+            polled: polled.map(|(&id, &at)| Polled(id, at)).collect(),
+            taken: taken.copied().take(most).collect(),
             own_from: peer.own_from,
             ask,
             is_cut_off: self.queue.slots.is_cut_off,
             fetch: self.fetch_from(now, issuer),
-        })
+            events: Default::default(),
+        };
+        pull.events = self.events_of(now, issuer, &pull.records);
+        Some(pull)
     }
 
     /// Notes that a gate could not open the pull that has just failed.
     pub fn refused_by(&mut self, issuer: u32) {
         if let Some(peer) = self.peers.get_mut(&issuer) {
-            peer.refuses = true;
+            peer.link = Link::Refused;
         }
     }
 
@@ -79,142 +83,150 @@ impl Gate {
         pull: &Pull,
         changes: Option<&Changes>,
     ) {
-        // The pull may be from an earlier epoch.
-        let peer = self
-            .peers
-            .get_mut(&issuer)
-            .filter(|_| pull.from == self.issuer);
-        let Some(peer) = peer.filter(|peer| !peer.has_stopped && !self.is_gone) else {
-            return;
-        };
         // A process that was frozen may find an answer whose sender has an heir by now.
         let changes = changes.filter(|_| now < sent + WARNING - PAUSE.0);
-        (peer.has_failed, peer.refuses) = (changes.is_none(), false);
-        let Some(changes) = changes else {
+        let changes = changes.map(|it| self.upgrade(now, issuer, it));
+        // The pull may be from an earlier epoch.
+        let is_current = pull.from == self.issuer && self.is_running(issuer) && !self.is_gone;
+        let Some(peer) = self.peers.get_mut(&issuer).filter(|_| is_current) else {
+            return;
+        };
+        let Some(changes) = changes.as_deref() else {
+            peer.link = Link::Failed;
             return self.take_offered(now, &[]);
         };
-        peer.heads.clone_from(&changes.heads);
-        (peer.reached, peer.is_retiring) = (Some(now), changes.is_retiring);
-        (peer.is_joining, peer.is_stopping) = (changes.is_joining, changes.is_stopping);
-        peer.seeks_heir = changes.seeks_heir;
-        (peer.pulled, peer.clock_ms) = (Some(sent), changes.clock_ms);
-        let arrivals = Duration::from_millis(changes.arrivals_ms);
-        self.queue.catch_up(now, arrivals);
-        for (ids, told) in [
-            (&mut peer.active, &pull.active),
-            (&mut peer.left, &pull.left),
-            (&mut peer.ended, &pull.ended),
-            (&mut peer.taken, &pull.taken),
-        ] {
-            for id in told {
-                ids.remove(id);
-            }
-        }
+        (peer.link, peer.pulled, peer.said) = (Link::Works, Some(sent), changes.said.clone());
+        pull.taken.iter().for_each(|id| _ = peer.taken.remove(id));
+        pull.polled
+            .iter()
+            .for_each(|it| _ = peer.polled.remove(&it.0));
         if let Some(waiting) = &changes.waiting {
             peer.waiting.clone_from(waiting);
         }
-        if pull.own_from.is_some() {
-            peer.own_from = changes.own.last().and_then(|row| row.id.checked_add(1));
-        }
+        let last = pull.own_from.and(changes.own.last());
+        peer.own_from = last.and_then(|it| it.record.id.checked_add(1));
+        self.queue
+            .catch_up(now, Duration::from_millis(changes.arrivals_ms));
         if let Some(promise) = pull.ask.zip(changes.promise) {
             self.hold_promise((sent, now), issuer, promise);
         }
-        self.forget_steps(&pull.steps);
-        self.polls_taken(now, issuer, pull, changes);
+        for record in &pull.records {
+            if self.record(record.id) == *record {
+                let untold = self.queue.records.untold.entry(issuer).or_default();
+                untold.remove(&record.id);
+            }
+        }
+        for &id in &changes.void {
+            self.void_tickets.note(id, self.second(now));
+        }
         self.try_to_join(now);
         self.take_offered(now, &changes.users);
         for &stopped in &changes.revoked {
-            self.copies.revoke(stopped);
+            self.copies.revoke(now, stopped);
         }
-        self.note_new_copies(now, changes);
-        self.hear_of_run_out(&changes.ran_out);
         // Without a run, the answer comes from a gate that can't serve this one yet.
         if changes.version.run != 0 {
-            if pull.applied.is_some_and(|it| it.run != changes.version.run) {
-                self.finish_logouts(now, issuer);
-                self.repeat_logouts(issuer);
+            if pull.applied.is_none_or(|it| it.run != changes.version.run) {
+                self.queue.records.introduce(issuer);
             }
             let copy = self.copies.0.entry(issuer).or_default();
-            for &id in changes.ended.iter().filter(|&&id| copy.is_logging_out(id)) {
-                self.queue.claims.note_logout(id);
-            }
             copy.apply(sent, changes, self.cover.1, &mut self.queue.unsettled);
         }
         for row in &changes.seats {
-            // An heir continues a session if its gate died while telling the others of the logout.
-            if self.queue.claims.logged_out.contains(row.id) {
-                self.hear_of_logout(now, row.id);
-            }
-            // Gates that were cut from each other may both have seated a user. Unless this one has
-            // yet to say that it took the user over, the lower issuer keeps them.
-            let is_taken = |peer: &Peer| peer.taken.contains(&row.id);
-            let keeps = self.issuer < issuer || self.peers.get(&issuer).is_some_and(is_taken);
-            if !(keeps && self.queue.is_seated(row.id)) {
-                self.queue.hand_over(row.id);
-            }
+            self.take_row(now, issuer, row.record);
         }
         if pull.own_from.is_some() && now < self.queue.slots.deadline {
-            for row in &changes.own {
-                self.restore(now, row);
-            }
+            self.take_own(now, changes);
         }
+    }
+
+    fn take_row(&mut self, now: Duration, issuer: u32, record: Record) {
+        let id = record.id;
+        // The other gates get a new record with their own copies.
+        if self.queue.records.all.contains_key(&id) || self.queue.is_seated(id) {
+            self.write(now, record, Some(issuer));
+        }
+        let known = self.record(id).merge(record);
+        self.queue.records.merge(known);
+        // An heir or a new process may lack what the session's last gate has acknowledged.
+        if self.is_news(record, known) {
+            self.queue.records.tell(id, |gate| gate == issuer);
+        }
+        if known.is_logged_out() {
+            self.copies.remove(id);
+        }
+        // Gates that were cut from each other may both have seated a user. Unless this one has
+        // yet to say that it took the user over, the lower issuer keeps them.
+        let is_taken = self.peer_is(issuer, |it| it.taken.contains(&id));
+        let stays = (self.issuer < issuer || is_taken) && self.queue.is_seated(id);
+        if !stays && self.queue.users.find(id).is_some() {
+            self.queue.give_up(now, id);
+        }
+        self.end_twins(now, id);
     }
 
     /// Answers the pull of another gate; `None` once this one has stopped.
     pub fn answer_pull(&mut self, now: Duration, pull: &Pull) -> Option<Changes> {
-        if self.is_gone {
-            return None;
+        (!self.is_gone).then_some(())?;
+        if let Some(peer) = self.peers.get_mut(&pull.from).filter(|_| !pull.is_legacy()) {
+            let (last, next) = (peer.last_pull, pull.version);
+            peer.last_pull = (last.run != next.run || last.number < next.number).then_some(next)?;
         }
         self.queue.expire_lease(now);
-        self.take_news(now, pull);
-        let own = pull
-            .own_from
-            .map(|from| self.copies.page(now, pull.from, from));
+        for &id in pull.taken.iter().take(MAX_ROWS) {
+            self.queue.give_up(now, id);
+        }
+        for &record in pull.records.iter().take(MAX_ROWS) {
+            self.write(now, record, Some(pull.from));
+        }
+        self.take_events(now, pull);
         let mut changes = Changes {
-            is_retiring: self.is_retiring,
-            is_joining: self.joining.is_some(),
-            is_stopping: self.stopping.is_some(),
-            seeks_heir: self.seeks_heir(),
+            said: Presence {
+                protocol: RECORDS,
+                stage: self.stage(),
+                site: self.fencing.as_ref().and_then(|it| it.site.clone()),
+                reaches_portal: self.reaches_portal,
+                clock_ms: Some(ms(now)),
+                heads: Vec::new(),
+            },
             arrivals_ms: self.queue.clock.arrivals(now).map_or(0, ms),
-            clock_ms: Some(ms(now)),
-            own: own.unwrap_or_default(),
-            promise: pull
-                .ask
-                .and_then(|ask| self.give_promise(now, pull.from, ask)),
-            takes_polls: true,
+            promise: self.give_promise(now, pull),
             ..Changes::default()
         };
+        if let Some((from, copy)) = pull.own_from.zip(self.copies.0.get(&pull.from)) {
+            let rows = copy.seats(now, from).map(|(id, seat)| Row {
+                record: self.record(id),
+                seat,
+            });
+            (changes.own, changes.has_own) = (rows.take(MAX_ROWS).collect(), copy.is_complete);
+        }
         self.take_polls(now, pull, &mut changes);
+        self.serve_reader(now, pull, &mut changes);
+        self.add_flags(pull, &mut changes);
+        Some(changes)
+    }
+
+    fn serve_reader(&mut self, now: Duration, pull: &Pull, changes: &mut Changes) {
         let peer = self.peers.get(&pull.from);
         self.is_urgent |= peer.is_none();
         // After a restart, the sender's copy must last until this gate has fetched it.
-        let is_served = peer.is_some_and(|peer| !peer.has_stopped && peer.own_from.is_none());
-        let is_served = is_served && !self.is_lapsing(now);
-        let reader = self.queue.readers.all.get(&pull.from);
-        if !is_served || reader.is_none() && self.queue.readers.all.len() >= MAX_GATES {
-            return Some(changes);
+        let is_served = peer.is_some_and(|peer| !peer.has_stopped() && peer.own_from.is_none());
+        // Across a link that works one way, a new reader would only hold slots back.
+        let is_joining = |it: &Peer| !it.takes_users() || self.joining.is_some();
+        let is_unmet = peer.is_some_and(|it| is_joining(it) && it.pulled.is_none());
+        let (is_lapsing, readers) = (self.is_lapsing(now), &mut self.queue.readers.all);
+        let has_place = readers.contains_key(&pull.from) || !is_unmet && readers.len() < MAX_GATES;
+        if !is_served || is_lapsing || !has_place {
+            return;
         }
-        self.is_urgent |= reader.is_none_or(|reader| !reader.is_registered);
-        let mut reader = self
-            .queue
-            .readers
-            .all
-            .remove(&pull.from)
-            .unwrap_or_default();
-        let ended = self.acknowledge(now, &mut reader, pull, &mut changes);
-        self.answers += 1;
-        reader.number = self.answers;
-        self.fill(now, &mut reader, &mut changes);
+        let mut reader = readers.remove(&pull.from).unwrap_or_default();
+        self.is_urgent |= !reader.is_registered;
+        let ended = self.acknowledge(now, &mut reader, pull, changes);
+        self.version.number += 1;
+        (reader.number, changes.version) = (self.version.number, self.version);
+        self.fill(now, &mut reader, changes);
         reader.sent_all = changes.is_complete;
-        let has_run_out = |id: &&u64| self.queue.claims.ran_out.contains(**id);
-        changes.ran_out = match pull.applied {
-            Some(_) => changes.ended.iter().filter(has_run_out).copied().collect(),
-            None => self.last_run_out(),
-        };
-        changes.has_new_seats = changes
-            .seats
-            .iter()
-            .any(|it| self.new_seats.contains_key(&it.id));
+        changes.has_new_seats = changes.seats.iter().any(|it| !it.record.is_known);
         self.queue.readers.all.insert(pull.from, reader);
         self.forget_new_seats(now);
         let free = self.queue.readers.release(now, ended);
@@ -222,26 +234,7 @@ impl Gate {
         self.queue.release_held(now);
         self.queue.seat_returned_now(now);
         self.queue.call_waiting(now);
-        self.offer_users(now, pull, &mut changes);
-        Some(changes)
-    }
-
-    fn take_news(&mut self, now: Duration, pull: &Pull) {
-        for &id in pull.taken.iter().take(MAX_ROWS) {
-            self.queue.give_up(now, id);
-        }
-        for &id in pull.ended.iter().take(MAX_ROWS) {
-            self.await_no_longer(id);
-        }
-        for &id in pull.left.iter().take(MAX_ROWS) {
-            self.hear_of_logout(now, id);
-        }
-        for &id in pull.active.iter().take(MAX_ROWS) {
-            self.note_activity(now, id);
-        }
-        for &step in pull.steps.iter().take(MAX_ROWS) {
-            self.apply_step(step);
-        }
+        self.offer_users(now, pull, changes);
     }
 
     /// Notes what a reader has applied, and returns the ended seats that it has dropped.
@@ -253,16 +246,12 @@ impl Gate {
         changes: &mut Changes,
     ) -> Vec<u64> {
         reader.expire(now);
-        let applied = pull.applied.filter(|applied| applied.run == self.run);
+        let applied = pull.applied.filter(|it| it.run == self.version.run);
         reader.is_tracked &= applied.is_some();
         reader.has_copy &= applied.is_some();
         if ms(now) < reader.in_doubt_until_ms {
-            let is_running = |issuer| self.peers.get(issuer).is_some_and(|it| !it.has_stopped);
-            let stopped = pull
-                .honours
-                .iter()
-                .filter(|&it| *it != self.issuer && !is_running(it));
-            changes.revoked = stopped.copied().collect();
+            let has_stopped = |it: &u32| *it != self.issuer && !self.is_running(*it);
+            changes.revoked = pull.honours.iter().copied().filter(has_stopped).collect();
             if applied.is_some() && changes.revoked.is_empty() {
                 reader.in_doubt_until_ms = 0;
             }
@@ -272,20 +261,20 @@ impl Gate {
             reader.changed.extend(seats.into_iter().chain(ended));
             return Vec::new();
         }
-        (reader.is_reset, reader.applied_ms) = (true, ms(now));
+        reader.is_reset = true;
+        if !pull.has_more {
+            reader.heard_ms = ms(now);
+        }
         reader.has_copy |= reader.sent_all;
-        for id in &ended {
-            reader.has.remove(id);
+        ended.iter().for_each(|id| _ = reader.has.remove(id));
+        for id in seats.iter().chain(&ended) {
+            reader.unconfirmed.remove(id);
         }
         ended
     }
 
     /// Puts what a reader lacks into the answer.
     fn fill(&self, now: Duration, reader: &mut Reader, changes: &mut Changes) {
-        changes.version = Version {
-            run: self.run,
-            number: reader.number,
-        };
         changes.resets = !reader.is_reset;
         if ms(now) >= reader.told_waiting_ms + TELL_WAITING_MS {
             reader.told_waiting_ms = ms(now);
@@ -300,8 +289,7 @@ impl Gate {
         // Sessions on the reserve end with this process, and no heir gets their slots.
         let may_add = self.queue.slots.seats.usage().in_use <= slots;
         if !reader.is_tracked && may_add {
-            let sessions = self.queue.users.sessions_within(..);
-            let ids = sessions.map(|at| self.queue.users[at].id);
+            let ids = self.queue.users.seated_ids();
             reader.changed.extend(ids.chain(reader.has.keys().copied()));
             reader.is_tracked = true;
         }
@@ -319,38 +307,35 @@ impl Gate {
                 (None, false) => {}
             }
         }
-        let seats = changes.seats.iter().map(|row| row.id);
+        let seats = changes.seats.iter().map(|row| row.record.id);
         reader.sent = (seats.collect(), changes.ended.clone());
         changes.is_complete = reader.is_tracked && reader.changed.is_empty();
     }
 
     /// Returns a session for a copy, and the time by which it has expired there.
     fn row(&self, now: Duration, id: u64) -> Option<(Row, u64)> {
-        let (at, now_s) = (self.queue.users.find(id)?, self.queue.clock.second(now)?);
-        let user = &self.queue.users[at];
-        if user.state != State::Seated || user.is_loan {
-            return None;
-        }
-        // The current second may be almost over. Such ends then need no message.
-        let left_s = (user.due != NONE).then(|| {
-            self.queue
-                .limits
-                .session_end(&self.queue.users[at])
-                .saturating_sub(now_s)
-        });
-        let left_ms = left_s.map(|left_s| u64::from(left_s.saturating_sub(1)) * 1_000);
-        let valid_ms = left_ms.map(|left_ms| self.less_drift(left_ms));
-        let (limit_s, stay) = (self.queue.limits.limit(user), self.queue.limits.stay(user));
-        let row = Row {
-            id,
+        let at = self
+            .queue
+            .find_seated(id)
+            .filter(|_| !self.queue.is_loan(id))?;
+        let (user, limits) = (&self.queue.users[at], &self.queue.limits);
+        // A user who comes back at the last moment stays in until an heir has heard of that.
+        let idle_end_s = limits.round_up(limits.idle_end(user));
+        let end_s = limits
+            .ends(user)
+            .min(idle_end_s.saturating_add(self.takeover().as_secs() as u32));
+        // The current second may be almost over.
+        let left_s = (end_s != NONE).then(|| end_s.saturating_sub(self.second(now) + 1));
+        let left_ms = left_s.map(|left_s| u64::from(left_s) * 1_000);
+        let seat = Seat {
             class: user.class,
             second: user.second,
             start_s: user.start,
-            ends_s: (limit_s != NONE).then_some(limit_s),
-            is_on_page: stay.is_on_page,
-            hold: stay.hold,
-            valid_ms: valid_ms.map(|valid_ms| u32::try_from(valid_ms).unwrap_or(u32::MAX)),
+            ends_s: Some(limits.limit(user)).filter(|&it| it != NONE),
+            valid_ms: left_ms.map(|it| self.less_drift(it).try_into().unwrap_or(u32::MAX)),
         };
+        let record = self.record(id);
+        let row = Row { record, seat };
         Some((row, left_ms.map_or(u64::MAX, |left_ms| ms(now) + left_ms)))
     }
 
@@ -363,14 +348,10 @@ impl Gate {
     /// Returns the registered readers that answer, each with whether it has all seats.
     pub(super) fn readers(&self) -> impl Iterator<Item = (&Peer, bool)> {
         self.queue.readers.all.iter().filter_map(|(issuer, it)| {
-            let peer = self
-                .peers
-                .get(issuer)
-                .filter(|peer| peer.is_serving() && it.is_registered)?;
-            Some((
-                peer,
-                it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty(),
-            ))
+            let peer = self.peers.get(issuer).filter(|peer| peer.is_serving())?;
+
+            let has_all = it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty();
+            it.is_registered.then_some((peer, has_all))
         })
     }
 }

@@ -6,20 +6,29 @@ use quota::limits::PROMISE_MS;
 use quota::{Fence, ListedFence};
 
 use super::Gate;
-use super::messages::{Ask, Promise};
-use super::promises::{IN_TOUCH, Terms};
+use super::messages::{Ask, Promise, Pull, Stage};
+use super::peers::{Peer, Reports};
+use super::promises::{IN_TOUCH, PROMISE, Terms};
+use crate::queue::records::End;
 
-/// A gate is unready for this long before its promises end, so that the balancer moves its users.
-/// It gives out no copies either, so none is on its way when the cluster declares it stopped.
-pub const WARNING: Duration = Duration::from_secs(5);
+/// A gate gives out no copies for this long before its promises end, so that none is on its way
+/// when the cluster declares it stopped.
+pub const WARNING: Duration = Duration::from_millis(PROMISE_MS / 2);
+
+/// The settings of a gate's fence.
+#[derive(Debug, Clone, Default)]
+pub struct Fencing {
+    /// How long the gate serves while it is cut off from everything; at least 10 s count.
+    pub length_s: u16,
+    /// Gates of one site may be lost together, so they are no witnesses for each other.
+    pub site: Option<String>,
+}
 
 /// The reason why a load balancer should send no users to a gate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// The gate hears neither the cluster nor enough witnesses, and lets no user through.
     Lapsed,
-    /// The same, but its last promises have yet to run out.
-    Lapsing,
     /// The gate takes no users before it has met the others. This is the address of one of them.
     Unmet(Option<String>),
     /// The same, and the gate at this address refuses this one's keys.
@@ -31,25 +40,30 @@ pub enum Obstacle {
 impl Obstacle {
     /// Whether the gate turns away the users who come all the same.
     pub fn stops_users(&self) -> bool {
-        !matches!(self, Self::Lapsing | Self::Unconfirmed)
+        *self != Self::Unconfirmed
     }
 }
 
 impl Gate {
     /// Makes this gate stop by itself when it is cut off from everything. Call this before it
     /// resumes a lease.
-    pub fn use_fence(&mut self) {
-        (self.is_fenced, self.joining) = (true, Some(Default::default()));
+    pub fn use_fence(&mut self, fencing: Fencing) {
+        self.promises.extra_s = fencing.length_s.saturating_sub(PROMISE.as_secs() as u16);
+        (self.fencing, self.joining) = (Some(fencing), Some(Default::default()));
+    }
+
+    /// Longest time until a lost gate has an heir. After a split, gates step aside in turn.
+    pub(super) fn takeover(&self) -> Duration {
+        (3 * PROMISE + self.promises.extra()) * self.fencing.is_some().into()
     }
 
     /// Returns the reason why the gate isn't ready for users, if there is one.
     pub fn obstacle(&self, now: Duration) -> Option<Obstacle> {
-        if self.queue.is_lapsed(now) {
-            Some(Obstacle::Lapsed)
-        } else if self.joining.is_some() {
+        if self.joining.is_some() {
             Some(self.obstacle_to_joining())
-        } else if self.is_lapsing(now) {
-            Some(Obstacle::Lapsing)
+        } else if self.queue.is_lapsed(now) || mutation::on("unready-early") && self.is_lapsing(now)
+        {
+            Some(Obstacle::Lapsed)
         } else {
             self.promises
                 .needs_cluster()
@@ -57,22 +71,20 @@ impl Gate {
         }
     }
 
-    pub(super) fn is_lapsing(&self, now: Duration) -> bool {
+    /// Whether the gate's promises have run out, or soon will.
+    pub fn is_lapsing(&self, now: Duration) -> bool {
         self.queue.lapse.start <= now + WARNING && now < self.queue.lapse.end
     }
 
-    /// Whether a logout at `since` can outlast this gate; `None` until that shows. A gate that is
-    /// cut off from everything may never tell of it, and the heir would continue the session.
-    pub fn is_heard_since(&mut self, now: Duration, since: Duration) -> Option<bool> {
-        if self.list_age.delays_logout(now, since) {
-            return None;
-        }
-        let needs_no_promise = self.queue.lapse.start.max(now) >= self.queue.lapse.end;
-        let has_told = self.peers.values().any(|peer| peer.pulled > Some(since));
-        if needs_no_promise || has_told || self.listed_at > since {
-            return Some(true);
-        }
-        self.is_lapsing(now).then_some(false)
+    /// Whether both the cluster and the witnesses are overdue, so that this gate may be cut off.
+    pub fn is_unheard(&self, now: Duration) -> bool {
+        let is_prompt = |gate| self.peer_is(gate, |it| !it.is_overdue(now));
+        let is_heard = self.promises.are_enough(is_prompt) || now < self.listed_at + IN_TOUCH / 2;
+        !is_heard && !self.needs_no_promise(now)
+    }
+
+    pub(super) fn needs_no_promise(&self, now: Duration) -> bool {
+        self.queue.lapse.start.max(now) >= self.queue.lapse.end
     }
 
     /// Sets the time at which the last slots of this gate expire. From then on it has only its
@@ -92,22 +104,32 @@ impl Gate {
 
     /// Returns the fence of the next renewal, and keeps to it from now on.
     pub fn report_fence(&mut self, now: Duration) -> Option<Fence> {
-        self.address.as_ref().filter(|_| self.is_fenced)?;
+        let site = &self.address.as_ref().and(self.fencing.as_ref())?.site;
         // A gate that doesn't report can't accuse this one, and would keep it from being declared.
-        let witnesses = self.peers().filter(|&(issuer, peer)| {
-            peer.is_reporting && peer.fence.is_some() && self.promises.has_promised(issuer)
-        });
-        let witnesses = Vec::from_iter(witnesses.map(|(issuer, _)| issuer));
+        let mut witnesses = Vec::from_iter(self.peers().filter(|&(issuer, it)| {
+            it.reports == Reports::Timely
+                && it.fence.is_some()
+                && self.promises.has_promised(issuer)
+        }));
+        let is_elsewhere = |it: &(u32, &Peer)| site.is_none() || it.1.said.site != *site;
+        if witnesses.iter().any(is_elsewhere) && !mutation::on("witness-at-own-site") {
+            witnesses.retain(is_elsewhere);
+        }
         let wanted = match self.joining {
             Some(_) => Terms::cluster_only(),
-            None => Terms::among(witnesses),
+            None => Terms::among(witnesses.iter().map(|it| it.0).collect()),
         };
         let (terms, vouches) = self.promises.report(now, wanted);
         self.update_lapse();
         let mut fence = Fence::default();
         (fence.witnesses, fence.needed, fence.vouches) = (terms.witnesses, terms.needed, vouches);
         (fence.unreached, fence.is_joining) = (self.unreached(now), self.joining.is_some());
-        (fence.stopped_epochs, fence.left) = self.earlier.report(now);
+        fence
+            .stopped_epochs
+            .extend(self.joining.iter().flat_map(|it| &it.stopped_epochs));
+        let stranded = self.stranded(now);
+        self.add_left(&mut fence, &stranded);
+        fence.records = self.relay(now, stranded);
         Some(fence)
     }
 
@@ -116,22 +138,26 @@ impl Gate {
     pub fn fences_listed(&mut self, now: Duration, cluster_ms: u64, all: &[ListedFence]) -> bool {
         for peer in self.peers.values_mut() {
             let listed = all.iter().find(|listed| listed.lease == peer.lease);
-            peer.is_reporting = listed.is_some_and(is_reporting) && !peer.is_silent;
+            if listed.is_some_and(is_reporting) && peer.reports == Reports::Recent {
+                peer.reports = Reports::Timely;
+            }
             peer.fence = listed.and_then(|listed| listed.fence.clone());
-            if peer.reached.is_none() {
-                peer.is_joining = peer.fence.as_ref().is_some_and(|it| it.is_joining);
+            if peer.pulled.is_none() {
+                let is_joining = peer.fence.as_ref().is_some_and(|it| it.is_joining);
+                peer.said.stage = [Stage::Serving, Stage::Joining][usize::from(is_joining)];
             }
         }
         let sent = self.queue.reports.sent;
         let running = Vec::from_iter(self.peers().map(|(issuer, _)| issuer));
         let running = (!all.is_empty()).then_some(&running[..]);
-        let until = self.promise_end(sent, now);
+        let until = self.promise_end(sent, now, 0);
         self.promises.answered(sent, until, running);
         self.update_lapse();
-        self.earlier.answered(now);
-        let fences = all.iter().filter_map(|listed| listed.fence.as_ref());
-        for &id in fences.flat_map(|fence| &fence.left) {
-            self.hear_of_logout(now, id);
+        for fence in all.iter().filter_map(|listed| listed.fence.as_ref()) {
+            for record in serde_json::from_slice::<Vec<_>>(&fence.records).unwrap_or_default() {
+                self.write(now, record, None);
+            }
+            self.take_ends(now, self.issuer, &fence.left, End::LoggedOut);
         }
         self.joining.take_if(|_| all.is_empty());
         self.try_to_join(now);
@@ -140,10 +166,11 @@ impl Gate {
     }
 
     /// Like a lease, a promise counts from the sending of the request, less the clock drift.
-    fn promise_end(&self, sent: Duration, answered: Duration) -> Duration {
+    fn promise_end(&self, sent: Duration, answered: Duration, extra_s: u16) -> Duration {
+        let length_ms = PROMISE_MS + 1_000 * u64::from(extra_s.min(self.promises.extra_s));
         let length_ms = match mutation::on("promise-without-drift") {
-            true => PROMISE_MS,
-            false => self.less_drift(PROMISE_MS),
+            true => length_ms,
+            false => self.less_drift(length_ms),
         };
         let from = match mutation::on("promise-from-answer") {
             true => answered,
@@ -154,20 +181,18 @@ impl Gate {
 
     /// Returns the question for a promise that goes with the next pull.
     pub(super) fn ask_for_promise(&mut self, now: Duration) -> Option<Ask> {
-        self.is_fenced.then_some(())?;
-        let is_reachable = |issuer| self.peers.get(&issuer).is_some_and(|it| it.is_reachable());
+        self.fencing.as_ref()?;
+        let is_reachable = |issuer| self.peers.get(&issuer).is_some_and(Peer::is_reachable);
         let ask = self.promises.ask(now, is_reachable);
         self.update_lapse();
         Some(ask)
     }
 
     /// Answers the question of a gate that is running.
-    pub(super) fn give_promise(&mut self, now: Duration, to: u32, ask: Ask) -> Option<Promise> {
-        let peer = self
-            .peers
-            .get(&to)
-            .filter(|it| !it.has_stopped && self.is_fenced)?;
-        let promise = self.promises.give(now, to, ask);
+    pub(super) fn give_promise(&mut self, now: Duration, pull: &Pull) -> Option<Promise> {
+        let peer = self.peers.get(&pull.from).filter(|it| !it.has_stopped())?;
+        let ask = self.fencing.as_ref().and(pull.ask)?;
+        let promise = self.promises.give(now, pull.from, ask);
         self.is_urgent |= promise.is_none() && peer.fence.is_some();
         promise
     }
@@ -180,7 +205,7 @@ impl Gate {
         (ask, promise): (Ask, Promise),
     ) {
         self.is_urgent |= !self.promises.has_promised(witness);
-        let until = self.promise_end(sent, now);
+        let until = self.promise_end(sent, now, promise.extra_s);
         self.promises.hold(witness, ask, promise, until);
         self.update_lapse();
     }

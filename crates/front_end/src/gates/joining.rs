@@ -11,57 +11,30 @@ use quota::{ListedFence, ListedGate};
 
 use super::Gate;
 use super::fence::{Obstacle, is_reporting};
-use super::peers::Peer;
-use crate::queue::{Queue, Settings};
+use super::peers::{Link, Peer, Reports};
+use super::promises::IN_TOUCH;
+use crate::queue::ms;
+use crate::queue::readers::OVERDUE;
 
-/// Time for which a new gate tries to meet gates that don't reach each other either.
-const JOIN_WITHIN: Duration = Duration::from_secs(3);
-/// Time without an answer after which a gate reports another one as unreached.
-const UNREACHED_AFTER: Duration = Duration::from_secs(3);
-/// Cluster time for which a gate must be the one to step aside, in milliseconds. A gate that has
-/// died no longer counts as reporting by then.
-const ASIDE_AFTER_MS: u64 = 3_000;
-/// Time for which answered reports tell of an earlier epoch, so that each gate learns of it.
-const TELL_FOR: Duration = Duration::from_secs(5);
+/// How long a gate waits before it acts on another one's silence. One that has died no longer
+/// counts as reporting by then, so no gate gives way to it.
+const PATIENCE: Duration = IN_TOUCH.saturating_add(OVERDUE);
 
 /// A gate that has yet to meet the others.
 #[derive(Debug, Default)]
 pub struct Joining {
     /// When it got its first directory.
     since: Option<Duration>,
-    /// Whether it has been among the others before, and so must reach them again.
-    is_back: bool,
-}
-
-/// The earlier epochs of this process, and the logouts in them that other gates may have missed.
-#[derive(Debug, Default)]
-pub struct Earlier {
-    epochs: Vec<u64>,
-    left: Vec<u64>,
-    told_until: Option<Duration>,
-}
-
-impl Earlier {
-    pub fn report(&mut self, now: Duration) -> (Vec<u64>, Vec<u64>) {
-        if self.told_until.is_some_and(|until| now >= until) {
-            *self = Self::default();
-        }
-        (self.epochs.clone(), self.left.clone())
-    }
-
-    pub fn answered(&mut self, now: Duration) {
-        self.told_until.get_or_insert(now + TELL_FOR);
-    }
+    /// The earlier epochs of this process. After one, it must reach the others again.
+    pub stopped_epochs: Vec<u64>,
 }
 
 impl Gate {
     /// Returns the gates that this one must meet before it serves, each with whether it has.
     fn awaited_peers(&self) -> Vec<(&Peer, bool)> {
         let own = self.known.as_ref().map(|(lease, _)| *lease);
-        let reporting = || {
-            self.peers()
-                .filter(|(_, it)| it.is_reporting && !it.is_retiring)
-        };
+        let reports = |it: &Peer| it.reports == Reports::Timely && !it.is_retiring();
+        let reporting = || self.peers().filter(|it| reports(it.1));
         let serves = |peer: &Peer| peer.fence.as_ref().is_none_or(|fence| !fence.is_joining);
         // Of gates that start together, the first one sets the keys.
         let is_early = !reporting().any(|(_, peer)| serves(peer));
@@ -69,7 +42,7 @@ impl Gate {
         let is_met = |issuer, peer: &Peer| {
             let is_witness = peer.fence.is_none() || self.promises.has_promised(issuer);
             let is_reader = self.queue.readers.all.contains_key(&issuer);
-            peer.reached.is_some() && peer.is_reachable() && is_reader && is_witness
+            peer.pulled.is_some() && peer.is_reachable() && is_reader && is_witness
         };
         Vec::from_iter(awaited.map(|(issuer, peer)| (peer, is_met(issuer, peer))))
     }
@@ -78,7 +51,8 @@ impl Gate {
         let awaited = self.awaited_peers();
         let mut unmet = awaited.iter().filter(|(_, is_met)| !is_met).map(|it| it.0);
         // At its own address a gate finds itself, and that refuses a message for another gate.
-        let refuses = |it: &&Peer| it.refuses && Some(&it.address) != self.address.as_ref();
+        let refuses =
+            |it: &&Peer| it.link == Link::Refused && Some(&it.address) != self.address.as_ref();
         match unmet.clone().find(refuses) {
             Some(peer) => Obstacle::OtherKeys(peer.address.clone()),
             None => Obstacle::Unmet(unmet.next().map(|peer| peer.address.clone())),
@@ -91,11 +65,15 @@ impl Gate {
         let Some(joining) = self.joining.as_mut().filter(|_| self.known.is_some()) else {
             return;
         };
-        let is_late = now >= *joining.since.get_or_insert(now) + JOIN_WITHIN && !joining.is_back;
-        let is_linked = |(_, peer): (u32, &Peer)| peer.is_reporting && peer.has_readers;
+        let is_late = now >= *joining.since.get_or_insert(now) + PATIENCE
+            && joining.stopped_epochs.is_empty();
+        let is_linked = self.known.iter().flat_map(|it| &it.1.gates).any(|gate| {
+            self.peer_is(gate.issuer, |it| it.reports == Reports::Timely)
+                && gate.readers.iter().any(|&it| it != self.issuer)
+        });
         let joins = match self.obstacle_to_joining() {
             Obstacle::Unmet(None) => true,
-            Obstacle::Unmet(Some(_)) => is_late && !self.peers().any(is_linked),
+            Obstacle::Unmet(Some(_)) => is_late && !is_linked,
             _ => false,
         };
         if joins {
@@ -105,10 +83,10 @@ impl Gate {
 
     /// Returns the gates that have not answered for a while.
     pub(super) fn unreached(&self, now: Duration) -> Vec<u32> {
-        let is_overdue = |peer: &Peer| now >= peer.reached.unwrap_or(peer.listed) + UNREACHED_AFTER;
+        let is_overdue = |peer: &Peer| now >= peer.pulled.unwrap_or(peer.listed) + PATIENCE;
         let unreached = self
             .peers()
-            .filter(|(_, it)| it.has_failed && is_overdue(it));
+            .filter(|(_, it)| !it.is_reachable() && is_overdue(it));
         unreached.map(|(issuer, _)| issuer).collect()
     }
 
@@ -119,37 +97,32 @@ impl Gate {
         });
         let since_ms = self.chosen_since_ms.unwrap_or(cluster_ms);
         self.chosen_since_ms = (is_chosen && self.stopping.is_none()).then_some(since_ms);
-        self.chosen_since_ms.is_some() && cluster_ms.saturating_sub(since_ms) >= ASIDE_AFTER_MS
+        self.chosen_since_ms.is_some() && cluster_ms.saturating_sub(since_ms) >= ms(PATIENCE)
     }
 
-    /// Drops all users, slots and copies of an epoch. The next reports say that it has stopped.
+    /// Drops all of an epoch but its records. The next reports say that it has stopped.
     pub fn start_anew(&mut self, epoch: u64) {
-        let mut epochs = std::mem::take(&mut self.earlier.epochs);
-        epochs.insert(0, epoch);
-        epochs.truncate(MAX_GATES);
-        let earlier = Earlier {
-            epochs,
-            left: self.untold_logouts(&self.earlier.left),
-            told_until: None,
-        };
-        let mut queue = std::mem::replace(&mut self.queue, Queue::new(Settings::default(), 0));
+        let mut stopped_epochs = self.joining.take().unwrap_or_default().stopped_epochs;
+        stopped_epochs.insert(0, epoch);
+        stopped_epochs.truncate(MAX_GATES);
+        for id in self.queue.users.seated_ids() {
+            self.queue.records.merge(self.record(id));
+        }
+        let old = std::mem::take(self);
+        let mut queue = old.queue;
         queue.drop_users();
         queue.unsettled.note_all();
         queue.readers.all.clear();
         queue.claims.taken_over = Default::default();
         queue.lapse = Duration::MAX..Duration::ZERO;
-        let (since, is_back) = (None, true);
-        *self = Self {
-            address: self.address.take(),
-            run: queue.random.u64(1..),
-            is_fenced: self.is_fenced,
-            joining: self.is_fenced.then_some(Joining { since, is_back }),
-            earlier,
-            stopping: self.stopping,
-            is_retiring: self.is_retiring,
-            is_gone: self.is_gone,
-            ..Self::new(queue)
-        };
+        (self.queue, self.reaches_portal) = (queue, old.reaches_portal);
+        (self.stopping, self.is_retiring, self.is_gone) =
+            (old.stopping, old.is_retiring, old.is_gone);
+        old.address.into_iter().for_each(|it| self.become_gate(it));
+        if let Some(fencing) = old.fencing {
+            self.use_fence(fencing);
+            self.joining.get_or_insert_default().stopped_epochs = stopped_epochs;
+        }
     }
 }
 

@@ -1,56 +1,110 @@
-//! Finds a portal's keyed users among those of this gate, and in its copies.
+//! Finds a portal's keyed users, and people, among those of this gate, and in its copies.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::Gate;
-use crate::queue::{Arrival, ForeignToken, NoEntry, Session, UserKey, UserState};
+use super::{Gate, Peer};
+use crate::queue::records::End;
+use crate::queue::slab::NONE;
+use crate::queue::{Arrival, ForeignToken, NoEntry, Session, UserKey};
 
 impl Gate {
-    /// Returns the users with a key who wait or are in here, and then those in the copies of other
-    /// gates' seats. `own` is this front-end's issuer.
-    pub fn find_by_key(
-        &self,
-        now: Duration,
-        key: UserKey,
-        own: u32,
-    ) -> impl Iterator<Item = ForeignToken> {
+    /// Returns the users with a key who wait or are in here, and then those in the copies.
+    pub fn find_by_key(&self, now: Duration, key: UserKey) -> impl Iterator<Item = u64> {
         let here = self.queue.users.indices_within(key.ids());
-        let here = here.map(move |at| ForeignToken::of(&self.queue.users[at], own));
-        here.chain(self.copied_within(now, key.ids()))
+        let copied = self.copies.ids_within(key.ids());
+        let copied = copied.filter(move |&id| self.copies.honoured(now, id).is_some());
+        here.map(|at| self.queue.users[at].id).chain(copied)
+    }
+
+    /// Returns the session of a person with an identity.
+    pub fn find_by_person(&self, now: Duration, person: u64) -> Option<u64> {
+        let is_open =
+            |&id: &u64| self.is_let_in(now, id) && !self.record(id).stay().is_logging_out();
+        self.queue.records.of_person(person).find(is_open)
+    }
+
+    /// Ends this gate's places and older sessions of the user who has a session. Gates that were
+    /// cut from each other may each have given them one.
+    pub(super) fn end_twins(&mut self, now: Duration, id: u64) -> Option<()> {
+        let record = self.record(id);
+        let by_person = record.person.map(|it| self.queue.records.of_person(it));
+        let by_key = self.find_by_key(now, UserKey::of(id));
+        let ids = by_key.chain(by_person.into_iter().flatten());
+        let twins = ids.filter(|&it| !self.record(it).stay().is_logging_out());
+        let twins = twins.filter_map(|it| Some((self.token_of(now, it, 0)?.start_s, it)));
+        let twins = twins.map(|(start_s, it)| (start_s.filter(|_| !self.queue.is_loan(it)), it));
+        let mut twins = BTreeSet::from_iter(twins);
+        let (_, newest) = twins.pop_last().filter(|it| it.0.is_some())?;
+        twins.retain(|it| self.queue.users.get(it.1).is_some());
+        for (_, twin) in twins {
+            let mut earned = self.record(twin);
+            // No logout: across a cut, the newest may have ended, and this one may go on.
+            self.queue.leave(now, twin);
+            self.write(now, earned.with_end(End::RanOut), None);
+            (earned.id, earned.end) = (newest, None);
+            self.write(now, earned, None);
+        }
+        Some(())
+    }
+
+    /// Returns the content of a user's token. `own` is this front-end's issuer.
+    pub fn token_of(&self, now: Duration, id: u64, own: u32) -> Option<ForeignToken> {
+        if let Some(user) = self.queue.users.get(id) {
+            return Some(ForeignToken::of(user, own));
+        }
+        let (issuer, seat) = self.copies.honoured(now, id)?;
+        Some(seat.token(id, issuer))
+    }
+
+    /// Ends a key's known places and sessions. Returns their ids, and the last arrival second.
+    pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<u32>) {
+        let mut ids = Vec::from_iter(self.find_by_key(now, key));
+        let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
+        let came_s = tokens.map(|it| it.second).max();
+        ids.iter().for_each(|&id| _ = self.leave(now, id));
+        for id in Vec::from_iter(self.queue.records.open_within(key.ids())) {
+            self.log_out(now, id);
+            ids.push(id);
+        }
+        (ids, came_s)
+    }
+
+    /// Whether a gate that is not among these may have given a user a session of its own, because
+    /// it has been silent since they came.
+    pub fn lacks_answer(&self, now: Duration, answered: &[u32], came_s: Option<u32>) -> bool {
+        let age_s = came_s.map_or(0, |it| self.second(now).saturating_sub(it));
+        let came = now.saturating_sub(Duration::from_secs(age_s.into()));
+        let is_silent = |it: &Peer| it.pulled.map_or(it.is_reachable(), |at| at <= came);
+        let mut others = self.peers().filter(|it| !answered.contains(&it.0));
+        others.any(|(_, it)| it.is_awaited() && is_silent(it)) && !mutation::on("release-unheard")
     }
 
     /// Notes that the user with a key is active, and returns their session. It begins none.
     pub fn touch(&mut self, now: Duration, key: UserKey) -> Option<Session> {
-        let is_in = |user: &ForeignToken| self.is_let_in(now, user.id);
-        let id = self.find_by_key(now, key, 0).find(is_in)?.id;
-        if let Some((_, session)) = self.honour(now, id, true) {
-            return Some(session);
-        }
-        match self.queue.poll(now, id) {
-            UserState::Seated(session) => Some(session),
-            _ => None,
-        }
+        let ids = Vec::from_iter(self.find_by_key(now, key));
+        ids.into_iter().find_map(|id| self.note_request(now, id))
     }
 
     /// Returns for how long a session is sure of its slot, even if its user is idle from now on.
     pub fn covered_for(&self, now: Duration, id: u64) -> Duration {
-        let seated = self.queue.find_seated(id);
-        let (Some(at), Some(now_s)) = (seated, self.queue.clock.second(now)) else {
-            return self.copy_lasts(now, id);
-        };
-        // The current second may be almost over.
-        let left_s = self
-            .queue
-            .limits
-            .session_end(&self.queue.users[at])
-            .saturating_sub(now_s)
-            .saturating_sub(1);
+        let (queue, record) = (&self.queue, self.record(id));
+        let idle_s = queue.limits.rules.idle_s.unwrap_or(NONE);
+        let idle_end_s = record.seen_s.saturating_add(idle_s);
         // An heir continues only the sessions that its copy has.
-        let end = match self.is_copied_by_all(id) {
-            true => self.queue.slots.deadline,
-            false => self.queue.slots.deadline.min(self.queue.lapse.start),
+        let is_copied = queue.readers.all.values().all(|it| it.has_confirmed(id));
+        let own = queue.find_seated(id).map(|at| &queue.users[at]);
+        let (end_s, end) = match own.map(|it| queue.limits.ends(it)) {
+            Some(end_s) if is_copied => (end_s, queue.slots.deadline),
+            Some(end_s) => (end_s, queue.slots.deadline.min(queue.lapse.start)),
+            None => (NONE, Duration::from_millis(self.copies.until_ms(id))),
         };
-        Duration::from_secs(left_s.into()).min(end.saturating_sub(now))
+        let end_s = end_s.min(idle_end_s.max(record.stay().until_s()));
+        // The current second may be almost over.
+        let left_s = end_s.saturating_sub(self.second(now) + 1);
+        // A logout may be on its way from an overdue gate.
+        let most_s = if self.is_any_overdue(now) { 4 } else { NONE };
+        Duration::from_secs(left_s.min(most_s).into()).min(end.saturating_sub(now))
     }
 
     /// Adds the user with a key, unless they are here already. Returns their id.
@@ -63,13 +117,26 @@ impl Gate {
         if let Some(at) = self.queue.users.indices_within(key.ids()).next() {
             return Ok(self.queue.users[at].id);
         }
-        let ids = key.ids_from(self.queue.random.u64(..));
-        let has_ended = |id| self.queue.readers.holds(id) || self.queue.claims.ran_out.contains(id);
-        let mut unused = ids.filter(|&id| !self.knows(id) && !has_ended(id));
-        let id = unused.next().unwrap_or(key.number());
+        let mut ids = key.ids_from(self.queue.random.u64(..));
+        let id = ids.find(|&id| self.is_unused(id)).unwrap_or(key.number());
+        // Around a cut, so that a logout on its other side can name the session.
+        let is_cut = self.is_any_overdue(now);
+        self.queue.records.tell(id, |_| is_cut);
+        self.is_urgent |= is_cut;
         match self.queue.arrive_as(now, class, Some(id)) {
             Arrival::Refused(why) => Err(why),
             Arrival::Seated(_) | Arrival::Waiting(..) => Ok(id),
         }
+    }
+
+    /// Adds a user under the id of their invitation. If the answer gets lost and another gate does
+    /// so too, both have the same place. A lone gate saves the memory for that.
+    pub fn arrive(&mut self, now: Duration, class: u8, invitation: Option<u64>) -> Arrival {
+        let id = invitation.filter(|&id| !self.peers.is_empty() && self.is_unused(id));
+        self.queue.arrive_as(now, class, id)
+    }
+
+    fn is_unused(&self, id: u64) -> bool {
+        !self.knows(id) && !self.holds(id) && !self.queue.records.all.contains_key(&id)
     }
 }

@@ -8,16 +8,18 @@
 //! 3. If the issuer stops, its slots go to an heir, which reuses none of them while a copy of the
 //!    old seats may be valid. A gate that restarts is its own heir (`takeover`).
 //!
+//! All else about a session is in its record, which any gate may write (`sessions`).
+//!
 //! A gate that is cut off from everything stops by itself, so that the cluster can give it an heir
 //! without an operator (`fence`, `promises`). One that is cut from the others gives way
 //! (`joining`).
 
 mod copies;
-mod ended_seats;
 mod exchange;
 mod fence;
 mod joining;
 mod keyed_users;
+mod legacy;
 mod messages;
 mod new_seats;
 mod outage;
@@ -27,12 +29,13 @@ mod promises;
 mod requests;
 mod saved_seats;
 mod search;
+mod sessions;
+mod spreading;
 mod steady;
-mod steps;
 mod stopping;
 mod takeover;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quota::limits::DRIFT_PPM;
@@ -43,61 +46,61 @@ use crate::queue::recent::Recent;
 use crate::queue::{AtWork, Queue, ms};
 use crate::tokens::TOKEN_LIFE_S;
 use copies::Copies;
-use joining::{Earlier, Joining};
-use new_seats::NewSeats;
-use peers::{Peer, Unlisted};
+use joining::Joining;
+use messages::{Stage, Version};
+use peers::{Peer, Reports};
 use promises::Promises;
 use saved_seats::ListAge;
-use steps::Steps;
 
+pub use crate::queue::readers::OVERDUE;
 pub use exchange::{PULL_TIMEOUT, pause_after};
-pub use fence::Obstacle;
+pub use fence::{Fencing, Obstacle};
 pub use messages::{Changes, Pull};
 #[cfg(test)]
 pub(crate) use polls::FAR_AHEAD;
 pub use requests::{Shown, Visit};
 pub use saved_seats::SavedSeats;
-pub use search::{Owner, Query, Route, Search, Target};
+pub use search::{Owner, Stamp};
 pub use steady::{Horizon, SteadySeat};
 pub use stopping::StopStep;
 
 /// A front-end's queue, and its view of the other gates of its region. Until it
 /// [becomes a gate](Gate::become_gate), it knows of none.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Gate {
     /// The users of this gate.
     pub queue: Queue,
+    /// Whether this gate is the portal's proxy, and can connect to it.
+    pub reaches_portal: bool,
     /// Address at which other gates reach this one.
     address: Option<String>,
     issuer: u32,
-    /// Random number of this process.
-    run: u64,
-    /// Answers to readers so far.
-    answers: u64,
+    /// The version of the last message.
+    version: Version,
     /// The last directory, and the lease whose renewal it answered.
     known: Option<(LeaseId, Directory)>,
-    /// Time of that renewal.
+    /// Time of that renewal, and of the last one that carried records.
     listed_at: Duration,
+    relayed: Duration,
     drift_ppm: u32,
     peers: BTreeMap<u32, Peer>,
-    unlisted: Unlisted,
+    unlisted: BTreeMap<u32, Duration>,
     copies: Copies,
     /// Tickets of other gates whose polls this one must pass on.
     void_tickets: Recent<(), { 1 << 16 }, TOKEN_LIFE_S>,
     /// Slots that may carry seats in other gates' copies, and until when.
     cover: (u64, Duration),
-    new_seats: NewSeats,
-    new_copies: NewSeats,
-    steps: Steps,
+    /// The seats whose users have yet to hear of them, each with the time at which it began.
+    new_seats: BTreeMap<u64, Duration>,
+    /// The stamps of the messages that have come, and have yet to expire.
+    stamps: BTreeSet<Stamp>,
     /// The gate that is taking over the front of the queue, and until when it may.
     offered: Option<(u32, Duration)>,
-    /// Whether the gate stops by itself when it is cut off from everything.
-    is_fenced: bool,
+    fencing: Option<Fencing>,
     promises: Promises,
     joining: Option<Joining>,
     /// Cluster time since which this gate is the one to step aside, in milliseconds.
     chosen_since_ms: Option<u64>,
-    earlier: Earlier,
     list_age: ListAge,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
@@ -143,32 +146,7 @@ impl Gate {
     pub fn new(queue: Queue) -> Self {
         Self {
             queue,
-            address: None,
-            issuer: 0,
-            run: 0,
-            answers: 0,
-            known: None,
-            listed_at: Duration::ZERO,
-            drift_ppm: 0,
-            peers: BTreeMap::new(),
-            unlisted: Unlisted::default(),
-            copies: Copies::default(),
-            void_tickets: Recent::default(),
-            cover: (0, Duration::ZERO),
-            new_seats: NewSeats::new(),
-            new_copies: NewSeats::new(),
-            steps: Steps::new(),
-            offered: None,
-            is_fenced: false,
-            promises: Promises::default(),
-            joining: None,
-            chosen_since_ms: None,
-            earlier: Earlier::default(),
-            list_age: ListAge::default(),
-            stopping: None,
-            is_retiring: false,
-            is_gone: false,
-            is_urgent: false,
+            ..Self::default()
         }
     }
 
@@ -201,12 +179,12 @@ impl Gate {
     /// Whether a gate that retires has yet to return its lease. This one may be its heir.
     pub fn awaits_return(&self) -> bool {
         let mut peers = self.peers.values();
-        peers.any(|peer| peer.is_retiring && !peer.has_stopped && !peer.is_silent)
+        peers.any(|peer| peer.is_retiring() && peer.reports < Reports::Silent)
     }
 
     /// Returns the gates that are running.
     pub fn peers(&self) -> impl Iterator<Item = (u32, &Peer)> {
-        let running = self.peers.iter().filter(|(_, peer)| !peer.has_stopped);
+        let running = self.peers.iter().filter(|(_, peer)| !peer.has_stopped());
         running.map(|(&issuer, peer)| (issuer, peer))
     }
 
@@ -218,12 +196,8 @@ impl Gate {
         // One that joins may be on this gate's side of a split, and take no users until that ends.
         let mut readers = Vec::from_iter(&self.queue.readers.all);
         readers.sort_by_key(|(issuer, reader)| match self.peers.get(issuer) {
-            Some(it) => {
-                let stops = it.is_stopping || it.is_retiring;
-                let lacks_copy = !reader.has_copy;
-                (stops, it.is_joining, lacks_copy, !it.is_serving(), it.slots)
-            }
-            None => (true, true, true, true, u64::MAX),
+            Some(it) => (it.said.stage, !reader.has_copy, !it.is_serving(), it.slots),
+            None => (Stage::Retiring, true, true, u64::MAX),
         });
         Some(GateReport {
             address: self.address.clone()?,
@@ -246,7 +220,7 @@ impl Gate {
 
     /// Whether another gate or a logout waits for the lease file to be written.
     pub fn is_unsaved(&self) -> bool {
-        self.is_fenced && self.promises.is_unsaved() || self.list_age.lacks_logout()
+        self.fencing.is_some() && self.promises.is_unsaved() || self.list_age.lacks_logout()
     }
 
     /// Notes that the lease file has this, or that no next process can resume without it.
@@ -277,20 +251,24 @@ impl Gate {
             }
             let mut peer = before.remove(&gate.issuer).unwrap_or_else(|| Peer {
                 listed: now,
-                // A new gate may inherit seats from one that has missed their logouts.
-                left: self.last_logouts().collect(),
                 ..Peer::default()
             });
             peer.address.clone_from(&gate.address);
             (peer.lease, peer.slots) = (gate.lease, gate.slots);
-            peer.has_readers = gate.readers.iter().any(|&reader| reader != self.issuer);
-            (peer.is_silent, peer.has_stopped) = (gate.is_silent, gate.heir.is_some());
-            if peer.is_silent && !peer.is_reachable() {
+            peer.reports = match gate.heir {
+                Some(_) => Reports::Stopped,
+                None if gate.is_silent => Reports::Silent,
+                None => Reports::Recent,
+            };
+            self.queue.records.untold.entry(gate.issuer).or_default();
+            if gate.is_silent && !peer.is_reachable() {
                 peer.waiting.clear();
             }
             self.peers.insert(gate.issuer, peer);
         }
-        stopped.retain(|issuer| self.peers.get(issuer).is_none_or(|peer| peer.has_stopped));
+        stopped.retain(|&issuer| !self.is_running(issuer));
+        let (untold, peers) = (&mut self.queue.records.untold, &self.peers);
+        untold.retain(|gate, _| peers.get(gate).is_some_and(|it| !it.has_stopped()));
         self.queue.claims.is_among_gates = !directory.has_others;
         // A cluster that has lost its data doesn't list gates that are still running.
         let last = self.known.replace((own, directory));
@@ -298,6 +276,10 @@ impl Gate {
             stopped.clear();
         }
         stopped
+    }
+
+    fn second(&self, now: Duration) -> u32 {
+        self.queue.second(now).unwrap_or(0)
     }
 
     /// Shortens a time so that it has passed on any clock before it has on this gate's.
@@ -326,7 +308,7 @@ pub fn add_inherited(grant: &mut Grant, directory: &Directory) {
 impl Gate {
     /// Makes this front-end a gate, which other gates reach at an address.
     pub fn become_gate(&mut self, address: String) {
-        (self.address, self.run) = (Some(address), self.queue.random.u64(1..));
+        (self.address, self.version.run) = (Some(address), self.queue.random.u64(1..));
     }
 
     /// Tells the other gates of this one's address, and returns whether it is a new one.
@@ -355,8 +337,7 @@ impl Gate {
         });
         stopped.extend(unlisted.map(|(&issuer, _)| issuer));
         for issuer in stopped {
-            self.finish_logouts(now, issuer);
-            self.unlisted.since(issuer, Duration::ZERO);
+            self.unlisted_since(issuer, Duration::ZERO);
             self.promises.forget(issuer);
             let free = self.queue.readers.remove(now, issuer);
             self.queue.slots.seats.release_many(free);
@@ -365,7 +346,7 @@ impl Gate {
             self.inherit(now, gate);
         }
         self.forget_new_seats(now);
-        self.settle_steps(now);
+        self.sweep(now);
         let (copies, peers) = (&mut self.copies.0, &self.peers);
         let before = copies.len();
         copies.retain(|issuer, copy| peers.contains_key(issuer) || ms(now) < copy.until_ms);

@@ -12,11 +12,9 @@ use std::time::Duration;
 use super::Gate;
 use super::messages::{Changes, Fetch, Head, MAX_ROWS, Pull};
 use super::promises::IN_TOUCH;
+use crate::queue::readers::OVERDUE;
 use crate::queue::slab::{Entry, NONE};
 use crate::queue::{ForeignToken, Turn};
-
-/// Longest time for which an offer to one gate excludes others, which would get the same users.
-const OFFER_LASTS: Duration = Duration::from_millis(500);
 
 impl Gate {
     /// Returns the users to ask of a gate, if the region's next one waits there.
@@ -63,10 +61,11 @@ impl Gate {
                     .collect();
             }
             let head = users.next().map(|user| Head(class, user.second));
-            changes.heads.extend(head);
+            changes.said.heads.extend(head);
         }
         if !changes.users.is_empty() {
-            self.offered = Some((pull.from, now + OFFER_LASTS));
+            // Meanwhile, other gates would get the same users.
+            self.offered = Some((pull.from, now + OVERDUE));
         }
     }
 
@@ -83,7 +82,7 @@ impl Gate {
     fn heads_elsewhere(&self) -> Vec<(Turn, u32, u8)> {
         let mut heads = Vec::new();
         for (issuer, peer) in self.peers().filter(|it| it.1.is_serving()) {
-            for &Head(class, second) in &peer.heads {
+            for &Head(class, second) in &peer.said.heads {
                 let is_known = usize::from(class) < self.queue.users.waiting.len();
                 if is_known && self.queue.modes().admit(class) {
                     heads.push((self.queue.turn(class, second), issuer, class));

@@ -7,8 +7,10 @@ use quota::limits::SILENT_MS;
 use quota::{Fence, LeaseId};
 
 use super::Gate;
-use super::messages::{Curve, Head};
+use super::messages::{Curve, Presence, Stage, Version};
+use crate::queue::readers::OVERDUE;
 
+/// After this time without a report, the cluster too goes on without a gate.
 pub(super) const SILENT: Duration = Duration::from_millis(SILENT_MS);
 /// Most issuers to remember that the cluster doesn't list.
 const MAX_UNLISTED: usize = 1_024;
@@ -19,47 +21,46 @@ pub struct Peer {
     pub address: String,
     pub lease: LeaseId,
     pub slots: u64,
-    /// Whether gates other than this one have reached it.
-    pub has_readers: bool,
-    /// Its terms, and whether its renewals arrive. Only a gate with a fence learns these.
+    /// Its terms. Only a gate with a fence learns these.
     pub fence: Option<Fence>,
-    pub is_reporting: bool,
-    /// Whether the cluster gets no reports from it.
-    pub is_silent: bool,
-    /// Whether it has left its lease to an heir.
-    pub has_stopped: bool,
-    pub is_retiring: bool,
-    pub is_stopping: bool,
-    pub seeks_heir: bool,
-    pub is_joining: bool,
-    /// When the last pull that it answered went out.
-    pub pulled: Option<Duration>,
-    /// Its own clock in that answer.
-    pub clock_ms: Option<u64>,
-    /// When this gate first heard of it, and when it last answered a pull.
+    pub reports: Reports,
+    pub link: Link,
+    pub said: Presence,
+    /// When this gate first heard of it, and when the last pull that it answered went out.
     pub listed: Duration,
-    pub reached: Option<Duration>,
-    /// Whether the last pull has failed.
-    pub has_failed: bool,
-    /// Whether it could not open that pull, as happens with other keys.
-    pub refuses: bool,
-    /// Ids for the next pull.
-    pub active: BTreeSet<u64>,
-    pub left: BTreeSet<u64>,
-    pub ended: BTreeSet<u64>,
+    pub pulled: Option<Duration>,
+    /// The newest of its own pulls.
+    pub last_pull: Version,
+    /// Its users whom this gate has taken over, for the next pull.
     pub taken: BTreeSet<u64>,
-    /// Whether it counts the polls in a pull, which 0.2.0 doesn't.
-    pub takes_polls: bool,
     /// Its users whose polls this gate has answered, with their arrival seconds.
     pub polled: BTreeMap<u64, u32>,
-    /// This gate's users who have left the queue, for its next pull.
-    pub void: Vec<u64>,
     /// After a restart: the next of this gate's own seats to fetch from it.
     pub own_from: Option<u64>,
     /// Its queue, by class.
     pub waiting: Vec<Curve>,
-    /// The front of its queue, while one of the two gates lacks the cluster.
-    pub heads: Vec<Head>,
+}
+
+/// The state of a gate's reports to the cluster, from the best to the worst.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reports {
+    /// Only a gate with a fence can tell this from the next.
+    Timely,
+    #[default]
+    Recent,
+    Silent,
+    /// It has left its lease to an heir.
+    Stopped,
+}
+
+/// The outcome of the last pull from a gate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Link {
+    #[default]
+    Works,
+    Failed,
+    /// The gate could not open it, as happens with other keys.
+    Refused,
 }
 
 /// How this gate stands with the issuer of a token.
@@ -76,30 +77,62 @@ pub enum Contact {
 }
 
 impl Peer {
+    pub fn has_stopped(&self) -> bool {
+        self.reports == Reports::Stopped
+    }
+
+    pub fn is_retiring(&self) -> bool {
+        self.said.stage == Stage::Retiring
+    }
+
     pub fn is_reachable(&self) -> bool {
-        !self.has_failed && !self.has_stopped
+        self.link == Link::Works && !self.has_stopped()
     }
 
-    /// Whether it takes new users.
+    pub fn is_overdue(&self, now: Duration) -> bool {
+        self.link != Link::Works || self.pulled.is_none_or(|at| at + OVERDUE <= now)
+    }
+
+    /// Whether it takes new users, within reach or not.
+    pub fn takes_users(&self) -> bool {
+        !self.is_retiring() && self.said.stage != Stage::Joining
+    }
+
+    /// Whether it may let users in. One with a fence does until the cluster declares it stopped.
+    pub fn is_awaited(&self) -> bool {
+        let has_fence = self.fence.is_some() && self.pulled.is_some() && !self.has_stopped();
+        self.takes_users() && (has_fence || self.reports < Reports::Silent)
+    }
+
     pub fn is_serving(&self) -> bool {
-        self.is_reachable() && !self.is_retiring && !self.is_joining
-    }
-}
-
-/// Issuers that the cluster didn't list, each with the time at which its first token came.
-#[derive(Debug, Default)]
-pub struct Unlisted(BTreeMap<u32, Duration>);
-
-impl Unlisted {
-    pub fn since(&mut self, issuer: u32, now: Duration) -> Duration {
-        if self.0.len() >= MAX_UNLISTED && !self.0.contains_key(&issuer) {
-            self.0.pop_first();
-        }
-        *self.0.entry(issuer).or_insert(now)
+        self.is_reachable() && self.takes_users()
     }
 }
 
 impl Gate {
+    /// Returns when the first token came of an issuer that the cluster doesn't list.
+    pub(super) fn unlisted_since(&mut self, issuer: u32, now: Duration) -> Duration {
+        if self.unlisted.len() >= MAX_UNLISTED && !self.unlisted.contains_key(&issuer) {
+            self.unlisted.pop_first();
+        }
+        *self.unlisted.entry(issuer).or_insert(now)
+    }
+
+    /// Whether a gate is listed, and passes a test.
+    pub fn peer_is(&self, issuer: u32, test: impl FnOnce(&Peer) -> bool) -> bool {
+        self.peers.get(&issuer).is_some_and(test)
+    }
+
+    /// Whether some gate may know more than this one has heard.
+    pub fn is_any_overdue(&self, now: Duration) -> bool {
+        self.peers()
+            .any(|(_, it)| it.is_awaited() && it.is_overdue(now))
+    }
+
+    pub(super) fn is_running(&self, issuer: u32) -> bool {
+        self.peer_is(issuer, |it| !it.has_stopped())
+    }
+
     /// Returns how this gate stands with an issuer.
     pub(super) fn contact(&mut self, now: Duration, issuer: u32) -> Contact {
         let cut_off = self.queue.slots.is_cut_off;
@@ -108,22 +141,20 @@ impl Gate {
                 return Contact::ByClaim;
             }
             // A gate that has just started is in the next directory.
-            let is_gone = cut_off || self.unlisted.since(issuer, now) < self.listed_at;
-            self.is_urgent |= !is_gone;
-            return if is_gone {
-                Contact::Lost
-            } else {
-                Contact::Uncertain
-            };
+            if cut_off || self.unlisted_since(issuer, now) < self.listed_at {
+                return Contact::Lost;
+            }
+            self.is_urgent = true;
+            return Contact::Uncertain;
         };
-        let is_long_ago = now >= peer.reached.unwrap_or(peer.listed) + SILENT;
-        if peer.has_stopped || peer.is_retiring {
+        let is_long_ago = now >= peer.pulled.unwrap_or(peer.listed) + SILENT;
+        if peer.has_stopped() || peer.is_retiring() {
             Contact::Lost
         } else if peer.is_reachable() {
             Contact::Reachable
-        } else if peer.is_silent || is_long_ago && cut_off {
+        } else if peer.reports == Reports::Silent || is_long_ago && cut_off {
             Contact::Lost
-        } else if is_long_ago && peer.reached.is_none() {
+        } else if is_long_ago && peer.pulled.is_none() {
             Contact::ByClaim
         } else {
             Contact::Uncertain

@@ -2,7 +2,7 @@
 //!
 //! A ticket says when its user arrived, and each gate knows the others' queues. The poll goes to
 //! the ticket's gate with the next pull. The answer names the tickets that are no longer good, and
-//! their next polls go to it.
+//! their next polls go to it. No slot depends on the times below: a wrong one costs a poll.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ const KNOWN_AFTER_S: u32 = 3;
 const RENEW_AFTER_S: u32 = 600;
 /// Age of the last answer to a pull beyond which the other gate's queue is unknown.
 const FRESH: Duration = Duration::from_secs(1);
-/// Most polls that wait for a pull, and most tickets to name in its answer.
+/// Most polls that wait for a pull.
 const MAX_PENDING: usize = 4 * MAX_ROWS;
 
 impl Gate {
@@ -49,21 +49,18 @@ impl Gate {
     }
 
     fn poll_for_other(&mut self, now: Duration, token: &Token) -> Option<Place> {
-        let (
-            Token {
-                id, class, second, ..
-            },
-            now_s,
-        ) = (*token, self.queue.second(now)?);
+        let (id, class, second) = (token.id, token.class, token.second);
+        let now_s = self.queue.second(now)?;
         let peer = self.peers.get(&token.issuer)?;
         let curve = peer.waiting.get(usize::from(class))?;
-        let is_known = peer.takes_polls
+        let is_known = peer.said.protocol >= super::legacy::POLLS
             && peer.is_serving()
-            && peer.reached.is_some_and(|at| now < at + FRESH)
+            && peer.pulled.is_some_and(|at| now < at + FRESH)
             && peer.polled.len() < MAX_PENDING
             && second.saturating_add(KNOWN_AFTER_S) <= now_s
             && now_s < token.issued_s.saturating_add(RENEW_AFTER_S)
-            && !self.void_tickets.contains(id);
+            && !self.void_tickets.contains(id)
+            && !self.is_spent(id);
         // A pool that closes draws a new order.
         let keeps_order = !matches!(
             self.queue.modes().of(class).0,
@@ -94,44 +91,6 @@ impl Gate {
             if user.is_none_or(|it| it.state != State::Waiting || it.second != second) {
                 changes.void.push(id);
             }
-        }
-        if let Some(peer) = self.peers.get_mut(&pull.from) {
-            changes
-                .void
-                .extend(std::iter::from_fn(|| peer.void.pop()).take(MAX_ROWS));
-        }
-    }
-
-    /// Takes what the answer to a pull says about polls.
-    pub(super) fn polls_taken(
-        &mut self,
-        now: Duration,
-        issuer: u32,
-        pull: &Pull,
-        changes: &Changes,
-    ) {
-        let (Some(peer), Some(now_s)) = (self.peers.get_mut(&issuer), self.queue.second(now))
-        else {
-            return;
-        };
-        peer.takes_polls = changes.takes_polls;
-        for Polled(id, _) in &pull.polled {
-            peer.polled.remove(id);
-        }
-        for &id in &changes.void {
-            self.void_tickets.note(id, now_s);
-        }
-    }
-
-    /// Tells the other gates of a user who gives up their place, before they poll there.
-    pub(super) fn void_ticket(&mut self, id: u64) {
-        let user = self.queue.users.find(id).map(|at| &self.queue.users[at]);
-        if user.is_some_and(|it| it.state == State::Waiting) {
-            let peers = self
-                .peers
-                .values_mut()
-                .filter(|it| it.void.len() < MAX_PENDING);
-            peers.for_each(|peer| peer.void.push(id));
         }
     }
 }

@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use super::messages::{Ask, Promise};
 
-/// Length of a promise, on the clock of the gate that gives it.
+/// Length of the cluster's promise, and the least of a witness's, on the giver's clock.
 pub const PROMISE: Duration = Duration::from_millis(PROMISE_MS);
 /// A gate that renews every second is in touch with the cluster for this long after a renewal.
-pub const IN_TOUCH: Duration = Duration::from_millis(2_500);
+pub const IN_TOUCH: Duration = Duration::from_millis(PROMISE_MS / 4);
 /// Added to the round after a power failure. The last rounds may not have reached the disk.
 const ROUND_GAP: u64 = 1 << 32;
 
@@ -33,10 +33,12 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Half of the gates can go on without the cluster, but no gate can alone.
+    /// Half of the witnesses make a majority with the gate, so no lost half vouches for itself.
     pub fn among(witnesses: Vec<u32>) -> Self {
-        let count = witnesses.len() as u32;
-        let needed = (count / 2).max(count.min(1));
+        let needed = match witnesses.len() as u32 {
+            3 if mutation::on("half-is-enough") => 1,
+            count => count.div_ceil(2),
+        };
         Self { witnesses, needed }
     }
 
@@ -51,6 +53,8 @@ impl Terms {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Promises {
+    /// By how many seconds this gate's promises are longer than [`PROMISE`].
+    pub extra_s: u16,
     /// The terms that the cluster may have, the newest last.
     terms: Vec<Terms>,
     /// When the last answered renewal went out, and when its promise ends.
@@ -64,7 +68,7 @@ pub struct Promises {
     /// The gates for which the last report vouches, and those for which the cluster surely knows.
     reported: BTreeSet<u32>,
     confirmed: BTreeSet<u32>,
-    /// When each gate last asked for a promise.
+    /// When each gate last asked for a promise, plus those seconds.
     asked: BTreeMap<u32, Duration>,
     /// This gate's pledges, each with the round of the gate that has asked for it.
     pledges: BTreeMap<u32, u64>,
@@ -104,6 +108,16 @@ impl Promises {
     /// Whether the cluster may declare this gate stopped.
     pub fn is_binding(&self) -> bool {
         self.terms.iter().any(|terms| terms.needed > 0)
+    }
+
+    /// Whether some witnesses are as many as this gate needs.
+    pub fn are_enough(&self, counts: impl Fn(u32) -> bool) -> bool {
+        let count = |it: &Terms| it.witnesses.iter().filter(|&&it| counts(it)).count();
+        self.terms.iter().all(|it| count(it) >= it.needed as usize)
+    }
+
+    pub fn extra(&self) -> Duration {
+        Duration::from_secs(self.extra_s.into())
     }
 
     /// Whether this gate has a witness, or is one.
@@ -204,7 +218,8 @@ impl Promises {
 
     /// Answers the question of a gate. It gets no promise before the cluster knows of that.
     pub fn give(&mut self, now: Duration, to: u32, ask: Ask) -> Option<Promise> {
-        self.asked.insert(to, now);
+        let before = self.asked.get(&to).copied().unwrap_or_default();
+        self.asked.insert(to, before.max(now + self.extra()));
         if self
             .pledges
             .get(&to)
@@ -220,7 +235,8 @@ impl Promises {
         }
         let has_it = |pledges: &BTreeMap<u32, u64>| pledges.get(&to) == Some(&ask.round);
         let is_pledge = has_it(&self.pledges) && has_it(&self.saved.1);
-        Some(Promise { is_pledge })
+        let extra_s = self.extra_s;
+        Some(Promise { is_pledge, extra_s })
     }
 
     /// Whether another gate waits for the lease file to be written.
@@ -239,8 +255,9 @@ impl Promises {
     }
 
     /// Goes on from the lease file. Without its lease, the file may be older than a power failure.
-    pub fn resumed(mut self, now: Duration, has_lease: bool) -> Self {
-        self.asked = self.reported.iter().map(|&it| (it, now)).collect();
+    pub fn resumed(mut self, now: Duration, has_lease: bool, extra_s: u16) -> Self {
+        let asked = now + self.extra();
+        self.asked = self.reported.iter().map(|&it| (it, asked)).collect();
         if !has_lease {
             self = Self {
                 terms: self.terms,
@@ -252,6 +269,6 @@ impl Promises {
             };
         }
         (self.saved, self.is_answered) = ((self.round, self.pledges.clone()), false);
-        self
+        Self { extra_s, ..self }
     }
 }

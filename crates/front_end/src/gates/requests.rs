@@ -32,15 +32,14 @@ pub struct Shown {
 impl Gate {
     /// Answers a user who shows a verified token. `own` is this front-end's issuer.
     pub fn show(&mut self, now: Duration, token: &Token, own: u32, visit: Visit) -> Shown {
-        let id = token.id;
-        if self.queue.is_lapsed(now) {
+        let (id, was_seated) = (token.id, self.queue.is_seated(token.id));
+        let is_copy = || self.is_let_in(now, id) && !was_seated;
+        if self.queue.is_lapsed(now)
+            || token.seat.is_none() && is_copy() && self.is_withheld(now, id)
+        {
             return self.describe(id, own, UserState::Checking);
         }
         if let Some((user, session)) = self.honour(now, id, visit != Visit::Peek) {
-            if token.seat.is_none() && self.may_be_withheld(now, id) {
-                return self.describe(id, own, UserState::Checking);
-            }
-            self.new_copies.remove(&id);
             return Shown {
                 state: UserState::Seated(session),
                 issuer: user.issuer,
@@ -59,27 +58,27 @@ impl Gate {
             if let Some(class) = class {
                 self.queue.set_class(now, id, class);
             }
-            if self.is_fenced && token.seat.is_none() && self.queue.is_called(id) {
+            if self.fencing.is_some() && token.seat.is_none() && self.queue.is_called(id) {
                 self.new_seats.insert(id, now);
             }
             self.queue.poll(now, id)
         } else {
             self.queue.peek(now, id)
         };
-        match state {
-            UserState::Seated(_) if token.seat.is_none() && self.is_withheld(now, id) => {
-                self.describe(id, own, UserState::Checking)
-            }
-            state => {
-                self.new_seats.remove(&id);
-                self.describe(id, own, state)
-            }
-        }
+        let is_in = matches!(state, UserState::Seated(_));
+        let shown = if is_in && token.seat.is_none() && self.is_withheld(now, id) {
+            self.describe(id, own, UserState::Checking)
+        } else {
+            self.make_known(id);
+            self.describe(id, own, state)
+        };
+        (is_in && !was_seated).then(|| self.end_twins(now, id));
+        shown
     }
 
     /// Completes the queue's answer to a user: their place is one in the whole region's queue.
     pub fn describe(&self, id: u64, own: u32, mut state: UserState) -> Shown {
-        let user = self.queue.users.find(id).map(|at| &self.queue.users[at]);
+        let user = self.queue.users.get(id);
         if let (UserState::Waiting(place), Some(user)) = (&mut state, user)
             && user.state != State::Called
         {

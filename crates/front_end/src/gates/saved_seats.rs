@@ -8,14 +8,15 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Gate;
-use super::messages::Row;
-use crate::queue::{Grace, Hold, ms};
+use super::messages::Seat;
+use crate::queue::records::{End, Record};
+use crate::queue::{Grace, Hold, Stay, ms};
 
 /// Most sessions in the list of a running gate, which saves it several times a second.
 const MOST_RUNNING: usize = 10_000;
 /// Most sessions in the list of a gate that has stopped.
 const MOST_STOPPED: usize = 500_000;
-/// Longest time for which a logout waits for the list to be written.
+/// Longest time for which a logout waits for the list. After it, a crash may cost an idle slot.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(1);
 
 /// A gate's open and lately ended sessions.
@@ -100,17 +101,15 @@ impl Gate {
             vacant: 0,
             arrivals_ms: queue.clock.arrivals(now).map_or(0, ms),
             grace: queue.limits.grace,
-            logged_out: self.last_logouts().collect(),
-            ran_out: self.last_run_out(),
+            logged_out: queue.records.last(End::LoggedOut),
+            ran_out: queue.records.last(End::RanOut),
         }
     }
 
     /// Continues the sessions of the last process. Call this after [`Gate::resume_gate`].
     pub fn resume_seats(&mut self, now: Duration, saved: &SavedSeats) {
-        for &id in saved.logged_out.iter().rev() {
-            self.queue.claims.note_logout(id);
-        }
-        self.hear_of_run_out(&saved.ran_out);
+        self.take_ends(now, self.issuer, &saved.logged_out, End::LoggedOut);
+        self.take_ends(now, self.issuer, &saved.ran_out, End::RanOut);
         // Other kinds of front-end take users by claims, and this gate would not hear of it.
         if !self.queue.claims.is_among_gates || now >= self.queue.slots.deadline {
             return;
@@ -121,18 +120,16 @@ impl Gate {
         let leased = self.queue.slots.leased;
         for (&session, _) in saved.sessions.iter().zip(0..leased) {
             let (id, class, second, start_s, idle_s, is_on_page, hold) = session;
-            let row = Row {
-                id,
+            let seat = Seat {
                 class,
                 second,
                 start_s,
                 ends_s: None,
-                is_on_page,
-                hold,
                 valid_ms: None,
             };
-            self.restore(now, &row);
-            self.queue.add_idle_time(id, idle_s);
+            let mut record = Record::new(id, self.second(now).saturating_sub(idle_s));
+            record.is_known = true;
+            self.restore(now, record.with_stay(Stay { is_on_page, hold }), seat);
         }
         let rest = leased.saturating_sub(self.queue.slots.seats.usage().in_use);
         for _ in 0..saved.vacant.min(rest) {

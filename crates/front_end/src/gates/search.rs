@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::legacy::RECORDS;
 use super::peers::Contact;
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::ms;
@@ -22,108 +23,37 @@ pub enum Owner {
     Moved,
 }
 
-/// The gate to ask about a user.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Target {
-    /// `None` for this one.
-    pub gate: Option<u32>,
-    /// Whether it must answer by itself. Otherwise it may know that the user has moved on.
-    pub is_final: bool,
-}
-
-impl Target {
-    /// A gate that must answer by itself.
-    pub fn surely(gate: Option<u32>) -> Self {
-        let is_final = true;
-        Self { gate, is_final }
-    }
-}
-
-/// A question to all other gates.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Query {
-    /// Has the gate taken over the user with this id, or a copy of their seat?
-    Knows(u64),
-    /// Does the gate keep slots for users from before its restart?
-    AwaitsSeats,
-}
-
-/// A search that needs the answers of the other gates.
-#[derive(Debug, Clone, Copy)]
-pub struct Search {
-    /// The question for them.
-    pub query: Query,
-    token: Token,
-    owner: Owner,
-}
-
-/// The next step on the way to a user's gate.
-#[derive(Debug, Clone, Copy)]
-pub enum Route {
-    /// Ask this gate about the user.
-    Found(Target),
-    /// Ask all gates, and pass the first that agrees to [`Gate::search_on`].
-    Ask(Search),
-}
+/// The time of a message on its recipient's clock, in milliseconds, and a random number.
+pub type Stamp = (u64, u64);
 
 impl Gate {
-    /// Begins to look for the gate of a token's user. `own` is this gate's issuer.
-    pub fn route(&mut self, now: Duration, token: &Token, own: u32) -> Route {
-        match self.owner(now, token, own) {
-            Owner::Here => Route::Found(Target::surely(None)),
-            Owner::Copy(gate) | Owner::Gate(gate) => Route::Found(Target {
-                gate: Some(gate),
-                is_final: false,
-            }),
-            owner @ (Owner::Lost | Owner::Moved) => Route::Ask(Search {
-                query: Query::Knows(token.id),
-                token: *token,
-                owner,
-            }),
-        }
-    }
-
-    /// Goes on with a search. The seat of a lost gate goes to a gate that has restarted, because
-    /// its earlier process may have inherited the seat's slot.
-    pub fn search_on(&self, search: Search, agreed: Option<u32>) -> Route {
-        let found = |gate| Route::Found(Target::surely(gate));
-        if agreed.is_some() || search.owner == Owner::Moved {
-            return found(agreed);
-        }
-        match search.query {
-            Query::Knows(_) if search.token.seat.is_some() => match self.awaits_seats() {
-                true => found(None),
-                false => Route::Ask(Search {
-                    query: Query::AwaitsSeats,
-                    ..search
-                }),
-            },
-            Query::Knows(_) | Query::AwaitsSeats => found(self.home(search.token.id)),
-        }
-    }
-
     /// Returns the time on another gate's clock at the latest, in milliseconds.
     pub fn clock_ms_of(&self, now: Duration, gate: u32) -> Option<u64> {
         let peer = self.peers.get(&gate)?;
-        peer.clock_ms?
+        peer.said
+            .clock_ms?
             .checked_add(ms(now.saturating_sub(peer.pulled?)))
     }
 
-    /// Whether to answer another gate's question about a user. When a cut heals, TCP delivers
-    /// questions whose sender has given up. No user would learn of the places that they make.
-    pub fn takes_question(&self, now: Duration, sent_ms: Option<u64>) -> bool {
-        let is_fresh = |sent_ms| ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT);
-        self.joining.is_none() && sent_ms.is_none_or(is_fresh)
+    /// Returns the stamp for a message to a gate, if that gate reads stamps.
+    pub fn stamp(&mut self, now: Duration, gate: u32) -> Option<Stamp> {
+        (self.peers.get(&gate)?.said.protocol >= RECORDS).then_some(())?;
+        Some((self.clock_ms_of(now, gate)?, self.queue.random.u64(..)))
     }
 
-    /// Answers the question of another gate.
-    pub fn agrees(&self, now: Duration, query: Query) -> bool {
-        match query {
-            Query::Knows(id) => {
-                self.knows(id) || self.is_let_in(now, id) || self.queue.awaits_work(id)
-            }
-            Query::AwaitsSeats => self.awaits_seats(),
+    /// Whether to act on a message: only once, and not after its sender has given up. TCP delivers
+    /// such messages when a cut heals, and no user would learn of the places that they make.
+    pub fn accepts(&mut self, now: Duration, stamp: Stamp) -> bool {
+        let oldest = (ms(now.saturating_sub(PULL_TIMEOUT)), 0);
+        while self.stamps.first().is_some_and(|it| *it < oldest) {
+            self.stamps.pop_first();
         }
+        stamp >= oldest && self.stamps.insert(stamp) || mutation::on("release-by-key")
+    }
+
+    /// Whether this gate can answer for a user whose own gate is lost.
+    pub fn answers_for(&self, now: Duration, id: u64) -> bool {
+        self.knows(id) || self.is_let_in(now, id) || self.queue.awaits_work(id)
     }
 
     /// Returns the gate that has the user of a token. `own` is this gate's issuer.
@@ -159,7 +89,12 @@ impl Gate {
 
     /// Whether this gate has a user, had them last, or knows of their logout.
     pub fn knows(&self, id: u64) -> bool {
-        self.queue.users.find(id).is_some() || self.queue.claims.is_spent(id) && !self.is_retiring
+        self.queue.users.find(id).is_some() || self.is_spent(id) && !self.is_retiring
+    }
+
+    /// Whether the token of a user who is not here must give them no place.
+    pub(super) fn is_spent(&self, id: u64) -> bool {
+        self.queue.claims.taken_over.contains(id) || self.record(id).is_logged_out()
     }
 
     /// Whether this gate keeps slots for users from before its restart.

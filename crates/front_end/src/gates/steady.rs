@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::Gate;
-use crate::queue::{Phase, Unsettled};
+use crate::queue::{Phase, Session, Unsettled, UserState};
 
 /// A seat that needs no decision for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,27 +62,20 @@ impl Gate {
     pub fn horizon(&self) -> Horizon {
         let lapse = Some(&self.queue.lapse).filter(|it| !it.is_empty());
         let lapse = lapse.map_or(Duration::MAX, |it| it.start);
-        let copies = self
-            .copies
-            .0
-            .values()
-            .map(|it| Duration::from_millis(it.until_ms));
+        let copies_ms = self.copies.0.values().map(|it| it.until_ms);
         Horizon {
             own: lapse.min(self.queue.slots.deadline),
-            copies: copies.fold(lapse, Duration::min),
+            copies: copies_ms
+                .map(Duration::from_millis)
+                .fold(lapse, Duration::min),
         }
     }
 
-    /// Counts a request that has passed on a steady seat as activity of its user.
-    pub fn note_request(&mut self, now: Duration, id: u64) {
-        if self.honour(now, id, true).is_none() && self.queue.is_seated(id) {
-            self.queue.poll(now, id);
+    /// Counts a request as activity of its user, and returns their session. It begins none.
+    pub fn note_request(&mut self, now: Duration, id: u64) -> Option<Session> {
+        match self.queue.is_seated(id).then(|| self.queue.poll(now, id)) {
+            Some(UserState::Seated(session)) => Some(session),
+            _ => Some(self.honour(now, id, true)?.1),
         }
-    }
-
-    /// Stops honouring a seat of another gate.
-    pub(super) fn remove_copy(&mut self, id: u64) {
-        self.copies.remove(id);
-        self.queue.unsettled.note(id);
     }
 }

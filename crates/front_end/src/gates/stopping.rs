@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Gate;
+use super::messages::Stage;
 use super::peers::Peer;
 use crate::queue::ForeignToken;
 use crate::queue::slab::State;
 
-/// Longest time for the decision to hand over, and for the handing over itself.
+/// Longest time for the decision to hand over, and for the handing over itself. After it, the
+/// stop is as safe as a crash.
 const STEP_WITHIN: Duration = Duration::from_secs(5);
 /// The other gates stop sending new users here with their next pull.
 const NOTICED_WITHIN: Duration = Duration::from_millis(200);
@@ -50,7 +52,8 @@ impl Gate {
         // last one to begin keeps its lease.
         let has_heir = self.heirs().any(|peer| peer.pulled >= Some(since));
         // Slots that come after this process has ended would come without their sessions.
-        let may_hand_over = |peer: &Peer| peer.seeks_heir || peer.pulled < Some(since);
+        let may_hand_over =
+            |peer: &Peer| peer.said.stage == Stage::SeekingHeir || peer.pulled < Some(since);
         let is_open = self.seeks_heir() || self.readers().any(|(it, _)| may_hand_over(it));
         if may_move && !has_heir && is_open && !is_late {
             return StopStep::Wait;
@@ -72,12 +75,24 @@ impl Gate {
     }
 
     fn heirs(&self) -> impl Iterator<Item = &Peer> {
-        self.readers().map(|it| it.0).filter(|it| !it.is_stopping)
+        self.readers()
+            .map(|it| it.0)
+            .filter(|it| it.said.stage == Stage::Serving)
     }
 
     /// Whether this gate stops, and knows of one that doesn't.
     pub(super) fn seeks_heir(&self) -> bool {
         self.stopping.is_some() && self.heirs().next().is_some()
+    }
+
+    pub(super) fn stage(&self) -> Stage {
+        match self.stopping {
+            _ if self.is_retiring => Stage::Retiring,
+            _ if self.joining.is_some() => Stage::Joining,
+            Some(_) if self.seeks_heir() => Stage::SeekingHeir,
+            Some(_) => Stage::Stopping,
+            None => Stage::Serving,
+        }
     }
 
     /// Whether this gate is passing its users on.

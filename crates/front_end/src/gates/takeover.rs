@@ -1,29 +1,17 @@
 //! Users of other gates: honours their seats, and takes them over when their gate is lost.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quota::{KEPT_BY_CLAIMER, ListedGate};
 
-use super::messages::Row;
+use super::messages::{Changes, MAX_ROWS, Seat, Stage};
 use super::peers::{Contact, Peer, SILENT};
 use super::{Gate, SavedGates};
+use crate::queue::records::Record;
 use crate::queue::slab::{NONE, State};
-use crate::queue::{ForeignToken, MAX_USERS, Session, UserState, ms};
+use crate::queue::{ForeignToken, MAX_USERS, Session, UserKey, UserState, ms};
 
 impl Gate {
-    /// Notes that these gates may honour seats that this one inherits, until a time.
-    fn doubt(&mut self, now: Duration, readers: &[u32], until: Duration) {
-        for issuer in readers {
-            if self.peers.get(issuer).is_some_and(|peer| !peer.has_stopped) {
-                let reader = self.queue.readers.all.entry(*issuer).or_default();
-                reader.expire(now);
-                reader.expires_ms = reader.expires_ms.max(ms(until));
-                reader.in_doubt_until_ms = reader.in_doubt_until_ms.max(ms(until));
-            }
-        }
-    }
-
     /// Whether a user is in, here or at a gate whose seats this one honours.
     pub fn is_let_in(&self, now: Duration, id: u64) -> bool {
         let has_seat = self.queue.is_seated(id) || self.copies.honoured(now, id).is_some();
@@ -32,33 +20,12 @@ impl Gate {
 
     /// Returns this gate's issuer, and all users whom it would let through.
     pub fn let_in(&self, now: Duration) -> (u32, Vec<u64>) {
-        let own = self
-            .queue
-            .users
-            .sessions_within(..)
-            .map(|at| self.queue.users[at].id);
+        let own = self.queue.users.seated_ids();
         let all = own.chain(self.copies.ids_within(0..=u64::MAX));
         (
             self.issuer,
             all.filter(|&id| self.is_let_in(now, id)).collect(),
         )
-    }
-
-    /// Returns the seats of other gates that this one honours, and that have such an id.
-    pub(super) fn copied_within(
-        &self,
-        now: Duration,
-        ids: RangeInclusive<u64>,
-    ) -> impl Iterator<Item = ForeignToken> {
-        let copies = &self.copies;
-        let seats = copies.ids_within(ids);
-        let seats = seats.filter_map(move |id| copies.honoured(now, id));
-        seats.map(|(issuer, row)| token_of(&row, issuer))
-    }
-
-    /// Returns for how long this gate may honour a seat of another one.
-    pub(super) fn copy_lasts(&self, now: Duration, id: u64) -> Duration {
-        Duration::from_millis(self.copies.until_ms(id).saturating_sub(ms(now)))
     }
 
     /// Lets in a user who has a seat at another gate. Returns the content of their token.
@@ -68,65 +35,37 @@ impl Gate {
         id: u64,
         is_activity: bool,
     ) -> Option<(ForeignToken, Session)> {
-        let (issuer, row) = self.copies.honoured(now, id)?;
-        let now_s = self
-            .queue
-            .clock
-            .second(now)
-            .filter(|_| !self.queue.is_seated(id) && !self.queue.is_lapsed(now))?;
+        let (issuer, seat) = self.copies.honoured(now, id)?;
+        let now_s = self.queue.second(now)?;
+        (!self.queue.is_seated(id) && !self.queue.is_lapsed(now)).then_some(())?;
         if is_activity {
-            self.pass_on_activity(now, id, issuer);
+            let mut request = Record::new(id, now_s);
+            request.is_known = true;
+            self.write(now, request, None);
         }
-        let (limits, limit_s) = (&self.queue.limits, row.ends_s.unwrap_or(NONE));
-        let session = limits.describe(row.start_s, limit_s, row.stay(), now_s);
-        Some((token_of(&row, issuer), session))
+        let (limits, limit_s) = (&self.queue.limits, seat.ends_s.unwrap_or(NONE));
+        let session = limits.describe(seat.start_s, limit_s, self.record(id).stay(), now_s);
+        Some((seat.token(id, issuer), session))
     }
 
-    /// Notes a request for the gate that needs to know: the seat's issuer, or the gate at which
-    /// the user of a lost issuer queues. That may be this one.
-    fn pass_on_activity(&mut self, now: Duration, id: u64, issuer: u32) {
-        let gate = match self.needs_new_slot(now, issuer) {
-            true => self.home(id),
+    /// Returns the gate that has the slot of a copied seat. If that gate is lost without an heir,
+    /// returns the one at which the user queues for a new slot, which may be this one.
+    pub(super) fn keeper_of(&mut self, now: Duration, id: u64) -> Option<u32> {
+        let (issuer, _) = self.copies.honoured(now, id)?;
+        let lacks_heir = self.peer_is(issuer, |it| !it.has_stopped() && !it.is_retiring());
+        match lacks_heir && self.contact(now, issuer) == Contact::Lost {
+            true => Some(self.home(id).unwrap_or(self.issuer)),
             false => Some(issuer),
-        };
-        match gate.and_then(|gate| self.peers.get_mut(&gate)) {
-            Some(peer) => drop(peer.active.insert(id)),
-            None => self.note_activity(now, id),
         }
     }
 
-    /// Whether an issuer is lost without an heir, so that its seats will expire.
-    fn needs_new_slot(&mut self, now: Duration, issuer: u32) -> bool {
-        let peer = self.peers.get(&issuer);
-        peer.is_some_and(|peer| !peer.has_stopped && !peer.is_retiring)
-            && self.contact(now, issuer) == Contact::Lost
-    }
-
-    /// Takes note of a request that a gate has let through by its copy. If the seat is one of a
-    /// lost gate, the user queues for a slot here while the copy still lets them in.
-    pub(super) fn note_activity(&mut self, now: Duration, id: u64) {
-        if self.queue.users.find(id).is_none()
-            && let Some((issuer, row)) = self.copies.honoured(now, id)
-            && self.needs_new_slot(now, issuer)
+    /// Lets an active user of a lost gate queue for a slot here, while the copy still lets them in.
+    pub(super) fn seek_slot(&mut self, now: Duration, id: u64) {
+        if self.keeper_of(now, id) == Some(self.issuer)
+            && let Some((issuer, seat)) = self.copies.honoured(now, id)
+            && self.take_over(now, seat.token(id, issuer))
         {
-            self.take_over(now, token_of(&row, issuer));
-            if let Some(at) = self.queue.users.find(id) {
-                self.queue.set_stay(at, row.stay());
-            }
-        }
-        if self.queue.users.find(id).is_some() {
             self.queue.poll(now, id);
-        }
-    }
-
-    /// Stops keeping a slot for a user from before the restart, who has logged out meanwhile.
-    pub(super) fn await_no_longer(&mut self, id: u64) {
-        let is_unseated = !self.queue.is_seated(id) && self.queue.resumed.may_include(id);
-        if is_unseated && self.take_awaited() {
-            // A gate that has yet to hear of the logout may still honour the seat.
-            self.queue.readers.unexplained += 1;
-            self.queue.resumed.note_left(id, 0);
-            self.queue.claims.note_logout(id);
         }
     }
 
@@ -137,29 +76,37 @@ impl Gate {
         token: ForeignToken,
     ) -> Option<UserState> {
         self.address.as_ref()?;
-        let contact = match token.issuer {
+        let mut contact = match token.issuer {
             _ if self.is_retiring => return Some(UserState::Checking),
-            _ if self.queue.claims.is_spent(token.id) => return Some(UserState::Gone),
+            _ if self.is_spent(token.id) => return Some(UserState::Gone),
             issuer if issuer == KEPT_BY_CLAIMER || issuer == self.issuer => Contact::Lost,
             issuer => self.contact(now, issuer),
         };
+        // While there is room, a seat that is too new for the copies needn't wait for its gate.
+        let is_overdue =
+            |it: &Peer| !it.is_reachable() || it.pulled.is_some() && it.is_overdue(now);
+        let fits = token.start_s.is_some() && self.queue.is_open() && self.queue.slots.free() > 0;
+        if fits && contact != Contact::ByClaim && self.peer_is(token.issuer, is_overdue) {
+            contact = Contact::Lost;
+        }
+        let record = self.record(token.id);
+        // A portal's logout can't name a session that only the lost gate has known.
+        let mut twins = self.queue.records.all.range(UserKey::of(token.id).ids());
+        let start_s = token.start_s.unwrap_or(NONE);
+        let has_left = twins.any(|(_, it)| it.is_logged_out() && start_s < it.seen_s);
+        let other = record.person.and_then(|it| self.find_by_person(now, it));
+        let has_left = has_left || other.is_some() && !self.is_running(token.issuer);
         match contact {
-            Contact::Reachable | Contact::Uncertain => Some(UserState::Checking),
-            Contact::Lost if self.copies.0.values().any(|it| it.is_logging_out(token.id)) => {
-                Some(UserState::Gone)
-            }
-            Contact::Lost if self.queue.claims.ran_out.contains(token.id) => {
+            Contact::Lost if has_left || record.stay().is_logging_out() => Some(UserState::Gone),
+            Contact::Lost if record.end.is_some() => {
                 self.queue.allow_late_submissions(now, token.id);
                 Some(UserState::Gone)
             }
             Contact::Lost if self.may_be_at_unmet_gate(now, token) => Some(UserState::Checking),
-            Contact::Lost if self.queue.claims.is_among_gates => {
-                Some(match self.take_over(now, token) {
-                    true => self.queue.poll(now, token.id),
-                    false => UserState::Checking,
-                })
-            }
-            Contact::Lost | Contact::ByClaim => None,
+            Contact::Lost if !self.queue.claims.is_among_gates => None,
+            Contact::Lost if self.take_over(now, token) => Some(self.queue.poll(now, token.id)),
+            Contact::Lost | Contact::Reachable | Contact::Uncertain => Some(UserState::Checking),
+            Contact::ByClaim => None,
         }
     }
 
@@ -167,7 +114,7 @@ impl Gate {
     fn may_be_at_unmet_gate(&self, now: Duration, token: ForeignToken) -> bool {
         let is_unmet = |(issuer, peer): (u32, &Peer)| {
             let has_copy = self.copies.0.get(&issuer).is_some_and(|it| it.is_complete);
-            !has_copy && !peer.is_joining && now < peer.listed + SILENT
+            !has_copy && peer.said.stage != Stage::Joining && now < peer.listed + SILENT
         };
         token.start_s.is_some() && token.issuer != KEPT_BY_CLAIMER && self.peers().any(is_unmet)
     }
@@ -181,12 +128,7 @@ impl Gate {
             return false;
         };
         // The last process may have inherited the seat from a gate that is no longer listed.
-        let has_stopped = self
-            .peers
-            .get(&token.issuer)
-            .is_none_or(|it| it.has_stopped);
-        let is_own_seat = has_stopped && token.start_s.is_some();
-        if is_own_seat {
+        if !self.is_running(token.issuer) && token.start_s.is_some() {
             self.queue.resumed.note_returned(token.id);
             self.queue.seat_returned_now(now);
         }
@@ -210,7 +152,10 @@ impl Gate {
         let has_room = !self.queue.stopping && self.queue.users.len() < MAX_USERS;
         let now_s = self.queue.clock.second(now).filter(|_| has_room)?;
         self.queue.claims.taken_over.note(token.id, now_s);
-        Some(self.queue.enqueue_foreign(token, now_s, now_s))
+        let at = self.queue.enqueue_foreign(token, now_s, now_s);
+        let hold = self.record(token.id).hold;
+        self.queue.limits.holds.extend(Some(token.id).zip(hold));
+        Some(at)
     }
 
     /// Turns a slot that waits for a user from before the restart into one in use.
@@ -227,9 +172,15 @@ impl Gate {
     pub(super) fn inherit(&mut self, now: Duration, from: &ListedGate) {
         // The copies of its seats run on other clocks.
         let left_ms = from.expires_in_ms.min(u32::MAX.into());
-        let left_ms = left_ms + (left_ms - self.less_drift(left_ms));
-        let until = now + Duration::from_millis(left_ms);
-        self.doubt(now, &from.readers, until);
+        let until_ms = ms(now) + left_ms + (left_ms - self.less_drift(left_ms));
+        for &issuer in &from.readers {
+            if self.is_running(issuer) {
+                let reader = self.queue.readers.all.entry(issuer).or_default();
+                reader.expire(now);
+                reader.expires_ms = reader.expires_ms.max(until_ms);
+                reader.in_doubt_until_ms = reader.in_doubt_until_ms.max(until_ms);
+            }
+        }
         self.is_urgent = true;
         self.queue.unsettled.note_all();
         let copy = self.copies.0.remove(&from.issuer);
@@ -242,46 +193,65 @@ impl Gate {
         let mut orphans = self.copies.issuers(now);
         orphans.retain(|issuer| !self.peers.contains_key(issuer));
         let orphans = Vec::from_iter(orphans.iter().filter_map(|it| self.copies.0.remove(it)));
-        for row in copy
-            .iter()
-            .chain(&orphans)
-            .flat_map(|copy| copy.rows(now, 0))
-        {
-            self.restore(now, &row);
+        for (id, seat) in copy.iter().chain(&orphans).flat_map(|it| it.seats(now, 0)) {
+            self.restore_copied(now, id, seat);
         }
     }
 
+    /// Continues the sessions that a reader has kept for this gate's last process.
+    pub(super) fn take_own(&mut self, now: Duration, changes: &Changes) {
+        for row in &changes.own {
+            self.queue.records.merge(row.record);
+            self.restore_copied(now, row.record.id, row.seat);
+        }
+        // A complete copy has no user for the other slots, so they wait only for other readers.
+        while changes.has_own && changes.own.is_empty() && self.take_awaited() {
+            self.queue.readers.unexplained += 1;
+        }
+    }
+
+    fn restore_copied(&mut self, now: Duration, id: u64, seat: Seat) {
+        let mut record = self.record(id);
+        record.seen_s = match mutation::on("idle-anew") {
+            true => NONE,
+            false => self.queue.limits.round_up(record.seen_s),
+        };
+        self.restore(now, record, seat);
+        self.end_twins(now, id);
+    }
+
     /// Continues an inherited session, on one of the inherited slots.
-    pub(super) fn restore(&mut self, now: Duration, row: &Row) {
-        let is_serving = |issuer| self.peers.get(&issuer).is_some_and(|it| it.is_serving());
-        let has_moved = self.copies.issuers_of(row.id).any(is_serving);
-        let has_left =
-            self.queue.users.find(row.id).is_none() && self.queue.claims.is_spent(row.id);
-        if has_moved
-            || has_left
-            || self.queue.readers.unexplained + self.queue.resumed.awaited() == 0
-        {
+    pub(super) fn restore(&mut self, now: Duration, record: Record, seat: Seat) {
+        let id = record.id;
+        let is_serving = |issuer| self.peer_is(issuer, |it| it.is_serving());
+        let has_moved = self.copies.issuers_of(id).any(is_serving);
+        let has_slot = self.queue.readers.unexplained + self.queue.resumed.awaited() > 0;
+        let at = self.queue.users.find(id);
+        if has_moved || !has_slot || at.is_none() && self.is_spent(id) {
             return;
         }
-        let at = self.queue.users.find(row.id);
-        let at = at.or_else(|| self.add_foreign(now, token_of(row, KEPT_BY_CLAIMER)));
+        at.inspect(|&at| self.queue.requeue(at));
+        let at = at.or_else(|| self.add_foreign(now, seat.token(id, KEPT_BY_CLAIMER)));
         let Some(at) = at.filter(|&at| self.queue.users[at].state == State::Waiting) else {
             return;
         };
         if !self.take_awaited() {
             self.queue.readers.unexplained -= 1;
         }
-        self.queue.users[at].start = self.queue.users[at].start.min(row.start_s);
-        self.queue.set_stay(at, row.stay());
-        self.queue
-            .seat_on_counted_slot(at, self.queue.clock.second(now).unwrap_or(0));
-        self.new_seats.extend(self.new_copies.remove_entry(&row.id));
+        let (now_s, user) = (self.second(now), &mut self.queue.users[at]);
+        (user.start, user.seen) = (user.start.min(seat.start_s), record.seen_s.min(now_s));
+        let max_end_s = self.queue.limits.max_end(user);
+        user.ends = seat.ends_s.filter(|&it| it < max_end_s).unwrap_or(NONE);
+        self.queue.set_stay(at, record.stay());
+        self.queue.seat_on_counted_slot(at, now_s);
+        self.new_seats
+            .extend((!record.is_known).then_some((id, now)));
         if mutation::on("inherit-unchecked") {
             return;
         }
         for reader in self.queue.readers.all.values_mut() {
             if ms(now) < reader.in_doubt_until_ms {
-                reader.lend(row.id, reader.in_doubt_until_ms);
+                reader.lend(id, reader.in_doubt_until_ms);
             }
         }
     }
@@ -290,7 +260,9 @@ impl Gate {
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
         self.queue.resume_work(saved.at_work);
-        self.promises = saved.promises.resumed(now, lease_end.is_some());
+        self.promises = saved
+            .promises
+            .resumed(now, lease_end.is_some(), self.promises.extra_s);
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();
         let Some((lease, directory)) = saved.known else {
@@ -315,43 +287,32 @@ impl Gate {
             }
         }
         // Sessions may have begun on the idle slots since the file was written.
-        let idle = self
-            .queue
-            .slots
-            .leased
-            .saturating_sub(self.queue.resumed.awaited());
-        self.queue.readers.unexplained = self.queue.slots.seats.add(idle);
+        let (slots, awaited) = (&self.queue.slots, self.queue.resumed.awaited());
+        self.queue.readers.unexplained = slots.seats.add(slots.leased.saturating_sub(awaited));
     }
 
     /// Lets users who still wait for a new slot here stay with their gate, which is back.
     pub(super) fn give_back_unseated(&mut self, now: Duration, issuer: u32) {
-        let peer = self.peers.get(&issuer);
-        let taken = peer
-            .filter(|peer| peer.is_serving())
-            .map(|peer| &peer.taken);
-        let is_unseated = |id: &u64| !self.queue.is_seated(*id);
-        let is_listed = |id: &u64| self.copies.honoured(now, *id).is_some();
-        let first = taken.into_iter().flatten().take(super::messages::MAX_ROWS);
-        let back: Vec<u64> = first
-            .copied()
-            .filter(is_unseated)
-            .filter(is_listed)
-            .collect();
-        for id in back {
-            self.queue.hand_over(id);
-            if let Some(peer) = self.peers.get_mut(&issuer) {
+        let Some(peer) = self.peers.get_mut(&issuer).filter(|it| it.is_serving()) else {
+            return;
+        };
+        for id in Vec::from_iter(peer.taken.iter().copied().take(MAX_ROWS)) {
+            if !self.queue.is_seated(id) && self.copies.honoured(now, id).is_some() {
+                self.queue.give_up(now, id);
                 peer.taken.remove(&id);
             }
         }
     }
 }
 
-fn token_of(row: &Row, issuer: u32) -> ForeignToken {
-    ForeignToken {
-        id: row.id,
-        issuer,
-        class: row.class,
-        second: row.second,
-        start_s: Some(row.start_s),
+impl Seat {
+    pub fn token(&self, id: u64, issuer: u32) -> ForeignToken {
+        ForeignToken {
+            id,
+            issuer,
+            class: self.class,
+            second: self.second,
+            start_s: Some(self.start_s),
+        }
     }
 }

@@ -156,14 +156,19 @@ impl Queue {
         for (call_at, ids) in std::mem::take(&mut self.calls.admitted) {
             for id in ids {
                 match self.find_admitted(id) {
-                    Some(at) if is_chosen(self.users[at].class) => {
-                        self.slots.seats.release();
-                        self.enqueue(at, self.users[at].seen);
-                    }
+                    Some(at) if is_chosen(self.users[at].class) => self.requeue(at),
                     Some(_) => self.calls.admitted.entry(call_at).or_default().push(id),
                     None => {}
                 }
             }
+        }
+    }
+
+    /// Puts a user who has a slot and has yet to enter back into the queue.
+    pub(crate) fn requeue(&mut self, at: u32) {
+        if matches!(self.users[at].state, State::Admitted | State::Called) {
+            self.slots.seats.release();
+            self.enqueue(at, self.users[at].seen);
         }
     }
 

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::recent::{Gone, Recent};
+use super::recent::Recent;
 use super::slab::{Entry, NONE, State};
 use super::{Event, Queue, UserState};
 use crate::tokens::TOKEN_LIFE_S;
@@ -22,8 +22,6 @@ const MAX_OPEN: usize = 65_536;
 /// How long to remember refused claims and released tokens, in seconds. A refused token is not claimed again at every
 /// poll. The user of a released token may come back before the other front-end has issued a new one.
 const REMEMBER_S: u32 = 60;
-/// Most logouts to remember, and most sessions that ran out of time.
-const MAX_ENDED: usize = 100_000;
 
 /// A token that this front-end has to claim, after its signature was verified. Another front-end has issued it, or this
 /// one before a restart or the end of its lease.
@@ -69,10 +67,6 @@ pub struct Claims {
     pub is_among_gates: bool,
     /// Users who came from other gates. Their old tokens give no second place.
     pub taken_over: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
-    /// Users who have logged out, at any gate of the region.
-    pub logged_out: Gone,
-    /// Users whose session has run out of time, likewise.
-    pub ran_out: Gone,
     /// Users who went to other gates. Their tickets name this one for as long as they last.
     passed_on: Recent<(), { 1 << 20 }, TOKEN_LIFE_S>,
     /// Issuers of the tokens that were taken over while no node answered. They still have to be claimed.
@@ -133,19 +127,6 @@ impl Claims {
     /// died or by their own choice. The token is then claimed like any other.
     pub fn gave_up(&self, id: u64) -> bool {
         self.given_up.contains_key(&id) || self.passed_on.contains(id)
-    }
-
-    pub fn note_logout(&mut self, id: u64) {
-        self.logged_out.note(id, MAX_ENDED);
-    }
-
-    pub fn note_run_out(&mut self, id: u64) {
-        self.ran_out.note(id, MAX_ENDED);
-    }
-
-    /// Whether the token of a user who is not here must give them no place.
-    pub fn is_spent(&self, id: u64) -> bool {
-        self.taken_over.contains(id) || self.logged_out.contains(id)
     }
 
     fn give_up(&mut self, id: u64, now_s: u32) {

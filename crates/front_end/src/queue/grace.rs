@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::records::End;
 use super::slab::{NONE, State};
 use super::{EndReason, Queue, Session};
 
@@ -68,6 +69,19 @@ pub enum Hold {
     },
 }
 
+impl Hold {
+    /// Orders the holds of one session: the later one counts. Until the end of the next second the
+    /// logout does, because the clocks of two gates differ.
+    pub fn version(&self) -> (u64, bool, u32) {
+        match *self {
+            Self::Work { at_ms, until_s } => (at_ms, false, until_s),
+            Self::Logout { since_s, until_s } => {
+                (u64::from(since_s) * 1_000 + 1_999, true, until_s)
+            }
+        }
+    }
+}
+
 /// The reasons why the limits of one session wait. Times are those of the cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Stay {
@@ -102,7 +116,9 @@ impl Grace {
         };
         let hold = match (stay.hold, step) {
             // The portal has asked its user to confirm the logout, and they have gone back.
-            (Some(Hold::Logout { since_s, .. }), Step::Work) if since_s < second => {
+            (Some(Hold::Logout { since_s, .. }), Step::Work)
+                if since_s.saturating_add(1) < second =>
+            {
                 work(within(self.work_s))
             }
             (Some(Hold::Logout { since_s, until_s }), _) => logout(since_s, until_s),
@@ -116,6 +132,12 @@ impl Grace {
         };
         let is_on_page = stay.is_on_page || step == Step::Page;
         Stay { is_on_page, hold }
+    }
+
+    /// Whether the last step of a stay was work, and no hand-in.
+    pub(crate) fn has_open_work(self, stay: Stay) -> bool {
+        matches!(stay.hold, Some(Hold::Work { at_ms, until_s })
+            if at_ms / 1_000 + u64::from(self.work_s) <= until_s.into())
     }
 
     /// Returns the end to announce for a session with a time limit, and its last possible end.
@@ -182,9 +204,8 @@ impl Queue {
     /// Ends a session, whose user may still hand in work.
     pub(super) fn time_out(&mut self, at: u32, why: EndReason, now_s: u32) {
         self.timed_out.note_session(&self.users[at], now_s);
-        if self.claims.is_among_gates && !self.users[at].is_loan {
-            self.claims.note_run_out(self.users[at].id);
-        }
+        self.note_open_work(self.users[at].id, self.limits.stay(&self.users[at]), now_s);
+        self.bury(at, End::RanOut);
         self.end(at, why);
     }
 

@@ -8,6 +8,11 @@ use super::grace::{FORM_S, Grace, Hold, Stay};
 use super::slab::{Entry, NONE};
 use super::{EndReason, Session};
 
+/// Time within which a monitor has followed its redirects or given up, in seconds.
+const CHECK_S: u32 = 10;
+/// Idle limit of a program that hasn't come back since, in seconds. A download shows every 15 s.
+const TRIAL_IDLE_S: u32 = 20;
+
 /// The pool's session rules, and how far the queue has applied them.
 #[derive(Debug, Default)]
 pub struct SessionLimits {
@@ -86,8 +91,19 @@ impl SessionLimits {
         self.grace.ends(self.limit(user), self.stay(user)).1
     }
 
+    /// Returns the last second that other gates can't tell from this one. They hear of a user's
+    /// requests twenty times within the idle limit, so an heir ends a session at most 5 % late.
+    pub fn round_up(&self, seen_s: u32) -> u32 {
+        let step_s = self.rules.idle_s.map_or(NONE, |it| (it / 20).clamp(1, 60));
+        (seen_s - seen_s % step_s).saturating_add(step_s - 1)
+    }
+
     pub fn idle_end(&self, user: &Entry) -> u32 {
         let idle_s = self.rules.idle_s.unwrap_or(NONE);
+        let idle_s = match user.is_on_trial && user.seen <= user.start.saturating_add(CHECK_S) {
+            true => idle_s.min(TRIAL_IDLE_S),
+            false => idle_s,
+        };
         let held_s = self.stay(user).until_s();
         user.seen.saturating_add(idle_s).max(held_s)
     }

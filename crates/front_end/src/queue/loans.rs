@@ -93,6 +93,10 @@ impl Queue {
         Some(id)
     }
 
+    pub(crate) fn is_loan(&self, id: u64) -> bool {
+        self.users.get(id).is_some_and(|it| it.is_loan)
+    }
+
     /// Like [`Queue::poll`], but a loan stays a loan.
     #[doc(hidden)]
     pub fn poll_loan(&mut self, now: Duration, id: u64) -> UserState {
@@ -116,6 +120,15 @@ impl Queue {
             self.loans.full_until_s = user.seen.saturating_add(DECIDED_AFTER_S);
         }
         self.leave(now, id);
+    }
+
+    /// Lets a new session end early if its client never comes back after its first moments.
+    #[doc(hidden)]
+    pub fn put_on_trial(&mut self, id: u64) {
+        if let Some(at) = self.find_seated(id) {
+            self.users[at].is_on_trial = true;
+            self.set_session_deadline(at);
+        }
     }
 
     /// Turns a loan into a session, because its token has come back.

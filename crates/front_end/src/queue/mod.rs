@@ -23,6 +23,7 @@ mod modes;
 mod portal;
 pub(crate) mod readers;
 pub(crate) mod recent;
+pub(crate) mod records;
 mod renewal;
 mod resumed_sessions;
 mod sessions;
@@ -100,6 +101,7 @@ pub struct Queue {
     pub(crate) reports: tally::Reports,
     pub(crate) claims: claims::Claims,
     pub(crate) readers: readers::Readers,
+    pub(crate) records: records::Records,
     pub(crate) resumed: resumed_sessions::ResumedSessions,
     loans: loans::Loans,
     timed_out: timed_out::TimedOut,
@@ -111,6 +113,12 @@ pub struct Queue {
     pub(crate) is_joining: bool,
     /// The time in which its gate has slots but no promise, and so lets no user through.
     pub(crate) lapse: Range<Duration>,
+}
+
+impl Default for Queue {
+    fn default() -> Self {
+        Self::new(Settings::default(), 0)
+    }
 }
 
 impl Queue {
@@ -129,6 +137,7 @@ impl Queue {
             reports: Default::default(),
             claims: Default::default(),
             readers: Default::default(),
+            records: Default::default(),
             resumed: Default::default(),
             loans: Default::default(),
             timed_out: Default::default(),
@@ -222,8 +231,7 @@ impl Queue {
     }
 
     fn poll_at(&mut self, at: u32, now_s: u32) -> UserState {
-        self.share_activity(at, now_s);
-        self.users[at].seen = now_s;
+        self.set_seen(at, now_s);
         match self.users[at].state {
             State::Waiting | State::Admitted => UserState::Waiting(self.place(at, now_s)),
             State::Called => {

@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use super::ms;
 
+/// A gate that is within reach pulls five times meanwhile. A wrong guess only makes others wait.
+pub const OVERDUE: Duration = Duration::from_millis(500);
+
 /// The gates that copy this one's seats.
 #[derive(Debug, Default)]
 pub struct Readers {
@@ -34,6 +37,8 @@ pub struct Reader {
     pub in_doubt_until_ms: u64,
     /// Seats that it may have, each with the time by which it has expired.
     pub has: BTreeMap<u64, u64>,
+    /// The seats that it has yet to acknowledge for the first time.
+    pub unconfirmed: BTreeSet<u64>,
     /// Seats whose state it has yet to get.
     pub changed: BTreeSet<u64>,
     /// Whether the reader has every seat that is not in `changed`.
@@ -46,8 +51,8 @@ pub struct Reader {
     /// Whether that answer completed its copy, and whether it has acknowledged such an answer.
     pub sent_all: bool,
     pub has_copy: bool,
-    /// When it last acknowledged an answer.
-    pub applied_ms: u64,
+    /// Time of its last pull that left no record behind.
+    pub heard_ms: u64,
     /// When it last got the queue.
     pub told_waiting_ms: u64,
 }
@@ -58,17 +63,23 @@ impl Reader {
         if self.expires_ms <= ms(now) && !self.has.is_empty() {
             (self.has, self.changed, self.sent, self.has_copy) = Default::default();
             (self.is_tracked, self.is_reset, self.number) = (false, false, 0);
+            self.unconfirmed.clear();
         }
     }
 
-    /// Whether the reader has acknowledged the newest state of a seat.
-    pub fn has_applied(&self, id: u64) -> bool {
-        let is_pending = self.changed.contains(&id) || self.sent.0.binary_search(&id).is_ok();
-        self.has.contains_key(&id) && !is_pending
+    pub fn has_confirmed(&self, id: u64) -> bool {
+        self.has.contains_key(&id) && !self.unconfirmed.contains(&id)
+    }
+
+    /// Returns the time by which a seat has expired at the reader.
+    fn until_ms(&self, id: u64) -> u64 {
+        self.has.get(&id).map_or(0, |it| self.expires_ms.min(*it))
     }
 
     /// Notes that the reader may honour a seat until a time.
     pub fn lend(&mut self, id: u64, until_ms: u64) {
+        self.unconfirmed
+            .extend((!self.has.contains_key(&id)).then_some(id));
         let until = self.has.entry(id).or_default();
         *until = until_ms.max(*until);
     }
@@ -94,8 +105,7 @@ impl Readers {
     }
 
     fn hold(&mut self, now: Duration, id: u64) -> bool {
-        let until = |reader: &Reader| Some(reader.expires_ms.min(*reader.has.get(&id)?));
-        let until = self.all.values().filter_map(until).max();
+        let until = self.all.values().map(|it| it.until_ms(id)).max();
         let Some(until) = until.filter(|&until| until > ms(now)) else {
             return false;
         };
@@ -155,10 +165,12 @@ impl Readers {
         self.held.contains_key(&id)
     }
 
-    /// Whether some reader may have a seat, and has yet to acknowledge its newest state or its end.
-    pub fn is_outdated(&self, id: u64) -> bool {
-        let lags = |reader: &Reader| reader.has.contains_key(&id) && !reader.has_applied(id);
-        self.holds(id) || self.all.values().any(lags)
+    /// Whether an overdue reader may have let a seat's user through.
+    pub fn may_have_seen(&self, id: u64) -> bool {
+        let unheard = |it: &Reader| it.heard_ms + ms(OVERDUE)..it.until_ms(id);
+        self.all
+            .values()
+            .any(|it| unheard(it).contains(&ms(self.now)))
     }
 
     /// Whether some reader may honour inherited seats that this gate knows nothing of.

@@ -86,9 +86,4 @@ impl Gone {
     pub fn contains(&self, id: u64) -> bool {
         self.ids.contains(&id)
     }
-
-    /// Returns the users, the last one first.
-    pub fn newest(&self) -> impl Iterator<Item = u64> {
-        self.order.iter().rev().copied()
-    }
 }

@@ -292,14 +292,6 @@ impl Queue {
         self.start_session(at, now_s);
     }
 
-    /// Counts the time for which the user of a resumed session had been idle before the restart.
-    pub(crate) fn add_idle_time(&mut self, id: u64, idle_s: u32) {
-        if let Some(at) = self.find_seated(id) {
-            self.users[at].seen = self.users[at].seen.saturating_sub(idle_s);
-            self.set_session_deadline(at);
-        }
-    }
-
     /// Frees the kept slots once their time is over. Forgets the restart once all earlier tokens have expired.
     pub(super) fn expire_resumed(&mut self, now_s: u32) {
         if now_s >= self.resumed.until_s && self.resumed.awaited > 0 && !self.readers.in_doubt() {

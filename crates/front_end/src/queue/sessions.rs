@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quota::QueueGrant;
 
+use super::records::{End, Record};
 use super::slab::{Entry, NONE, State};
 use super::{EndReason, Event, Hold, Queue};
 
@@ -47,12 +48,16 @@ impl Queue {
                 return self.set_session_deadline(at);
             }
             if self.limits.stay(&entry).is_logging_out() {
-                self.claims.note_logout(entry.id);
+                self.bury(at, End::LoggedOut);
                 self.count_leaving(at);
                 return self.remove(at);
             }
             let why = match self.limits.ends(&entry) <= now_s {
                 true => self.limits.reason(&entry),
+                // The slot would be held back for that gate anyway.
+                false if self.readers.may_have_seen(entry.id) => {
+                    return self.users.set_deadline(at, now_s + 1);
+                }
                 false => EndReason::Idle,
             };
             return self.time_out(at, why, now_s);
@@ -181,7 +186,11 @@ impl Queue {
         }
         self.limits.noticed_until = later(self.limits.noticed_until);
         self.limits.lowered_s = later(self.limits.lowered_s);
-        for hold in self.limits.holds.values_mut() {
+        let recorded = self.records.all.values_mut().filter_map(|record| {
+            record.seen_s = later(record.seen_s);
+            record.hold.as_mut()
+        });
+        for hold in self.limits.holds.values_mut().chain(recorded) {
             let (Hold::Work { until_s, .. } | Hold::Logout { until_s, .. }) = hold;
             *until_s = later(*until_s);
         }
@@ -268,16 +277,24 @@ impl Queue {
         self.unsettled.note(self.users[at].id);
     }
 
-    /// Lets other gates know of a seated user's request, a few times within the idle limit.
-    pub(super) fn share_activity(&mut self, at: u32, now_s: u32) {
-        let user = &self.users[at];
-        if let Some(idle_s) = self.limits.rules.idle_s
-            && user.state == State::Seated
-        {
-            let step_s = (idle_s / 8).clamp(1, 60);
-            if user.seen / step_s != now_s / step_s {
-                self.readers.note_change(user.id);
-            }
+    /// Notes a user's last request. Other gates hear of it now and then, if the user is in.
+    pub(crate) fn set_seen(&mut self, at: u32, seen_s: u32) {
+        let (user, limits) = (&mut self.users[at], &self.limits);
+        let before_s = std::mem::replace(&mut user.seen, seen_s);
+        if user.state == State::Seated && !user.is_loan && limits.round_up(before_s) < seen_s {
+            self.readers.note_change(user.id);
+            self.records.tell(user.id, |_| true);
+        }
+    }
+
+    /// Writes a session's tombstone. A gate that has paused can't tell what its heir has seen.
+    pub(super) fn bury(&mut self, at: u32, end: End) {
+        let Entry {
+            id, is_loan, seen, ..
+        } = self.users[at];
+        if self.claims.is_among_gates && !is_loan && !self.is_lapsed(self.readers.now) {
+            self.records.merge(Record::new(id, seen).with_end(end));
+            self.records.tell(id, |_| true);
         }
     }
 }

@@ -44,6 +44,8 @@ pub struct Entry {
     pub is_loan: bool,
     /// Whether a browser has opened a page in this session.
     pub is_on_page: bool,
+    /// Whether the client may be a monitor, which keeps its cookie only for a few redirects.
+    pub is_on_trial: bool,
 }
 
 /// State of an entry.
@@ -92,6 +94,7 @@ impl Entry {
             has_missed: false,
             is_loan: false,
             is_on_page: false,
+            is_on_trial: false,
         }
     }
 

@@ -88,6 +88,14 @@ impl Users {
         }
     }
 
+    pub fn get(&self, id: u64) -> Option<&Entry> {
+        self.find(id).map(|at| &self[at])
+    }
+
+    pub fn seated_ids(&self) -> impl Iterator<Item = u64> {
+        self.sessions_within(..).map(|at| self[at].id)
+    }
+
     pub fn user(&self, at: u32) -> User {
         User {
             id: self[at].id,

@@ -61,12 +61,12 @@ impl Admission {
                 {
                     return self.statuses.working(&invitation).into();
                 }
-                let arrive = || self.queue_by_class(front_end, user);
+                let arrive = || self.queue_by_class(front_end, user, Some(id));
                 self.invitations
                     .redeem(id, arrive, |token| front_end.poll(token))
             }
             // A portal has vouched for this user, so they need neither invitation nor work.
-            Found::Nothing if user.key.is_some() => self.queue_by_class(front_end, user),
+            Found::Nothing if user.key.is_some() => self.queue_by_class(front_end, user, None),
             Found::Gone(answer, Some(id)) => {
                 if let Err(wait) = self.count_stranger(user) {
                     return self.statuses.rate_limited(wait).into();
@@ -100,7 +100,7 @@ impl Admission {
                 if let Some(Ok(answer)) = successor.as_ref().map(|token| front_end.poll(token)) {
                     return Ok(answer);
                 }
-                let answer = self.queue_by_class(front_end, user)?;
+                let answer = self.queue_by_class(front_end, user, None)?;
                 if let QueueAnswer::Seated { seat: token, .. }
                 | QueueAnswer::Waiting { ticket: token, .. } = &answer
                 {

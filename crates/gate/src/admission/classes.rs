@@ -61,11 +61,12 @@ impl Admission {
         &self,
         front_end: &FrontEnd,
         user: &User,
+        invitation: Option<u64>,
     ) -> Result<QueueAnswer, NoEntry> {
         let class = self.arrival_class(front_end, user);
         match user.key {
             Some(key) => front_end.arrive_by_key(&class, key),
-            None => front_end.arrive(&class),
+            None => front_end.arrive_as(&class, invitation),
         }
     }
 }

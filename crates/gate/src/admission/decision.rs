@@ -7,10 +7,11 @@ use client::{FrontEnd, SeatRequest};
 
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
-use super::{Activity, Admission, Answer, Found};
+use super::{Activity, Admission, Answer, CONFIRM_WITHIN, Found};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
@@ -144,11 +145,14 @@ impl Admission {
         if let Some((front_end, id)) = self.front_end.get().zip(id) {
             let device = user.device;
             self.hints.set(Hint::Seat { device }, id);
-            self.note_request(front_end, id, wanted);
-            // Another site must not send a user back to the queue.
-            let logs_out = wanted.action == Some(Action::Logout) && !wanted.is_cross_site;
+            self.devices.note(device, id, |id| front_end.is_seated(id));
+            self.note_request(front_end, id, user, wanted);
+            let logs_out = logs_out(wanted);
             if logs_out && wanted.step.is_none() {
                 Box::pin(self.leave(user)).await;
+            } else if logs_out {
+                // The page passes anyway: an open account is worse than an idle slot.
+                let _ = Box::pin(timeout(CONFIRM_WITHIN, self.spread(front_end, id))).await;
             }
         }
         decision
@@ -182,6 +186,9 @@ impl Admission {
         if matches!(found, Found::NoPlace(_)) {
             return found.into_answer().into();
         }
+        if wanted.is_logout_page && logs_out(wanted) && user.shows_seat() {
+            let _ = timeout(CONFIRM_WITHIN, self.log_out_unseen(front_end, user)).await;
+        }
         let class = self.arrival_class(front_end, user);
         let has_room = front_end.may_have_room(&class);
         let may_begin = activity(wanted) == Activity::User;
@@ -190,7 +197,9 @@ impl Admission {
         let answer = match found {
             Found::Place(..) if may_begin => self.enter(user, found, deadline).await,
             Found::Gone(..) | Found::Invitation(..) if may_begin && (has_room || is_app) => {
-                self.enter(user, found, deadline).await
+                let answer = self.enter(user, found, deadline).await;
+                put_on_trial(front_end, user, wanted, &answer);
+                answer
             }
             Found::Gone(..) | Found::Invitation(..) | Found::Nothing if has_room => {
                 match self.lend(front_end, user, wanted, &class, deadline).await {
@@ -205,6 +214,7 @@ impl Admission {
         }
         // A pupil who can't log out leaves their account open on a shared computer.
         if wanted.is_logout_page {
+            self.note_logout(user);
             return Decision::pass(Basis::Bypass);
         }
         if let Some(slot) = self.lend_late(front_end, user, wanted, deadline).await {
@@ -243,6 +253,7 @@ impl Admission {
         if may_begin {
             decision.answer = self.statuses.for_queue_answer(seat, None);
             self.remember_new(front_end, user, &decision.answer);
+            put_on_trial(front_end, user, wanted, &decision.answer);
         }
         Some(decision)
     }
@@ -259,7 +270,14 @@ impl Admission {
         let (device, path) = (user.device, wanted.path.as_str());
         let seat = match wanted.kind {
             RequestKind::Form if is_stranger => self.hints.take(Hint::Form { device, path }),
-            _ if is_anonymous && wanted.is_anonymous_part => self.hints.get(Hint::Seat { device }),
+            _ if is_anonymous && wanted.is_anonymous_part => {
+                let is_seated = |id| front_end.is_seated(id);
+                let last = self
+                    .hints
+                    .get(Hint::Seat { device })
+                    .filter(|&id| is_seated(id));
+                last.or_else(|| self.devices.find(device, is_seated))
+            }
             _ => None,
         };
         let now = self.started.elapsed();
@@ -273,6 +291,20 @@ impl Admission {
             self.hints.set(Hint::Form { device, path }, id);
         }
     }
+}
+
+/// Lets the new session of a nameless program end early, unless that program comes back.
+fn put_on_trial(front_end: &FrontEnd, user: &User, wanted: &PortalRequest, answer: &Answer) {
+    let is_nameless = user.credential.is_none() && user.person.is_none();
+    let id = answer.new_token().and_then(|it| unverified_id(it));
+    if let Some(id) = id.filter(|_| is_nameless && wanted.is_browser == Some(false)) {
+        front_end.peers().with(|it, _| it.queue.put_on_trial(id));
+    }
+}
+
+/// Another site must not send a user back to the queue.
+fn logs_out(wanted: &PortalRequest) -> bool {
+    wanted.action == Some(Action::Logout) && !wanted.is_cross_site
 }
 
 /// Logouts and background requests begin no session.

@@ -20,6 +20,8 @@ pub enum Hint<'a> {
     Repeats { seat: &'a str },
     /// The last form with this ended seat has reached the portal.
     Delivered { seat: &'a str },
+    /// A logout of the user with this id has reached the portal, without a session.
+    LoggedOut { id: u64 },
 }
 
 /// A cache in which each hint has one cell, where another hint can replace it.

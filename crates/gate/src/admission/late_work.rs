@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
-use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
+use client::{FrontEnd, UserKey};
+use front_end::queue::Step;
 
 use super::hints::Hint;
 use super::lending::Borrowed;
@@ -80,7 +81,10 @@ impl Admission {
         let is_urgent = wanted
             .action
             .map_or(wanted.is_submission, |action| action == Action::Logout);
-        is_urgent.then(|| self.last_seat(user))?
+        let seat = is_urgent.then(|| self.last_seat(user))??;
+        let key = UserKey::of(unverified_id(&seat)?);
+        let may_start = begins_work(self.front_end.get()?, key, wanted.step);
+        (!wanted.is_start && !may_start).then_some(seat)
     }
 
     fn last_seat(&self, user: &User) -> Option<String> {
@@ -94,4 +98,10 @@ impl Admission {
             Kind::Invitation => None,
         }
     }
+}
+
+/// Whether a step after a session's end begins work, and hands none in. The portal would start its
+/// clock for a user who can't read the questions.
+pub fn begins_work(front_end: &FrontEnd, key: UserKey, step: Option<Step>) -> bool {
+    step == Some(Step::Work) && !front_end.peers().with(|it, _| it.queue.ended_at_work(key))
 }

@@ -6,12 +6,14 @@ mod arrivals;
 mod classes;
 mod credentials;
 mod decision;
+mod devices;
 mod harm;
 mod hints;
 mod invitations;
 mod keyed_hash;
 mod late_work;
 mod lending;
+mod logouts;
 mod observed_speed;
 mod observer;
 mod overtime;
@@ -33,6 +35,7 @@ use client::{FrontEnd, QueueAnswer};
 
 use front_end::queue::Grace;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 
 use crate::config::{Action, Config, Options};
 use crate::problems::Problems;
@@ -62,8 +65,6 @@ pub use status_cache::{CachedStatus, Openings, StatusCache};
 const CONFIRM_WITHIN: Duration = Duration::from_millis(1_500);
 /// Interval at which a held request looks whether the seat is confirmed.
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
-/// Time within which every gate that is within reach has pulled a change of the seats.
-const PULLED_WITHIN: Duration = Duration::from_millis(250);
 /// Requests without cookies that pass on one session: per second, and at once.
 const PARTS: (u32, u32) = (10, 200);
 
@@ -93,12 +94,16 @@ pub struct Admission {
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
     hints: Hints,
+    devices: devices::Devices,
     lender: Lender,
     grace: Grace,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
     /// Whatever the gate knows to be wrong.
     pub problems: Problems,
+    /// A logout waits for the next pulls, and a pull has ended.
+    pub has_news: Notify,
+    pub has_pulled: Notify,
     started: Instant,
 }
 
@@ -162,7 +167,8 @@ impl Admission {
         let (limits, rates) = (&config.limits, &config.limits.rates);
         let polls = PollSchedule::new(limits.polls_per_s, config.poll_timeout_s);
         let (page_s, work_s) = (options.grace_s, options.work_s);
-        let has_work = config.rules.iter().any(|rule| rule.action == Action::Work);
+        let has = |action| config.rules.iter().any(|rule| rule.action == action);
+        let has_work = has(Action::Start) || has(Action::Work);
         let overtime_s = page_s.max(if has_work { work_s } else { 0 });
         Self {
             front_end: OnceLock::new(),
@@ -180,10 +186,13 @@ impl Admission {
             ended_seats: TokenMap::default(),
             by_credential: TokenMap::default(),
             hints: Hints::default(),
+            devices: devices::Devices::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
             observer: config.observe.then(|| Observer::new(config.trial)),
             problems: Problems::default(),
+            has_news: Notify::new(),
+            has_pulled: Notify::new(),
             started: Instant::now(),
         }
     }
@@ -271,37 +280,6 @@ impl Admission {
             Some(Kind::Seat) => State::Over,
             _ => State::Lost,
         })
-    }
-
-    /// Gives up the place or session of a token, and returns whether it is gone.
-    async fn give_up(&self, front_end: &FrontEnd, token: &str) -> bool {
-        let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
-        match retry_while(is_pending, || front_end.poll(token)).await {
-            // Another gate may still have the place. If the user left here now, this gate would stop asking for it.
-            Ok(QueueAnswer::Checking) | Err(TokenError::NotYet) => {
-                let has_left = front_end.peers().leave_unlisted(token);
-                // If this gate turns out to be cut off, the proxy tries another one.
-                is_heard_since(front_end, Instant::now()).await && has_left
-            }
-            Ok(_) => {
-                let has_left = front_end.leave(token).is_ok();
-                // The user's next request may reach a gate whose copy still has the seat.
-                let peers = front_end.peers();
-                let (began, has_all) = (
-                    Instant::now(),
-                    peers.list().iter().all(|it| it.is_reachable),
-                );
-                let is_told = || has_all || began.elapsed() < PULLED_WITHIN;
-                let is_held = || unverified_id(token).is_some_and(|id| peers.holds(id));
-                retry_while(|is_pending| *is_pending, || is_held() && is_told()).await;
-                let is_session = has_left && Kind::of(token) == Some(Kind::Seat);
-                // A copy still has the seat. If this gate was cut off meanwhile, an heir would too.
-                let since = if is_held() { Instant::now() } else { began };
-                has_left && (!is_session || is_heard_since(front_end, since).await)
-            }
-            Err(TokenError::AlreadyUsed) => !self.status_cache.is_stranded(),
-            Err(_) => true,
-        }
     }
 
     /// Books the poll that an answer asks for, so that the gate doesn't ask too many users to come in the same second.
@@ -400,10 +378,16 @@ impl Admission {
             && !is_elsewhere(&token)
             && let Some(answer) = self.poll(asks, &token, None).await
         {
-            let is_in_by_other = shown.is_some_and(|shown| shown.1) && !answer.is_in();
+            // Gates that are cut from each other might each end another of two sessions.
+            let is_shown_in = shown.is_some_and(|shown| shown.1);
+            let is_cut = is_shown_in && front_end.peers().with(|it, now| it.is_any_overdue(now));
+            if let Some((id, _)) = shown.filter(|_| is_cut) {
+                let peers = front_end.peers();
+                peers.with(|gate, now| gate.note_person(now, id, person.number()));
+            }
             let (kept, given_up) = match found {
-                Found::Place(..) if is_in_by_other => (found, Some(token)),
-                Found::Place(_, other) if answer.is_known_here() => {
+                Found::Place(..) if is_shown_in && !answer.is_in() => (found, Some(token)),
+                Found::Place(_, other) if answer.is_known_here() && !is_cut => {
                     (Found::Place(answer, token), Some(other))
                 }
                 _ => (Found::Place(answer, token), None),
@@ -487,7 +471,14 @@ impl Admission {
 
     fn remember(&self, front_end: &FrontEnd, person: &Person, token: &str) {
         if let Ok(id) = front_end.id(token) {
-            self.places.set(person, id, token);
+            let replaced = self.places.set(person, id, token);
+            front_end.peers().with(|gate, now| {
+                // No device would take that place's turn. Of two sessions, the gates end one.
+                if let Some(place) = replaced.filter(|&it| it != id && !gate.is_let_in(now, it)) {
+                    gate.leave(now, place);
+                }
+                gate.note_person(now, id, person.number());
+            });
         }
     }
 
@@ -505,16 +496,6 @@ impl Admission {
 fn redemption_id(invitation: u64, user: &User) -> u64 {
     let key = user.person.as_ref().map_or([0; 16], |person| person.key);
     invitation ^ u128::from_be_bytes(key) as u64
-}
-
-/// Waits until it shows whether a logout can outlast this gate, for at most 5 s.
-pub async fn is_heard_since(front_end: &FrontEnd, logout: Instant) -> bool {
-    loop {
-        if let Some(is_heard) = front_end.peers().is_heard_within(logout.elapsed()) {
-            return is_heard;
-        }
-        tokio::time::sleep(CONFIRM_EVERY).await;
-    }
 }
 
 /// Repeats a question while its answer is pending, for at most [`CONFIRM_WITHIN`].

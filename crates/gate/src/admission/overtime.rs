@@ -2,7 +2,7 @@
 
 use client::FrontEnd;
 use client::tokens::unverified_id;
-use front_end::queue::{Phase, Step};
+use front_end::queue::{LOGOUT_PAGE_S, Phase, Step};
 
 use super::hints::Hint;
 use super::{Activity, Admission, Answer, Found};
@@ -11,9 +11,12 @@ use crate::user_status::{State, UserStatus};
 
 /// Time for the further redirects from a form to the page that answers it, in seconds.
 const REDIRECTS_S: u64 = 3;
+/// Pause after which a page is no redirect of a logout any more, in seconds.
+const LOGOUT_PAUSE_S: u32 = 5;
 
 impl Admission {
-    /// Finds the place of a user who asks for the portal. A page ends a session in overtime.
+    /// Finds the place of a user who asks for the portal. A session that has had its time
+    /// ends here. If it goes on, the request passes: a refusal would free no slot.
     pub(super) async fn find_for(
         &self,
         user: &User,
@@ -21,28 +24,42 @@ impl Admission {
         activity: Activity,
     ) -> Found {
         let found = self.find_place(user, activity).await;
-        let seated = self.front_end.get().zip(found.session_id());
-        let Some((front_end, id)) = seated.filter(|_| wanted.step == Some(Step::Page)) else {
+        let Some((front_end, id)) = self.front_end.get().zip(found.session_id()) else {
             return found;
         };
-        let has_room = || {
-            let class = self.arrival_class(front_end, user);
-            !front_end.others_wait() && front_end.may_have_room(&class)
-        };
-        match front_end.take_step(id, Step::Page) {
-            Some(Phase::Open | Phase::NearLimit | Phase::LoggingOut) | None => found,
-            Some(_) if self.answers_form(id) => found,
-            Some(Phase::Overtime) if front_end.end_overtime(id) => {
-                self.find_place(user, activity).await
-            }
-            Some(_) if has_room() => found,
-            // The work may be open in another tab, or the session's gate is out of reach.
-            Some(_) => Found::NoPlace(UserStatus::new(State::Over).into()),
+        let has_ended =
+            if is_next_visit(wanted, &found) && front_end.phase(id) == Some(Phase::LoggingOut) {
+                self.has_news.notify_waiters();
+                front_end.peers().with(|gate, now| gate.leave(now, id))
+            } else {
+                wanted.step == Some(Step::Page)
+                    && front_end.take_step(id, Step::Page) == Some(Phase::Overtime)
+                    && !self.answers_form(id)
+                    && front_end.end_overtime(id)
+            };
+        match has_ended {
+            true => self.find_place(user, activity).await,
+            false => found,
         }
     }
 
     /// Notes a request that passes on a session.
-    pub(super) fn note_request(&self, front_end: &FrontEnd, id: u64, wanted: &PortalRequest) {
+    pub(super) fn note_request(
+        &self,
+        front_end: &FrontEnd,
+        id: u64,
+        user: &User,
+        wanted: &PortalRequest,
+    ) {
+        let is_browser = wanted.kind != RequestKind::Other
+            || wanted.is_browser == Some(true) && user.credential.is_none();
+        // A browser's session may also begin with a form, a frame or a script.
+        if is_browser
+            && wanted.step != Some(Step::Page)
+            && front_end.phase(id) != Some(Phase::LoggingOut)
+        {
+            front_end.take_step(id, Step::Page);
+        }
         if let Some(step) = wanted.step {
             front_end.take_step(id, step);
         }
@@ -64,13 +81,6 @@ impl Admission {
             self.hints.set(hint, until_s.min(now_s + REDIRECTS_S));
         }
         until_s.is_some()
-    }
-
-    /// Whether the seat that a user shows is past its time limit, and still in.
-    pub(super) fn is_in_overtime(&self, user: &User) -> bool {
-        let both = self.front_end.get().zip(user.tokens.first());
-        let phase = both.and_then(|(front_end, seat)| front_end.phase(front_end.id(seat).ok()?));
-        matches!(phase, Some(Phase::Overtime | Phase::OvertimeAtWork))
     }
 
     /// Tells a user who has logged out that their session is over. Only the portal's pages go on.
@@ -96,6 +106,19 @@ impl Found {
             _ => None,
         }
     }
+}
+
+/// Whether a request after a logout is from the computer's next user. They need a session of their
+/// own, because this one would end while they type.
+fn is_next_visit(wanted: &PortalRequest, found: &Found) -> bool {
+    let Found::Place(Answer::Status(status, _), _) = found else {
+        return false;
+    };
+    let has_paused = status
+        .left_s
+        .is_some_and(|it| it < LOGOUT_PAGE_S - LOGOUT_PAUSE_S);
+    let opens_page = wanted.is_by_user && wanted.step == Some(Step::Page);
+    status.state == State::Ending && (opens_page && has_paused || wanted.new_login().is_some())
 }
 
 /// Whether any gate may let a request pass on a session. Near the limit, one gate has to see both a

@@ -76,15 +76,16 @@ impl PersonPlaces {
     }
 
     /// Remembers the place of a person. A place that belongs to another person stays theirs.
-    pub fn set(&self, person: &Person, id: u64, token: &str) {
+    /// Returns the id of the place that it replaces.
+    pub fn set(&self, person: &Person, id: u64, token: &str) -> Option<u64> {
         let (key, inner) = (self.key(person), &mut *self.lock());
         let now = Instant::now();
         inner.sweep(now);
         if inner.is_taken(key, id) {
-            return;
+            return None;
         }
         if inner.places.len() >= MAX_PEOPLE && !inner.places.contains_key(&key) {
-            return;
+            return None;
         }
         let known = inner.places.get(&key).filter(|place| place.id == id);
         let place = Place {
@@ -93,10 +94,10 @@ impl PersonPlaces {
             token: token.into(),
             seen_at: now,
         };
-        if let Some(previous) = inner.places.insert(key, place) {
-            inner.owners.remove(&previous.id);
-        }
+        let previous = inner.places.insert(key, place).map(|it| it.id);
+        previous.and_then(|it| inner.owners.remove(&it));
         inner.owners.insert(id, key);
+        previous
     }
 
     /// Forgets the place of a person who has given it up.

@@ -17,7 +17,11 @@ impl Admission {
 
     /// Counts an answer of the portal. It is slow if it failed or took longer than [`Admission::slow_after`].
     pub fn count_portal_answer(&self, is_slow: bool) {
-        if let Some(front_end) = self.front_end.get() {
+        if let Some(front_end) = self
+            .front_end
+            .get()
+            .filter(|_| !self.problems.is_own_fault())
+        {
             front_end.count_portal_answer(is_slow);
         } else if let Some(observer) = &self.observer {
             observer.count_answer(is_slow);

@@ -1,27 +1,27 @@
 //! The questions about a user that a gate answers: for its own endpoints, and for other gates.
 
-use std::borrow::Cow;
 use std::time::SystemTime;
 
 use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
+use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
+use super::late_work::begins_work;
 use super::{Activity, Admission, Answer, Basis, Decision};
 use crate::config::Action;
-use crate::request::identity::Person;
 use crate::request::{PortalRequest, RequestKind, User};
 
 /// A question about a user.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Question<'a> {
+pub enum Question {
     /// May a request reach the portal? `explains` says that a refusal goes to the user.
     Decide {
-        wanted: Cow<'a, PortalRequest>,
+        wanted: PortalRequest,
         explains: bool,
     },
     /// What does the user of a request that was just refused get?
-    Explain(Cow<'a, PortalRequest>),
+    Explain(PortalRequest),
     /// See [`Admission::check`].
     Check(Activity),
     /// See [`Admission::check_or_arrive`].
@@ -34,17 +34,10 @@ pub enum Question<'a> {
     Leave,
 }
 
-impl Question<'_> {
-    /// Returns a copy of the question if it is one that waiting users repeat.
-    pub fn as_poll(&self) -> Option<Question<'static>> {
-        match self {
-            Self::Check(activity) => Some(Question::Check(*activity)),
-            Self::Arrive => Some(Question::Arrive),
-            Self::Rejoin { form_path } => Some(Question::Rejoin {
-                form_path: form_path.clone(),
-            }),
-            Self::Decide { .. } | Self::Explain(_) | Self::Enter | Self::Leave => None,
-        }
+impl Question {
+    /// Whether waiting users repeat the question.
+    pub fn is_poll(&self) -> bool {
+        matches!(self, Self::Check(_) | Self::Arrive | Self::Rejoin { .. })
     }
 
     /// Returns the action of the rule that applies to the request, if there is one.
@@ -67,6 +60,9 @@ pub struct Reply {
     pub repeats_late: Option<bool>,
     /// Whether the user has yet to learn that their form reached the portal after their session.
     pub is_delivered: bool,
+    /// The same for their logout.
+    #[serde(default)]
+    pub is_logged_out: bool,
     /// Seconds until the session ends if the user stays idle, and whether to warn them.
     pub idle: Option<(u32, bool)>,
     /// Whether the person has another place than this gate remembered.
@@ -77,7 +73,7 @@ pub struct Reply {
     /// For a user with a key who isn't in: whether they have just been. 0.2.0 doesn't say.
     #[serde(default)]
     pub was_just_in: Option<bool>,
-    /// Whether the user's session is past its time limit, and waits for their page or work.
+    /// Whether a gate of 0.3.0 has refused a page although the session waits for work.
     #[serde(default)]
     pub is_overtime: bool,
 }
@@ -85,8 +81,10 @@ pub struct Reply {
 /// The place of a person or an app at this very gate. The best one is the least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Standing {
-    waits: bool,
-    second: u32,
+    /// Whether it is no session yet.
+    pub waits: bool,
+    /// The arrival second.
+    pub second: u32,
     /// Within a second, the place that other devices may be using already wins. Gates whose clocks
     /// differ still agree on the order.
     since: Option<SystemTime>,
@@ -111,6 +109,7 @@ impl From<Decision> for Reply {
             basis,
             repeats_late: None,
             is_delivered: false,
+            is_logged_out: false,
             idle: None,
             is_new_place: false,
             covered_s: 0,
@@ -122,7 +121,7 @@ impl From<Decision> for Reply {
 
 impl Admission {
     /// Answers a question at this gate.
-    pub async fn reply(&self, user: &mut User, question: &Question<'_>) -> Reply {
+    pub async fn reply(&self, user: &mut User, question: &Question) -> Reply {
         let place = |user: &User| Some(self.places.get(user.person.as_ref()?)?.0);
         let before = place(user);
         let mut reply = match question {
@@ -143,7 +142,7 @@ impl Admission {
                 }
                 (RequestKind::Page, Answer::Status(..)) => {
                     reply.is_delivered = self.take_delivery(user);
-                    reply.is_overtime = self.is_in_overtime(user);
+                    reply.is_logged_out = self.take_logout(user);
                 }
                 _ => {}
             }
@@ -154,7 +153,7 @@ impl Admission {
 
     /// Answers the poll of a user who has only a ticket and goes on waiting, as most polls are.
     /// The answer needs no other gate.
-    pub fn reply_to_waiting(&self, user: &User, question: &Question<'_>) -> Option<Reply> {
+    pub fn reply_to_waiting(&self, user: &User, question: &Question) -> Option<Reply> {
         let is_nameless = user.person.is_none() && user.credential.is_none() && user.key.is_none();
         let is_plain = is_nameless && user.pass.is_none() && matches!(question, Question::Check(_));
         let ticket = match &user.tokens[..] {
@@ -170,7 +169,7 @@ impl Admission {
         Some(Decision::from(answer).into())
     }
 
-    async fn reply_with_status(&self, user: &mut User, question: &Question<'_>) -> Reply {
+    async fn reply_with_status(&self, user: &mut User, question: &Question) -> Reply {
         if user.tokens.is_empty() {
             user.tokens.extend(self.token_by_key(user));
         }
@@ -204,15 +203,15 @@ impl Admission {
             Some(_) => (None, self.covered_s(user, &answer).unwrap_or(0)),
             None => (self.idle_left(user, &answer), 0),
         };
-        // Only `/preau/again` reads `is_overtime`, which costs a signature check.
-        let is_check = matches!(question, Question::Check(Activity::User));
         let keyed = self.front_end.get().zip(user.key);
-        let keyed = keyed.filter(|_| matches!(question, Question::Enter) && !answer.is_in());
+        let keyed = keyed
+            .filter(|_| matches!(question, Question::Enter | Question::Arrive) && !answer.is_in());
         Reply {
             idle,
             covered_s,
-            was_just_in: keyed.map(|(front_end, key)| front_end.was_just_in(key)),
-            is_overtime: is_check && answer.is_in() && self.is_in_overtime(user),
+            was_just_in: keyed.map(|(front_end, key)| {
+                front_end.was_just_in(key) && !begins_work(front_end, key, user.step)
+            }),
             ..Decision::from(answer).into()
         }
     }
@@ -241,8 +240,21 @@ impl Admission {
         };
         let is_theirs = |id, person| self.places.get(person).is_some_and(|place| place.0 == id);
         id.is_some_and(|id| {
-            front_end.is_seated(id) && user.person.as_ref().is_none_or(|who| is_theirs(id, who))
+            let is_in = |gate: &mut Gate, now| {
+                gate.is_let_in(now, id) && (user.shows_seat() || !gate.is_withheld(now, id))
+            };
+            front_end.peers().with(is_in)
+                && user.person.as_ref().is_none_or(|who| is_theirs(id, who))
         })
+    }
+
+    /// Remembers the session that a user's person has by the records, at whichever gate.
+    pub fn recall(&self, front_end: &FrontEnd, user: &User) -> Option<()> {
+        let person = user.person.as_ref()?;
+        let known = self.places.get(person).map(|it| it.0);
+        let seat = front_end.seat_of(person.number(), known)?;
+        self.remember(front_end, person, &seat);
+        Some(())
     }
 
     /// Returns the token that this gate remembers for a user's person, credential or key.
@@ -264,12 +276,15 @@ impl Admission {
         }
     }
 
-    /// Returns the place that a user's person or credential has at this very gate.
+    /// Returns the place that a user's person or credential has here, or their copied seat.
     pub fn standing(&self, front_end: &FrontEnd, user: &User) -> Option<Standing> {
+        self.recall(front_end, user);
         let token = self.remembered(user);
         let id = unverified_id(&token.filter(|token| Kind::of(token) != Some(Kind::Invitation))?)?;
-        let (is_in, second) = front_end.peers().standing(id)?;
-        let waits = !is_in;
+        let find = |gate: &mut Gate, now| {
+            Some((!gate.is_let_in(now, id), gate.token_of(now, id, 0)?.second))
+        };
+        let (waits, second) = front_end.peers().with(find)?;
         let since = user.person.as_ref().and_then(|who| self.places.since(who));
         Some(Standing {
             waits,
@@ -277,13 +292,5 @@ impl Admission {
             since,
             id,
         })
-    }
-
-    /// Gives up a person's place, because they have a better one at another gate.
-    pub async fn give_up_place(&self, front_end: &FrontEnd, person: &Person, id: u64) {
-        if let Some((_, token)) = self.places.get(person).filter(|place| place.0 == id) {
-            self.places.remove(person);
-            self.give_up(front_end, &token).await;
-        }
     }
 }

@@ -112,6 +112,11 @@ pub struct Options {
     /// Whether the gate pauses when it reaches neither the cluster nor other gates. Only then can
     /// the cluster declare it stopped, without an operator.
     pub fencing: bool,
+    /// Time for which it serves before that pause, in seconds. A lost gate's slots wait as long.
+    pub fence_s: u32,
+    /// The server room or zone of the gate. The gates of any one site may be lost together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
     /// Longest time for which a time limit waits for the user's next page, in seconds.
     pub grace_s: u32,
     /// Longest time for which the limits wait for a user on a path of a `work` rule, in seconds.
@@ -122,13 +127,15 @@ pub struct Options {
 
 impl Options {
     /// Their keys in the gate's file.
-    pub const KEYS: &[&str] = &["fencing", "grace_s", "work_s", "drain_s"];
+    pub const KEYS: &[&str] = &["fencing", "fence_s", "site", "grace_s", "work_s", "drain_s"];
 
     /// Checks the settings.
     ///
     /// # Errors
     /// The first one that can't be used.
     pub fn validate(&self) -> Result<(), ConfigError> {
+        check_range("fence_s", self.fence_s.into(), 10..=300)?;
+        self.site.iter().try_for_each(|it| check_text("site", it))?;
         check_range("grace_s", self.grace_s.into(), 0..=3_600)?;
         check_range("drain_s", self.drain_s.into(), 0..=300)?;
         // A silent user's token must outlast their work.
@@ -140,6 +147,8 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             fencing: true,
+            fence_s: 10,
+            site: None,
             grace_s: 600,
             work_s: 7_200,
             // By default, HAProxy needs three checks that are 2 s apart.

@@ -29,6 +29,8 @@ pub enum Action {
     Finish,
     /// The request brings a password or an identity provider's answer, which mustn't wait.
     Login,
+    /// The request begins work and starts its clock, so it passes only with a session.
+    Start,
 }
 
 /// A rule for the requests that meet all of its conditions.
@@ -41,7 +43,8 @@ pub struct Rule {
     pub host: Option<String>,
     /// A path, which includes the paths below it.
     pub path: Option<String>,
-    /// One parameter of the query, as `name=value`, or as `!name` if it must be missing.
+    /// One parameter of the query, as `name=value`, as `name` with any value, or as `!name` if it
+    /// must be missing.
     pub query: Option<String>,
     /// Methods, of which the request must have one.
     pub methods: Option<Vec<String>>,
@@ -68,11 +71,15 @@ impl TryFrom<String> for Network {
 
 impl Rule {
     /// Whether a request to which the rule applies can do nothing but log out. A parameter can be
-    /// added to any page, so it shows that only in a GET of the rule's very path, without others.
+    /// added to any page, so it shows that only at the rule's very path. If its value matters, a
+    /// body or another parameter could override it.
     pub(crate) fn is_logout_page(&self, is_get: bool, uri: &str) -> bool {
         self.action == Action::Logout
             && match (&self.path, &self.query) {
                 (Some(path), None) => path != "/",
+                (Some(path), Some(name)) if !name.contains(['=', '!']) => {
+                    uri.split('?').next() == Some(path)
+                }
                 (Some(path), Some(query)) => is_get && uri.split_once('?') == Some((path, query)),
                 (None, _) => false,
             }
@@ -96,10 +103,10 @@ impl Rule {
         if let Some(query) = &self.query {
             let has_name = match query.find('=') {
                 Some(at) => at > 0,
-                None => query.strip_prefix('!').is_some_and(|it| !it.is_empty()),
+                None => query != "!" && (query.starts_with('!') || !query.contains([' ', ':'])),
             };
             let is_one = has_name && query.trim() == query && !query.contains(['&', '?']);
-            let expected = "one parameter, such as do=logout, or !sesskey for one that is missing";
+            let expected = "one parameter: do=logout, logout with any value, or !key if missing";
             require("rules.query", query, is_one, expected)?;
         }
         for method in self.methods.iter().flatten() {
@@ -139,11 +146,13 @@ pub enum Credential {
     Cookie(String),
     /// The query parameter of this name.
     Query(String),
+    /// The field of this name in a posted form. Only a gate with an `upstream` sees it.
+    Form(String),
 }
 
 impl Credential {
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
-        let (Self::Header(name) | Self::Cookie(name) | Self::Query(name)) = self;
+        let (Self::Header(name) | Self::Cookie(name) | Self::Query(name) | Self::Form(name)) = self;
         let is_name = name.parse::<HeaderName>().is_ok();
         require(
             "credentials",
@@ -201,7 +210,7 @@ mod tests {
             ("path", json!("/public/ ")),
             ("path", json!("/doku.php?do=logout")),
             ("query", json!("a=1&b=2")),
-            ("query", json!("sesskey")),
+            ("query", json!("do logout")),
             ("query", json!("!")),
             ("methods", json!(["GET, POST"])),
             ("methods", json!(["GTE"])),
@@ -227,6 +236,15 @@ mod tests {
         for uri in ["/course?logout=1", "/?logout=1&id=7"] {
             assert!(!rule.is_logout_page(true, uri), "{uri}");
         }
+    }
+
+    #[test]
+    fn logout_by_the_presence_of_a_parameter_may_have_others_but_no_other_path() {
+        let rule = json!({ "action": "logout", "path": "/back", "query": "logout" });
+        let rule: Rule = serde_json::from_value(rule).unwrap();
+        assert!(rule.is_logout_page(true, "/back?logout=get&sid=7"));
+        assert!(rule.is_logout_page(false, "/back?logout=backchannel"));
+        assert!(!rule.is_logout_page(true, "/back/course?logout"));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::{ConnectError, FrontEnd, Holder, LeaseFile, Nodes};
+use front_end::gates::Fencing;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -51,7 +52,7 @@ pub async fn keep(
     while stop.run_until_cancelled(refresh.tick()).await.is_some() {
         room.status_cache.refresh(front_end);
         if let Some(Ok(url)) = address.as_ref().map(OwnAddress::url)
-            && front_end.peers().announce(&url)
+            && front_end.peers().with(|gate, _| gate.announce(&url))
         {
             tracing::info!(url, "the gate has a new address");
         }
@@ -124,7 +125,10 @@ async fn connect(
         .pool(&config.pool)
         .region(&config.region)
         .poll_timeout(Duration::from_secs(config.poll_timeout_s.into()))
-        .fenced(options.fencing);
+        .fenced(options.fencing.then(|| Fencing {
+            length_s: options.fence_s.try_into().unwrap_or(u16::MAX),
+            site: options.site.as_ref().map(|it| it.trim().to_lowercase()),
+        }));
     if let Some(name) = &config.name {
         builder = builder.name(name);
     }

@@ -21,6 +21,8 @@ pub enum Submission {
     RefusedLogout,
     /// It may be open in another tab, and the session waits for it.
     Unfinished,
+    /// It is a logout, which has reached the portal.
+    DeliveredLogout,
 }
 
 impl Submission {
@@ -31,6 +33,7 @@ impl Submission {
             Self::Delivered => Some("delivered"),
             Self::RefusedLogout => Some("logout-refused"),
             Self::Unfinished => Some("unfinished"),
+            Self::DeliveredLogout => Some("logout-delivered"),
         }
     }
 }

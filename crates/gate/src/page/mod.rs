@@ -218,7 +218,8 @@ impl Page {
         let kept = submission.and_then(|submission| self.kept_texts(submission, language));
         // The path then names the user, and only the portal can put them back into the queue.
         let is_linked = to.starts_with(TO_PORTAL);
-        let may_mislead = state.is_gone() && submission != Some(Submission::RefusedLogout);
+        let logouts = [Submission::RefusedLogout, Submission::DeliveredLogout];
+        let may_mislead = state.is_gone() && submission.is_none_or(|it| !logouts.contains(&it));
         let news = [
             submission.and_then(Submission::news),
             may_mislead.then_some("no-logout"),

@@ -95,6 +95,7 @@ fn every_built_in_text_is_used() {
         Submission::KeptFromElsewhere,
         Submission::Delivered,
         Submission::RefusedLogout,
+        Submission::DeliveredLogout,
         Submission::Unfinished,
     ] {
         page.html_after(

@@ -1,6 +1,5 @@
 //! Lets a long request, such as a download or a WebSocket, count as activity of its user.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -102,7 +101,7 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
             if goes_on {
                 continue;
             }
-            let (wanted, explains) = (Cow::Borrowed(&wanted), false);
+            let (wanted, explains) = (wanted.clone(), false);
             let question = Question::Decide { wanted, explains };
             let decision = Box::pin(room.region.ask(&mut user, question)).await;
             if !decision.answer.is_in() {

@@ -39,3 +39,13 @@ pub fn remove(headers: &mut HeaderMap) {
         headers.remove(name);
     }
 }
+
+/// Leaves an answer at most one plain length. With any other, hyper would hang up without a byte.
+pub fn mend_length(headers: &mut HeaderMap) {
+    let mut lines = headers.get_all(CONTENT_LENGTH).iter();
+    let is_number = |it: &[u8]| (1..20).contains(&it.len()) && it.iter().all(u8::is_ascii_digit);
+    if lines.next().is_some_and(|it| !is_number(it.as_bytes())) || lines.next().is_some() {
+        // hyper writes the length by which it reads the body.
+        headers.remove(CONTENT_LENGTH);
+    }
+}

@@ -5,6 +5,7 @@ mod answer_body;
 mod cache_control;
 mod connection;
 mod connector;
+mod downstream;
 mod forwarded_headers;
 mod health_address;
 mod hop_headers;
@@ -30,6 +31,7 @@ use axum::http::{HeaderMap, StatusCode, Version};
 use axum::response::{IntoResponse as _, Response};
 use client::tokens::unverified_id;
 use tokio::time;
+use tokio_util::sync::CancellationToken;
 
 use crate::admission::Basis;
 use crate::page::Unanswered;
@@ -44,9 +46,9 @@ use upstream_timeout::UpstreamTimer;
 
 pub use activity::Admitted;
 pub use cache_control::make_private;
+pub use downstream::Downstream;
 pub use health_address::HealthAddress;
-pub use login::Login;
-pub use probe::Probe;
+pub use probe::{Probe, watch as watch_portal};
 pub use upstream::Upstream;
 
 /// Most answers begin within this time, and need only one timer.
@@ -61,6 +63,8 @@ pub struct Proxy {
     started: Instant,
     /// Seconds after that from which the next failure is logged.
     logs_from_s: AtomicU64,
+    /// Ends the wait for the portal, because the gate stops.
+    pub give_up: CancellationToken,
 }
 
 impl Proxy {
@@ -72,6 +76,7 @@ impl Proxy {
             watches,
             started: Instant::now(),
             logs_from_s: 0.into(),
+            give_up: CancellationToken::new(),
         }
     }
 
@@ -80,7 +85,7 @@ impl Proxy {
         &self,
         admitted: Admitted,
         (mut parts, body): (Parts, Body),
-        login: &Login,
+        downstream: &Downstream,
     ) -> Response {
         let (admission, kind) = (&self.room.admission, admitted.wanted.kind);
         let id = admitted
@@ -88,23 +93,26 @@ impl Proxy {
             .tokens
             .first()
             .and_then(|it| unverified_id(it));
-        let device = admitted.user.device;
+        let (device, is_browser) = (admitted.user.device, admitted.wanted.is_browser);
         let session = id.filter(|_| matches!(admitted.basis, Basis::Session));
         // Images and scripts would hide that pages are slow, because they often come from a cache.
         // Forms don't count, because an upload also fails if its user gives up.
         let is_watched = self.watches && kind == RequestKind::Page;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
+        let turn = downstream.turn(&parts, kind).await;
         let (timer, timeout) = (UpstreamTimer::start(), self.upstream.timeout);
         let mut in_progress = InProgress::new(admitted);
 
         let answer = {
-            let login = (login, Sender { device, id });
+            let login = (&downstream.login, Sender { device, id });
             let mut sent = pin!(self.upstream.send((&mut parts, body), login, &timer));
             let limit = slow_after.map_or(timeout, |limit| limit.min(timeout));
             let mut answer = time::timeout(BRIEF.min(limit), &mut sent).await.ok();
+            // A long poll must not keep its turn.
+            drop(turn);
             if answer.is_none() {
                 in_progress.go_on();
-                answer = timer.within(limit, &mut sent).await;
+                answer = self.unless_stopped(timer.within(limit, &mut sent)).await;
             }
             if slow_after.is_some() {
                 let status =
@@ -112,7 +120,7 @@ impl Proxy {
                 admission.count_page(session, answer.as_ref().map(status).is_none_or(is_overload));
             }
             if answer.is_none() && limit < timeout {
-                answer = timer.within(timeout, sent).await;
+                answer = self.unless_stopped(timer.within(timeout, sent)).await;
             }
             answer.unwrap_or(Err(Failure::Timeout))
         };
@@ -128,6 +136,7 @@ impl Proxy {
                 if parts.version == Version::HTTP_2
                     && answer.status() == StatusCode::UNAUTHORIZED
                     && asks_for_login(answer.headers())
+                    && is_browser == Some(true)
                 {
                     answer.extensions_mut().insert(HangUp::NeedsHttp1);
                 }
@@ -141,6 +150,10 @@ impl Proxy {
             }
             Err(failure) => self.explain(&failure, &parts),
         }
+    }
+
+    async fn unless_stopped<T>(&self, wait: impl Future<Output = Option<T>>) -> Option<T> {
+        Box::pin(self.give_up.run_until_cancelled(wait)).await?
     }
 
     /// Returns the gate's answer to a request that the portal hasn't answered.

@@ -14,7 +14,9 @@ use super::connection::Connection;
 use super::connector::Connector;
 
 /// Interval at which idle connections that are old, or closed by the portal, are dropped.
-const SWEEP_EVERY: Duration = Duration::from_secs(1);
+const SWEEP_EVERY: Duration = Duration::from_millis(100);
+/// Connections that may stay idle for longer. At Apache's prefork, each one blocks a worker.
+const MAX_SPARE: usize = 8;
 /// Timeout for the look-up of the portal's name, the connection and its TLS handshake together.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -77,14 +79,18 @@ impl Pool {
     pub async fn sweep(self: Arc<Self>) {
         loop {
             sleep(SWEEP_EVERY).await;
-            let now = Instant::now();
-            self.retain(|it| it.is_young(now) && it.is_ready());
+            let (now, mut spare) = (Instant::now(), 0);
+            self.retain(|it| {
+                let is_spare = it.idle_for(now) >= SWEEP_EVERY;
+                spare += usize::from(is_spare);
+                (!is_spare || spare <= MAX_SPARE) && it.is_young(now) && it.is_ready()
+            });
         }
     }
 
-    fn retain(&self, keeps: impl Fn(&mut Connection) -> bool) {
+    fn retain(&self, mut keeps: impl FnMut(&mut Connection) -> bool) {
         for idle in &self.idle {
-            lock(idle).retain_mut(&keeps);
+            lock(idle).retain_mut(&mut keeps);
         }
     }
 }

@@ -143,6 +143,7 @@ impl Upstream {
         *answer.version_mut() = Version::HTTP_11;
         if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
             hop_headers::remove(answer.headers_mut());
+            hop_headers::mend_length(answer.headers_mut());
             return Ok(Answer::Plain(
                 answer.map(|it| AnswerBody::new(it, connection, home)),
             ));

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::FrontEnd;
-use futures_util::future::{OptionFuture, join_all};
+use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -23,37 +22,29 @@ type Responses = Vec<(u32, Response)>;
 type Poll = (Option<u32>, Message<'static>, oneshot::Sender<Responses>);
 
 /// The way to the task that sends batches; empty until it runs.
-#[derive(Debug, Default)]
-pub struct Batches(OnceLock<mpsc::UnboundedSender<Poll>>);
+pub type Batches = OnceLock<mpsc::UnboundedSender<Poll>>;
 
 impl Region {
     /// Sends a message to one gate or to all, with the next batch. The recipient must not hold it,
     /// or it holds them all.
-    pub(super) fn call_in_batch<'a>(
-        &'a self,
-        front_end: &'a FrontEnd,
-        to: Option<u32>,
-        message: Message<'static>,
-    ) -> impl Future<Output = Responses> {
+    pub(super) async fn call_in_batch(&self, to: Option<u32>, ask: Message<'static>) -> Responses {
         let (sender, responses) = oneshot::channel();
-        let poll = (to, message, sender);
-        let refused = match self.batches.0.get() {
-            _ if to.is_none() && front_end.peers().is_alone() => None,
-            Some(polls) => polls.send(poll).err().map(|error| error.0),
-            None => Some(poll),
+        let refused = match self.batches.get() {
+            _ if to.is_none() && self.is_only_gate() => return Vec::new(),
+            Some(polls) => polls.send((to, ask, sender)).err().map(|error| error.0),
+            None => Some((to, ask, sender)),
         };
         // The gate is about to stop.
-        let alone = refused.map(|it| Box::pin(self.send_batch(to, vec![it.1], vec![it.2])));
-        async {
-            OptionFuture::from(alone).await;
-            responses.await.unwrap_or_default()
+        if let Some((_, ask, sender)) = refused {
+            Box::pin(self.send_batch(to, vec![ask], vec![sender])).await;
         }
+        responses.await.unwrap_or_default()
     }
 
     /// Sends the batches, without end. Each request in progress has at most one message.
     pub async fn pass_on_polls(self: Arc<Self>) {
         let (sender, mut polls) = mpsc::unbounded_channel();
-        self.batches.0.get_or_init(|| sender);
+        self.batches.get_or_init(|| sender);
         while let Some(first) = polls.recv().await {
             let others = std::iter::from_fn(|| polls.try_recv().ok());
             let mut by_gate = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();

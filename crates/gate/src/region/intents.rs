@@ -4,7 +4,6 @@
 //! at least one sees the other, whatever each knows of the region's gates.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use client::UserKey;
@@ -34,11 +33,9 @@ impl Intents {
 
 impl Drop for Intent<'_> {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut requests) = self.0.lock().entry(self.1.number()) {
-            *requests.get_mut() -= 1;
-            if *requests.get() == 0 {
-                requests.remove();
-            }
+        let (mut all, key) = (self.0.lock(), self.1.number());
+        if let Some(requests @ 2..) = all.remove(&key) {
+            all.insert(key, requests - 1);
         }
     }
 }

@@ -6,13 +6,15 @@ use std::time::{Duration, Instant};
 use client::queue::Session;
 use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, UserKey};
-use front_end::gates::{Owner, Target};
-use tokio::time::sleep;
+use front_end::gates::{OVERDUE, Owner, PULL_TIMEOUT};
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
 
-use super::Region;
 use super::intents::Intent;
 use super::messages::{Message, Response};
-use crate::admission::{Answer, Question, Reply, Standing, is_heard_since};
+use super::routing::Target;
+use super::{LOOK_EVERY, Region};
+use crate::admission::{Answer, Question, Reply, Standing};
 use crate::request::User;
 
 /// Longest pauses of a gate that has seen another one's intent, in milliseconds.
@@ -26,13 +28,28 @@ impl Region {
         front_end: &FrontEnd,
         key: UserKey,
         user: &mut User,
-        question: Question<'_>,
+        question: Question,
     ) -> Reply {
         let is_theirs = |token: &String| unverified_id(token).map(UserKey::of) == Some(key);
-        let shown = user.tokens.pop().filter(is_theirs);
+        let mut shown = user.tokens.pop().filter(is_theirs);
         user.key = Some(key);
-        let token = match (front_end.token_by_key(key), shown) {
-            (None, Some(shown)) if self.is_spare(front_end, user, &shown).await => None,
+        let mut known = front_end.token_by_key(key);
+        if let Some(id) = shown
+            .as_ref()
+            .and_then(|it| in_doubt(front_end, it, &known))
+            && let Some((best, _)) = Box::pin(self.keep_one_place(front_end, user)).await
+        {
+            (known, shown) = (front_end.token_by_key(key), shown.filter(|_| id == best.id));
+        }
+        let token = match (known, shown) {
+            // The user may have heard of their seat before this gate has.
+            (Some(known), Some(shown))
+                if Kind::of(&known) == Some(Kind::Ticket)
+                    && Kind::of(&shown) == Some(Kind::Seat)
+                    && unverified_id(&known) == front_end.id(&shown).ok() =>
+            {
+                Some(shown)
+            }
             (known, shown) => known.or(shown),
         };
         user.tokens = Vec::from_iter(token);
@@ -49,18 +66,6 @@ impl Region {
             Answer::Invitation(_) => reply,
             Answer::Status(..) => found,
         }
-    }
-
-    /// Whether a token is the ticket of a lost gate, and its user has another place too.
-    async fn is_spare(&self, front_end: &FrontEnd, user: &User, token: &str) -> bool {
-        let ticket = Some(token).filter(|it| Kind::of(it) == Some(Kind::Ticket));
-        let Some((id, Owner::Lost)) = ticket.and_then(|it| front_end.peers().owner(it)) else {
-            return false;
-        };
-        let places = Box::pin(self.places(front_end, user)).await;
-        places
-            .first()
-            .is_some_and(|(it, _)| *it != Standing::INTENDED && it.id != id)
     }
 
     /// Returns the gate that has the place of a user without a token, or else is to give them one.
@@ -105,12 +110,69 @@ impl Region {
         sessions
     }
 
-    /// Ends a user's session or place, and tells all gates now, so that no copy lets the user in.
-    /// Returns `false` if this gate is cut off, and the portal should tell another one.
+    /// Ends a user's session or place. Each tombstone names one that began before the answer, so
+    /// none ends the next. Returns `false` if the portal should tell another gate.
     pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
-        front_end.leave_by_key(key);
-        let began = Instant::now();
-        let told = self.call_in_batch(front_end, None, Message::Release(key));
-        !told.await.is_empty() || is_heard_since(front_end, began).await
+        let (began, peers) = (Instant::now(), front_end.peers());
+        // Across a cut, the session in the copy may have ended, and the next one begun.
+        let is_up_to_date = peers.fresh_answer();
+        while peers.with(|gate, now| gate.is_any_overdue(now))
+            && !is_up_to_date()
+            && began.elapsed() < OVERDUE
+        {
+            sleep(LOOK_EVERY).await;
+        }
+        let was_cut = self.is_cut();
+        let (mut ids, mut came_s) = peers.with(|gate, now| gate.release(now, key));
+        self.admission.has_news.notify_waiters();
+        if mutation::on("release-by-key") {
+            self.call_all(front_end, &Message::Release(key)).await;
+        }
+        loop {
+            // A second place is too rare to keep the portal waiting for an overdue gate.
+            let within = came_s.map_or(PULL_TIMEOUT, |_| OVERDUE);
+            let places = self.call_in_batch(None, Message::StandingOf { key });
+            let places = timeout(within, places).await.unwrap_or_default();
+            let (answered, places): (Vec<_>, Vec<_>) = places.into_iter().unzip();
+            for place in places {
+                if let Response::Standing(place) = place
+                    && place != Standing::INTENDED
+                {
+                    peers.with(|gate, now| gate.log_out(now, place.id));
+                    ids.push(place.id);
+                    came_s = came_s.max(Some(place.second));
+                }
+            }
+            match peers.with(|gate, now| gate.lacks_answer(now, &answered, came_s)) {
+                true if began.elapsed() >= PULL_TIMEOUT => return false,
+                true => sleep(LOOK_EVERY).await,
+                false => break,
+            }
+        }
+        if ids.is_empty() {
+            // The portal may still have the seat of a gate that is lost.
+            peers.with(|gate, now| gate.log_out(now, key.number()));
+        }
+        let spread = ids.iter().map(|&id| self.admission.spread(front_end, id));
+        let has_spread = !join_all(Vec::from_iter(spread)).await.contains(&false);
+        if was_cut && has_spread && !self.is_cut() {
+            return Box::pin(self.release(front_end, key)).await;
+        }
+        // A gate that lacks the logout would answer the next `Acquire` with the ended session.
+        while began.elapsed() < PULL_TIMEOUT - OVERDUE / 2
+            && peers.with(|gate, now| ids.iter().any(|&id| gate.may_soon_learn(now, id)))
+        {
+            sleep(LOOK_EVERY).await;
+        }
+        has_spread && !self.is_out_of_service()
     }
+}
+
+/// Returns the id of a ticket whose user may have a second place: its gate is lost, or this one
+/// knows another ticket.
+fn in_doubt(front_end: &FrontEnd, shown: &str, known: &Option<String>) -> Option<u64> {
+    let is_ticket = |token: &str| Kind::of(token) == Some(Kind::Ticket);
+    let (id, owner) = is_ticket(shown).then(|| front_end.peers().owner(shown))??;
+    let is_other = |it: &String| is_ticket(it) && unverified_id(it) != Some(id);
+    Some(id).filter(|_| known.as_ref().map_or(owner == Owner::Lost, is_other))
 }

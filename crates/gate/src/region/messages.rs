@@ -5,14 +5,16 @@ use std::borrow::Cow;
 use client::peers::{Changes, Pull};
 use client::queue::{ForeignToken, Session};
 use client::{FrontEnd, UserKey};
-use front_end::gates::Query;
+use front_end::gates::Stamp;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::Region;
+use super::routing::Target;
 use crate::admission::{Question, Reply, Standing};
 use crate::request::identity::Person;
 use crate::request::{PortalRequest, User};
+use crate::user_status::State;
 
 /// A message to another gate, as JSON. A gate refuses a kind that it doesn't know.
 ///
@@ -27,12 +29,12 @@ pub enum Message<'a> {
         /// The user, as the sender has read them from the request.
         user: Cow<'a, User>,
         /// The question about them.
-        question: Cow<'a, Question<'a>>,
+        question: Box<Question>,
         /// The token that the sender remembers for the user's person or credential.
         remembered: Option<String>,
         /// Whether the gate must answer by itself.
         is_final: bool,
-        /// Time of the sending, on the recipient's clock. 0.2.0 doesn't say.
+        /// For 0.3.0, which reads no stamp: the time of the sending, on the recipient's clock.
         #[serde(default)]
         sent_ms: Option<u64>,
     },
@@ -42,7 +44,7 @@ pub enum Message<'a> {
     AwaitsSeats,
     /// Asks for the place of a user's person or credential at the gate.
     Standing(Cow<'a, User>),
-    /// Says that a person has a better place than the one with this id.
+    /// From releases up to 0.3.0: says that a person has a better place than the one with this id.
     GiveUp(Person, u64),
     /// Asks whether a request without a cookie is from a browser that is in.
     Vouch(Cow<'a, User>, Cow<'a, PortalRequest>),
@@ -50,10 +52,12 @@ pub enum Message<'a> {
     TakeOver(Cow<'a, [ForeignToken]>),
     /// Says that the users with these keys are active, and asks for their sessions.
     Touch(Cow<'a, [UserKey]>),
-    /// Says that the user with this key has left.
+    /// From releases up to 0.3.0: says that the user with this key has left.
     Release(UserKey),
     /// Several messages of the other kinds.
     Batch(Vec<Message<'a>>),
+    /// Any message but a pull, which expires and counts only once.
+    Stamped(Stamp, Box<Message<'a>>),
     /// A short way to write [`Message::Standing`] for a user who has only a key.
     #[serde(rename = "Standing", skip_deserializing)]
     StandingOf {
@@ -62,29 +66,12 @@ pub enum Message<'a> {
     },
 }
 
-impl<'a> Message<'a> {
-    pub(super) fn ask(
-        user: Cow<'a, User>,
-        question: Cow<'a, Question<'a>>,
-        (remembered, is_final, sent_ms): (Option<String>, bool, Option<u64>),
-    ) -> Self {
-        Self::Ask {
-            user,
-            question,
-            remembered,
-            is_final,
-            sent_ms,
-        }
-    }
-}
-
-impl From<Query> for Message<'_> {
-    fn from(query: Query) -> Self {
-        match query {
-            Query::Knows(id) => Self::Knows(id),
-            Query::AwaitsSeats => Self::AwaitsSeats,
-        }
-    }
+/// Writes a borrowed message, as [`Message::Stamped`] if its recipient reads that.
+#[derive(Serialize)]
+pub(super) enum Outgoing<M> {
+    Stamped(Stamp, M),
+    #[serde(untagged)]
+    Plain(M),
 }
 
 /// The reply to a [`Message`].
@@ -107,9 +94,14 @@ pub enum Response {
 }
 
 impl Region {
-    /// Answers the text of a message; `None` if it is unreadable.
+    /// Answers the text of a message; `None` if it is unreadable, late or repeated.
     pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Vec<u8>> {
-        let response = match serde_json::from_slice(text).ok()? {
+        let accepts = |stamp| front_end.peers().with(|gate, now| gate.accepts(now, stamp));
+        let message = match serde_json::from_slice(text).ok()? {
+            Message::Stamped(stamp, message) => accepts(stamp).then_some(*message)?,
+            message => message,
+        };
+        let response = match message {
             Message::Batch(messages) => {
                 let responses = messages.into_iter().map(|it| self.respond(front_end, it));
                 Response::Batch(join_all(Vec::from_iter(responses)).await)
@@ -126,7 +118,11 @@ impl Region {
             Message::Pull(pull) => peers
                 .answer_pull(&pull)
                 .map_or(Response::No, Response::Changes),
-            Message::Ask { sent_ms, .. } if !peers.takes_question(sent_ms) => Response::No,
+            Message::Ask { sent_ms, .. }
+                if !peers.with(|gate, now| gate.takes_question(now, sent_ms)) =>
+            {
+                Response::No
+            }
             Message::Ask {
                 user,
                 question,
@@ -135,25 +131,27 @@ impl Region {
                 ..
             } => {
                 let mut user = user.into_owned();
+                admission.recall(front_end, &user);
                 if let Some(token) = remembered.filter(|_| admission.remembered(&user).is_none()) {
                     admission.remember_for(front_end, &user, &token);
                 }
-                let target = match is_final {
-                    true => None,
-                    false => self
-                        .find_owner(front_end, &user)
-                        .await
-                        .and_then(|it| it.gate),
-                };
-                let mut reply = self
-                    .ask_at(front_end, target, true, &mut user, &question)
-                    .await;
+                let mut to = Target::Here;
+                if !is_final
+                    && let Some(Target::Gate(gate, _)) = self.find_owner(front_end, &user).await
+                {
+                    to = Target::Gate(gate, true);
+                }
+                let mut reply = self.ask_at(front_end, to, &mut user, &question).await;
+                // The sender has yet to hear that this gate gives no more places.
+                if reply.answer.state_name() == State::NoEntry.name() && peers.is_retiring() {
+                    return Response::No;
+                }
                 reply.basis.detach();
                 let token = reply.answer.token_of(&user).cloned();
                 Response::Reply(reply, token)
             }
-            Message::Knows(id) => yes_if(peers.agrees(Query::Knows(id))),
-            Message::AwaitsSeats => yes_if(peers.agrees(Query::AwaitsSeats)),
+            Message::Knows(id) => yes_if(peers.with(|gate, now| gate.answers_for(now, id))),
+            Message::AwaitsSeats => yes_if(peers.awaits_seats()),
             Message::Standing(user) => {
                 // The intent first: it ends only after the place has begun.
                 let intent = user.key.filter(|&key| self.intents.contains(key));
@@ -161,10 +159,7 @@ impl Region {
                 let standing = standing.or(intent.map(|_| Standing::INTENDED));
                 standing.map_or(Response::No, Response::Standing)
             }
-            Message::GiveUp(person, id) => {
-                admission.give_up_place(front_end, &person, id).await;
-                Response::Yes
-            }
+            Message::GiveUp(_, id) => yes_if(peers.with(|gate, now| gate.leave(now, id))),
             Message::Vouch(user, wanted) => {
                 yes_if(admission.is_of_seated_device(front_end, &user, &wanted))
             }
@@ -179,7 +174,7 @@ impl Region {
                 front_end.leave_by_key(key);
                 Response::Yes
             }
-            Message::Batch(_) | Message::StandingOf { .. } => Response::No,
+            Message::Batch(_) | Message::Stamped(..) | Message::StandingOf { .. } => Response::No,
         }
     }
 }

@@ -23,6 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use client::FrontEnd;
+use client::peers::Peer;
 use client::queue::ForeignToken;
 use client::tokens::unverified_id;
 use front_end::gates::{Obstacle, StopStep};
@@ -30,13 +31,14 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, is_heard_since, passes_anywhere};
+use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
 use crate::user_status::State;
 use batches::Batches;
 use intents::Intents;
+use messages::Outgoing;
 use transport::Transport;
 
 pub use address::OwnAddress;
@@ -119,14 +121,14 @@ impl Region {
     }
 
     /// Whether the gate turns all users away.
-    fn is_out_of_service(&self) -> bool {
+    pub fn is_out_of_service(&self) -> bool {
         self.obstacle().is_some_and(|it| it.stops_users())
     }
 
-    /// Whether another gate should have the requests that this one doesn't let through.
+    /// Whether another gate should have the seats and logouts that this one can't confirm.
     pub fn is_cut(&self) -> bool {
-        self.obstacle()
-            .is_some_and(|it| it != Obstacle::Unconfirmed)
+        let is_unheard = |it: &FrontEnd| it.peers().with(|gate, now| gate.is_unheard(now));
+        self.is_out_of_service() || self.admission.front_end().is_some_and(is_unheard)
     }
 
     /// Waits until the gate turns all users away.
@@ -147,9 +149,10 @@ impl Region {
     }
 
     /// Answers a question about a user, whichever gate they belong to.
-    pub async fn ask(&self, user: &mut User, question: Question<'_>) -> Reply {
+    pub async fn ask(&self, user: &mut User, question: Question) -> Reply {
         let unreachable = || Decision::from(self.admission.unreachable()).into();
         let front_end = || self.admission.front_end().filter(|_| self.is_shared());
+        front_end().and_then(|it| self.admission.recall(it, user));
         let is_plain = front_end().is_some_and(|it| self.needs_no_call(it, user, &question));
         // The copies check the fence themselves, so a seated user's request takes no further lock.
         if !is_plain && question.action() != Some(Action::Bypass) && !self.takes_users().await {
@@ -167,23 +170,15 @@ impl Region {
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
             _ if reply.answer.is_in() => false,
-            _ => self.is_out_of_service() || self.misses_seat(user, &reply).await,
+            // The seat may be unknown here only because this gate is cut off.
+            _ if user.shows_seat() && reply.answer.state_name() == State::Checking.name() => {
+                self.is_cut()
+            }
+            _ => self.is_out_of_service(),
         };
         match is_void {
             true => unreachable(),
             false => reply,
-        }
-    }
-
-    /// Whether a seat is unknown here only because this gate is cut off. A cut takes up to 5 s to
-    /// show. A refusal meanwhile would fail a WebSocket, which follows no redirect.
-    async fn misses_seat(&self, user: &User, reply: &Reply) -> bool {
-        let is_checking = reply.answer.state_name() == State::Checking.name();
-        match self.admission.front_end() {
-            Some(front_end) if is_checking && user.shows_seat() => {
-                !is_heard_since(front_end, Instant::now()).await
-            }
-            _ => false,
         }
     }
 
@@ -192,9 +187,11 @@ impl Region {
         self.started.elapsed() < LEASE_WITHIN
     }
 
-    fn needs_no_call(&self, front_end: &FrontEnd, user: &User, question: &Question<'_>) -> bool {
+    fn needs_no_call(&self, front_end: &FrontEnd, user: &User, question: &Question) -> bool {
         let Question::Decide { wanted, .. } = question else {
-            return user.key.is_some() && self.admission.is_plainly_in(front_end, user);
+            // A logout that was passed on might come late, and end its person's next session.
+            return (user.key.is_some() || matches!(question, Question::Leave))
+                && self.admission.is_plainly_in(front_end, user);
         };
         match wanted.action {
             Some(Action::Bypass) => true,
@@ -211,7 +208,10 @@ impl Region {
     pub async fn stop(&self, front_end: &FrontEnd, has_lease_file: bool) -> bool {
         loop {
             let is_connected = front_end.status().lease.connected;
-            match front_end.peers().stop(has_lease_file, is_connected) {
+            match front_end
+                .peers()
+                .with(|gate, now| gate.stop(now, has_lease_file, is_connected))
+            {
                 StopStep::Wait => sleep(LOOK_EVERY).await,
                 StopStep::PassOn(by_gate) => self.pass_on_users(front_end, &by_gate).await,
                 StopStep::Return => {
@@ -235,10 +235,8 @@ impl Region {
             }
             Some(())
         });
-        if timeout(RETIRE_WITHIN, join_all(Vec::from_iter(passed)))
-            .await
-            .is_err()
-        {
+        let passed = timeout(RETIRE_WITHIN, join_all(Vec::from_iter(passed)));
+        if passed.await.is_err() {
             tracing::warn!("the other gates take over the remaining users at their next request");
         }
     }
@@ -246,12 +244,8 @@ impl Region {
     /// Calls a gate that is within reach, and gives up as soon as it no longer is.
     async fn call(&self, front_end: &FrontEnd, to: u32, message: &Message<'_>) -> Option<Response> {
         let peers = front_end.peers();
-        let find = || {
-            peers
-                .list()
-                .into_iter()
-                .find(|it| it.issuer == to && it.is_reachable)
-        };
+        let is_it = |it: &Peer| it.issuer == to && it.is_reachable;
+        let find = || peers.list().into_iter().find(is_it);
         let (peer, transport) = (find()?, self.transport.as_ref()?);
         let lost = timeout(CALL_TIMEOUT, async {
             sleep(LOOK_EVERY).await;
@@ -259,8 +253,19 @@ impl Region {
                 sleep(LOOK_EVERY).await;
             }
         });
+        let call = async {
+            // Only the answer to a pull tells how to stamp a message.
+            while !peers.with(|gate, _| gate.peer_is(to, |it| it.pulled.is_some())) {
+                sleep(LOOK_EVERY).await;
+            }
+            let stamp = peers.with(|gate, now| gate.stamp(now, to));
+            let message = stamp.map_or(Outgoing::Plain(message), |it| {
+                Outgoing::Stamped(it, message)
+            });
+            transport.call(peers, &peer, &message).await
+        };
         tokio::select! {
-            response = transport.call(peers, &peer, message) => response.ok(),
+            response = call => response.ok(),
             _ = lost => None,
         }
     }
@@ -278,7 +283,6 @@ fn explain(obstacle: &Obstacle) -> String {
     const CUT_OFF: &str = "the gate reaches neither the coordinator nor enough other gates";
     match obstacle {
         Obstacle::Lapsed => format!("{CUT_OFF}, and lets no user through; check its network"),
-        Obstacle::Lapsing => format!("{CUT_OFF}, and is about to pause; check its network"),
         Obstacle::OtherKeys(address) => format!(
             "the gate at {address} refuses this gate's keys; give all gates of the region the same \
              `keys` file, and each its own `advertise`"

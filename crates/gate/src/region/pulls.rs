@@ -19,29 +19,11 @@ use super::{LOOK_EVERY, Region, explain};
 /// Longest time for which a new gate isn't ready, because it lacks the others' seats.
 const WARM_WITHIN: Duration = Duration::from_secs(3);
 
-/// The obstacle of which the log has told last.
-#[derive(Default)]
-struct Logged(Option<Obstacle>);
-
-impl Logged {
-    /// Every gate has an obstacle for a moment when it starts.
-    fn update(&mut self, obstacle: Option<Obstacle>, is_starting: bool) {
-        if obstacle == self.0 || is_starting {
-            return;
-        }
-        match &obstacle {
-            Some(obstacle) => tracing::warn!(why = explain(obstacle), "the gate takes no users"),
-            None => tracing::info!("the gate takes users again"),
-        }
-        self.0 = obstacle;
-    }
-}
-
 impl Region {
     /// Pulls from each gate that the cluster lists. Ends only if one of those tasks panics.
     pub async fn keep_copies(self: Arc<Self>) {
         let (mut tasks, mut pulled) = (JoinSet::new(), BTreeSet::new());
-        let (mut leased, mut logged) = (None, Logged::default());
+        let (mut leased, mut logged) = (None, None);
         loop {
             while let Some(ended) = tasks.try_join_next() {
                 let Ok(issuer) = ended else { return };
@@ -49,11 +31,7 @@ impl Region {
             }
             if let Some(front_end) = self.admission.front_end() {
                 let peers = front_end.peers();
-                for peer in peers
-                    .list()
-                    .into_iter()
-                    .filter(|peer| pulled.insert(peer.issuer))
-                {
+                for peer in peers.list().iter().filter(|it| pulled.insert(it.issuer)) {
                     tasks.spawn(Arc::clone(&self).pull_from(peer.issuer));
                 }
                 let obstacle = peers.obstacle().filter(Obstacle::stops_users);
@@ -63,7 +41,14 @@ impl Region {
                     leased = None;
                     self.is_warm.store(false, Relaxed);
                 }
-                logged.update(obstacle, self.is_starting());
+                // Every gate has an obstacle for a moment when it starts.
+                if obstacle != logged && !self.is_starting() {
+                    logged = obstacle;
+                    match logged.as_ref().map(explain) {
+                        Some(why) => tracing::warn!(why, "the gate takes no users"),
+                        None => tracing::info!("the gate takes users again"),
+                    }
+                }
                 let is_late = leased.get_or_insert_with(Instant::now).elapsed() >= WARM_WITHIN;
                 self.is_warm
                     .fetch_or(is_late || peers.has_all_copies(), Relaxed);
@@ -76,10 +61,14 @@ impl Region {
     async fn pull_from(self: Arc<Self>, issuer: u32) -> u32 {
         let mut last = None;
         while let Some(front_end) = self.admission.front_end()
+            && let news = self.admission.has_news.notified()
             && let Some((peer, pause)) = self.pull(front_end, issuer).await
         {
-            last = Some(peer);
-            sleep(pause).await;
+            self.admission.has_pulled.notify_waiters();
+            match last.insert(peer).is_reachable {
+                true => drop(timeout(pause, news).await),
+                false => sleep(pause).await,
+            }
         }
         if let Some(lost) = last.filter(|it| !it.is_reachable && !it.is_retiring)
             && !self.is_cut()
@@ -95,10 +84,7 @@ impl Region {
 
     async fn pull(&self, front_end: &FrontEnd, issuer: u32) -> Option<(Peer, Duration)> {
         let peers = front_end.peers();
-        let peer = peers
-            .list()
-            .into_iter()
-            .find(|peer| peer.issuer == issuer)?;
+        let peer = peers.list().into_iter().find(|it| it.issuer == issuer)?;
         let pending = peers.pull(issuer)?;
         let message = Message::Pull(Cow::Borrowed(&pending.pull));
         let call = self.transport.as_ref()?.call(peers, &peer, &message);
@@ -110,7 +96,7 @@ impl Region {
         };
         peers.pulled(&pending, changes.as_ref().ok());
         if changes.as_ref().is_err_and(|why| why == REFUSED) {
-            peers.refused_by(issuer);
+            peers.with(|gate, _| gate.refused_by(issuer));
         }
         match (&changes, peer.is_reachable) {
             (Err(why), true) if !peer.is_retiring => tracing::warn!(

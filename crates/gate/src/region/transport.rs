@@ -91,17 +91,12 @@ impl Transport {
         message: &(impl Serialize + Sync),
     ) -> Result<R, String> {
         let text = serde_json::to_vec(message).map_err(|error| error.to_string())?;
-        let reply = self.send(peers, to, &text).await?;
-        serde_json::from_slice(&reply).map_err(|_| "its reply is unreadable".to_owned())
-    }
-
-    async fn send(&self, peers: Peers<'_>, to: &Peer, text: &[u8]) -> Result<Vec<u8>, String> {
         let seal = |text| {
             peers
                 .seal(to.issuer, text)
                 .ok_or("there are no random bytes")
         };
-        let (sealed, key) = seal(text)?;
+        let (sealed, key) = seal(&text)?;
         let mut request = Request::post(format!("{}{PEER_PATH}", to.address));
         if sealed.len() > SHORT_BYTES {
             request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
@@ -115,7 +110,8 @@ impl Transport {
         }
         let body = axum::body::to_bytes(response.into_body(), LONG_BYTES).await;
         let reply = key.open(&body.map_err(|error| error.to_string())?);
-        reply.ok_or_else(|| "the reply is not that gate's".into())
+        let reply = reply.ok_or("the reply is not that gate's")?;
+        serde_json::from_slice(&reply).map_err(|_| "its reply is unreadable".to_owned())
     }
 }
 

@@ -3,7 +3,7 @@
 use axum::http::Uri;
 use axum::http::header::{
     ACCEPT, ACCEPT_LANGUAGE, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderName, HeaderValue,
-    ORIGIN, REFERER,
+    ORIGIN, REFERER, USER_AGENT,
 };
 
 // A name that is looked up as text is parsed again for every request.
@@ -93,6 +93,34 @@ pub fn is_navigation(headers: &HeaderMap) -> bool {
         Some(mode) => mode.contains("navigate"),
         None => text(headers, &ACCEPT).is_some_and(|types| types.contains("text/html")),
     }
+}
+
+/// Whether the client is a browser. Over plain HTTP only its name tells, and robots say there that
+/// they are "compatible".
+pub fn is_browser(headers: &HeaderMap) -> bool {
+    let is_browsers = |name: &str| name.starts_with("Mozilla/") && !name.contains("compatible");
+    headers.contains_key(&FETCH_SITE)
+        || headers.get(&FETCH_MODE).is_some_and(|it| it == "navigate")
+        || text(headers, &USER_AGENT).is_some_and(is_browsers)
+}
+
+/// Whether Microsoft Office tries a link. It opens the browser only if it gets a page.
+pub fn is_office(headers: &HeaderMap) -> bool {
+    let marks = [
+        "Microsoft Office",
+        "ms-office",
+        "MSOffice",
+        " Word/",
+        " Excel/",
+        " PowerPoint/",
+    ];
+    text(headers, &USER_AGENT).is_some_and(|name| marks.iter().any(|it| name.contains(it)))
+        && !headers.contains_key(&FETCH_SITE)
+}
+
+/// Whether a click or a typed address may have caused a request, and no script or timer.
+pub fn may_be_by_user(headers: &HeaderMap) -> bool {
+    headers.contains_key(&FETCH_USER) || !headers.contains_key(&FETCH_SITE)
 }
 
 /// Whether a page loads a frame by itself, and not because its user has followed a link in it.

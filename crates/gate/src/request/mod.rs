@@ -2,6 +2,7 @@
 
 mod browser_headers;
 mod cookies;
+mod credentials;
 pub mod identity;
 mod portal_request;
 mod rules;
@@ -18,17 +19,16 @@ use axum::http::{HeaderMap, HeaderName, Method};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use front_end::queue::Step;
 
-pub use browser_headers::{accepted_languages, is_cross_origin, is_speculation};
+pub use browser_headers::{accepted_languages, is_cross_origin, is_office, is_speculation};
 pub use cookies::{Cookies, across_sites};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
-use ring::digest;
 pub use rules::{Target, plain_path};
 pub use user::User;
 
 use crate::address::TrustedProxies;
-use crate::config::{Action, ClassRule, Config, Credential, Rule};
+use crate::config::{Action, ClassRule, Config, Rule};
 use browser_headers::{FETCH_SITE, is_cross_site_form, is_page_asset, text};
-use cookies::cookie_values;
+use credentials::Credentials;
 use identity::{IdentityError, LimitedIdentity};
 use sister_hosts::SisterHosts;
 
@@ -63,7 +63,8 @@ pub struct RequestReader {
     /// Whether other sites show the portal in frames.
     is_framed: bool,
     rules: Vec<Rule>,
-    credentials: Vec<Credential>,
+    /// The secrets by which apps hold a seat.
+    pub credentials: Credentials,
     /// Set while the gate observes, unless its cookie has a domain.
     sister_hosts: Option<SisterHosts>,
 }
@@ -87,7 +88,7 @@ impl RequestReader {
             over_https: config.upstream.is_none() || config.https.is_some(),
             is_framed: !config.frame_origins.is_empty(),
             rules: config.rules.clone(),
-            credentials: config.credentials.clone(),
+            credentials: Credentials::new(&config.credentials),
             sister_hosts: (config.observe && config.cookie.domain.is_none()).then(Default::default),
         })
     }
@@ -150,7 +151,7 @@ impl RequestReader {
         headers: &HeaderMap,
     ) -> (User, PortalRequest) {
         let mut user = self.user(peer, headers);
-        user.credential = self.credential(target, headers);
+        user.credential = self.credentials.in_head(target, headers);
         let Some(target) = target else {
             return (user, PortalRequest::new(&Method::GET, b"/", headers));
         };
@@ -181,19 +182,6 @@ impl RequestReader {
         };
         let rule = target.rule(&self.rules, None);
         rule.is_some_and(|rule| rule.action == Action::Logout)
-    }
-
-    fn credential(&self, target: Option<&Target<'_>>, headers: &HeaderMap) -> Option<u128> {
-        let hash = |secret: &[u8]| {
-            let hash = digest::digest(&digest::SHA256, secret);
-            let first = hash.as_ref().first_chunk().filter(|_| !secret.is_empty())?;
-            Some(u128::from_be_bytes(*first))
-        };
-        self.credentials.iter().find_map(|source| match source {
-            Credential::Header(name) => hash(headers.get(name)?.as_bytes()),
-            Credential::Cookie(name) => hash(cookie_values(headers, name).next()?.as_bytes()),
-            Credential::Query(name) => hash(target?.parameter(name).last()?.as_bytes()),
-        })
     }
 
     /// Returns the request that a proxy asks about. Returns `None` if the path is missing or the

@@ -9,8 +9,8 @@ use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
 use super::browser_headers::{
-    FETCH_SITE, is_anonymous_part, is_cross_site, is_embedded, is_navigation, is_same_origin,
-    is_speculation,
+    FETCH_SITE, is_anonymous_part, is_browser, is_cross_site, is_embedded, is_navigation,
+    is_same_origin, is_speculation, may_be_by_user,
 };
 use crate::config::{Action, Rule};
 
@@ -41,8 +41,17 @@ pub struct PortalRequest {
     #[serde(default)]
     pub step: Option<Step>,
     /// Whether the request brings a password or an identity provider's answer, by a rule.
-    #[serde(skip)]
+    #[serde(default)]
     pub is_login: bool,
+    /// Whether the request starts the clock of some work, by a rule.
+    #[serde(default)]
+    pub is_start: bool,
+    /// Whether the client is a browser. Gates of 0.3.0 don't say.
+    #[serde(default)]
+    pub is_browser: Option<bool>,
+    /// Whether the user opens a page, and neither a script nor another site sends them there.
+    #[serde(default)]
+    pub is_by_user: bool,
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
@@ -78,6 +87,9 @@ impl PortalRequest {
         Self {
             step: opens_page.then_some(Step::Page),
             is_login: false,
+            is_start: false,
+            is_browser: Some(is_browser(headers)),
+            is_by_user: opens_page && !is_cross_site && may_be_by_user(headers),
             is_speculation,
             path: local_path(&path).unwrap_or("/").to_owned(),
             kind,
@@ -110,11 +122,12 @@ impl PortalRequest {
             action @ (Action::Bypass | Action::Background) => (Some(action), None),
             Action::Logout if self.is_cross_site => (Some(Action::Logout), self.step),
             Action::Logout => (Some(Action::Logout), has_chain.then_some(Step::Logout)),
-            Action::Work => (None, Some(Step::Work)),
+            Action::Start | Action::Work => (None, Some(Step::Work)),
             Action::Finish => (None, Some(Step::EndOfWork)),
             Action::Login => (None, None),
         };
         self.is_login = rule.action == Action::Login;
+        self.is_start = rule.action == Action::Start;
     }
 
     /// Whether the request is no page, no form and no part of a page.

@@ -63,8 +63,9 @@ impl Target<'_> {
 
     /// Portals disagree on which value of a repeated parameter counts, so all must match.
     fn has_query(&self, pair: &str) -> bool {
-        if let Some(name) = pair.strip_prefix('!').filter(|it| !it.contains('=')) {
-            return self.parameter(name).next().is_none();
+        if !pair.contains('=') {
+            let missing = pair.strip_prefix('!');
+            return self.parameter(missing.unwrap_or(pair)).next().is_none() == missing.is_some();
         }
         form_urlencoded::parse(pair.as_bytes()).all(|(name, wanted)| {
             let mut values = self.parameter(&name).peekable();
@@ -161,6 +162,24 @@ mod tests {
             "",
         ] {
             assert_eq!(get(uri), None, "{uri}");
+        }
+    }
+
+    #[test]
+    fn shipped_rules_fit_the_requests_of_moodle() {
+        let file = include_str!("../../../../deploy/rules/moodle.toml");
+        let rules = toml::from_str::<toml::Table>(file).unwrap()["rules"].clone();
+        let rules: Vec<Rule> = rules.try_into().unwrap();
+        let rows = include_str!("../../../../tests/gate/moodle_requests.txt").lines();
+        for row in rows.filter(|it| !it.is_empty() && !it.starts_with('#')) {
+            let cells = Vec::from_iter(row.split(" | "));
+            let (method, host, uri) = (cells[1].parse().unwrap(), "a", cells[2].as_bytes());
+            let rule = Target { method, host, uri }.rule(&rules, None);
+            assert_eq!(
+                rule.map_or(json!("none"), |it| json!(it.action)),
+                cells[0],
+                "{row}"
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::http::header::{HeaderValue, LOCATION};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{Html, IntoResponse as _, Response};
 
 use super::headers::no_store;
 use crate::return_path::address;
@@ -23,6 +23,14 @@ pub fn see_other(path: &str) -> Response {
 /// Lets a browser repeat its request, with the same method and body.
 pub fn repeat_request(path: &str) -> Response {
     redirect(StatusCode::TEMPORARY_REDIRECT, path)
+}
+
+/// Lets an office program hand its link to the browser, which has the user's cookie.
+pub fn open_in_browser() -> Response {
+    let page = "<!doctype html><html lang=fr><title>Lien</title>\
+                <p>Ouvrez ce lien dans votre navigateur.\
+                <p lang=en>Open this link in your browser.";
+    no_store(Html(page).into_response())
 }
 
 fn redirect(status: StatusCode, path: &str) -> Response {

@@ -170,8 +170,8 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     if answer.is_gone() {
         return no_store(StatusCode::NO_CONTENT.into_response());
     }
-    let code = StatusCode::SERVICE_UNAVAILABLE;
-    status_response(&room.admission, code, &answer)
+    let refusal = status_response(&room.admission, StatusCode::SERVICE_UNAVAILABLE, &answer);
+    room.unless_unsure(refusal, &user, &parts.headers)
 }
 
 /// Ask for the status of the gate.

@@ -57,7 +57,11 @@ pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
         return let_through(room, StatusCode::NO_CONTENT, &answer, &user);
     }
     room.record(EntryPoint::Auth, &answer, &user);
-    no_store(StatusCode::UNAUTHORIZED.into_response())
+    room.unless_unsure(
+        no_store(StatusCode::UNAUTHORIZED.into_response()),
+        &user,
+        headers,
+    )
 }
 
 /// Answers a user who isn't in.

@@ -10,6 +10,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use front_end::queue::Step;
 use serde::Serialize;
 
 use super::link;
@@ -17,9 +18,10 @@ use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::page::{Banner, SESSION_JS, StatusText};
-use crate::request::{User, accepted_languages, is_cross_origin, is_speculation};
+use crate::request::{User, accepted_languages, is_cross_origin, is_office, is_speculation};
 use crate::responses::{
-    ENTER_PATH, enter_queue, no_store, refuse_speculation, repeat_request, see_other,
+    ENTER_PATH, enter_queue, no_store, open_in_browser, refuse_speculation, repeat_request,
+    see_other,
 };
 use crate::return_path::TO_PORTAL;
 use crate::user_status::{self, PassForm, UserStatus};
@@ -54,6 +56,9 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
 /// Redeems the invitation in the cookie. Then it sends an admitted user on to the portal, and shows the others the
 /// page.
 async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    if is_office(&parts.headers) {
+        return open_in_browser();
+    }
     let parameters = Parameters::read(&parts, &[]);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
     let mut user = User {
@@ -126,6 +131,8 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         None => Activity::User,
     };
     let joins = parameters.join.is_some() && !is_cross_origin(&parts.headers);
+    // A page of the portal has queued its user, and they go on with that page.
+    user.step = joins.then_some(Step::Page);
     let is_elsewhere = parameters.join.as_deref() == Some("elsewhere");
     let form_path = is_elsewhere.then(|| parameters.to().to_owned());
     let question = match joins {
@@ -171,7 +178,7 @@ async fn leave(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     }
     if !answer.is_gone() {
         // The gate can't give it up right now. The page of the session says why, and has the same button.
-        return see_other(SESSION_PATH);
+        return room.unless_unsure(see_other(SESSION_PATH), &user, &parts.headers);
     }
     let mut response = see_other(&format!("{SESSION_PATH}?left={}", answer.state_name()));
     room.delete_cookie(&mut response, &user);
@@ -191,14 +198,7 @@ async fn queue_again(
     let to = parameters.to();
     let mut user = room.user(&parts);
     let check = Question::Check(Activity::User);
-    let Reply {
-        mut answer,
-        is_overtime,
-        ..
-    } = room.region.ask(&mut user, check).await;
-    if is_overtime {
-        answer = room.region.ask(&mut user, Question::Leave).await.answer;
-    }
+    let mut answer = room.region.ask(&mut user, check).await.answer;
     let was_gone = answer.is_gone();
     if was_gone {
         user = user.without_tokens();

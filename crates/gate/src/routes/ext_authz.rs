@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 use crate::address::{TrustedProxies, truncated};
 use crate::metrics::EntryPoint;
 use crate::request::Target;
-use crate::server::TimedStream;
+use crate::server::{MAX_CANCELLED, TimedStream};
 use crate::waiting_room::WaitingRoom;
 
 /// The part of Envoy's protocol that the gate uses.
@@ -81,6 +81,7 @@ pub async fn serve(
     let served = Server::builder()
         .timeout(ANSWER_TIMEOUT)
         .max_concurrent_streams(MAX_QUESTIONS)
+        .http2_max_pending_accept_reset_streams(Some(MAX_CANCELLED))
         .http2_keepalive_interval(Some(PING_EVERY))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
         .add_service(service.max_decoding_message_size(MAX_QUESTION_BYTES))
@@ -163,6 +164,14 @@ impl Authorization for ExtAuthz {
         let (code, verdict) = if reply.answer.is_in() {
             let mut response = HttpResponse::default();
             room.set_cookie(&mut response, &reply.answer, &user);
+            // Envoy adds these to the portal's. A shared cache would give the seat to all users.
+            if !response.headers().is_empty() {
+                for name in ["cache-control", "cdn-cache-control"] {
+                    response
+                        .headers_mut()
+                        .insert(name, HeaderValue::from_static("private"));
+                }
+            }
             let response_headers_to_add = header_options(response.headers());
             let ok = v3::OkHttpResponse {
                 response_headers_to_add,

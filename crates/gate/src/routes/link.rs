@@ -17,6 +17,7 @@ use crate::admission::{Activity, Answer, Decision, Question, Reply};
 use crate::request::{User, local_path};
 use crate::responses::{ENTER_PATH, no_store, see_other};
 use crate::return_path::{TO_PORTAL, address};
+use crate::user_status;
 use crate::waiting_room::WaitingRoom;
 
 const UNREADABLE: &str = "Ce lien n’est plus valable. Rouvrez votre portail.\n\
@@ -68,7 +69,7 @@ impl Link {
 
 /// Answers a question about the user of a page that leads on to `to`. If a link has expired or is
 /// invalid, the answer is an invitation: the portal has to name the user again.
-pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Question<'_>) -> Reply {
+pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Question) -> Reply {
     if !to.starts_with(TO_PORTAL) {
         return room.region.ask(user, question).await;
     }
@@ -85,6 +86,7 @@ pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Questi
     let Some((link, _)) = link else {
         return Decision::from(Answer::Invitation(None)).into();
     };
+    let enters = matches!(question, Question::Enter) && link.token.is_some();
     let question = match question {
         Question::Enter if link.token.is_none() => Question::Enter,
         // A tab that was left open must not queue a user who has logged out.
@@ -93,7 +95,12 @@ pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Questi
     };
     (user.tokens, user.class) = (Vec::from_iter(link.token), link.class);
     let region = &room.region;
-    region.ask_by_key(front_end, link.key, user, question).await
+    let reply = region.ask_by_key(front_end, link.key, user, question).await;
+    // The browser waits here for a slot that is moments away, so that the portal needn't.
+    match enters && reply.answer.state_name() == user_status::State::Waiting.name() {
+        true => Box::pin(region.ask_by_key(front_end, link.key, user, Question::Enter)).await,
+        false => reply,
+    }
 }
 
 /// Sends a browser back to its portal, which decides whether the user is in.

@@ -10,11 +10,16 @@ use tokio_util::sync::CancellationToken;
 
 use super::observed_body::{Observer, Part};
 
+/// A smaller write may only answer pings, which must keep no connection open.
+const CONTROL_BYTES: usize = 4 << 10;
+
 /// The state of one connection.
 #[derive(Debug)]
 pub struct Activity {
     /// Tells the connection to close after its requests in progress.
     pub close: CancellationToken,
+    /// Tells a closing connection that another one needs its place.
+    pub evict: CancellationToken,
     epoch: Instant,
     /// Requests without a complete answer.
     requests: AtomicU32,
@@ -23,6 +28,8 @@ pub struct Activity {
     /// When the connection opened, or last got on with an answer, in nanoseconds since `epoch`.
     progress_ns: AtomicU64,
     has_served: AtomicBool,
+    /// Whether the socket has no room for the rest of an answer.
+    is_congested: AtomicBool,
     /// Whether the connection has switched to another protocol.
     is_tunnel: AtomicBool,
     /// Whether the other end has closed its sending half.
@@ -34,11 +41,13 @@ impl Activity {
     pub fn new(epoch: Instant, close: CancellationToken) -> Arc<Self> {
         let this = Self {
             close,
+            evict: CancellationToken::new(),
             epoch,
             requests: 0.into(),
             blocked: 0.into(),
             progress_ns: 0.into(),
             has_served: false.into(),
+            is_congested: false.into(),
             is_tunnel: false.into(),
             is_half_closed: false.into(),
         };
@@ -56,6 +65,14 @@ impl Activity {
         }
     }
 
+    /// Notes the size of a write to the socket; `None` if the write has to wait.
+    pub fn note_write(&self, bytes: Option<usize>) {
+        self.is_congested.store(bytes.is_none(), Relaxed);
+        if bytes > Some(CONTROL_BYTES) {
+            self.note_progress();
+        }
+    }
+
     fn note_progress(&self) {
         self.progress_ns.store(self.now_ns(), Relaxed);
     }
@@ -67,7 +84,9 @@ impl Activity {
 
     /// Since when the connection has had no request, in nanoseconds since the epoch.
     pub fn idle_since_ns(&self) -> Option<u64> {
-        let is_idle = !self.is_answering() && !self.is_tunnel.load(Relaxed);
+        let is_idle = !self.is_answering()
+            && !self.is_tunnel.load(Relaxed)
+            && !self.is_congested.load(Relaxed);
         is_idle.then(|| self.progress_ns.load(Relaxed))
     }
 

@@ -11,22 +11,19 @@ use axum::extract::connect_info::ConnectInfo;
 use axum::http::header::{COOKIE, HOST};
 use axum::http::{HeaderValue, Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
-use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
+use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::activity::{ActiveRequest, Activity};
 use super::half_close::{CutShort, HalfClosable};
+use super::late_failure::LateFailure;
 use super::timeouts::with_stall_timeout;
-use super::{Handler, HangUp, MAX_HEADERS, ObservedBody, ServerLimits};
+use super::{Handler, HangUp, ObservedBody, ServerLimits, protocols};
 
-/// Requests that a browser may have in progress on one connection of HTTP/2.
-const MAX_STREAMS: u32 = 128;
-/// Interval at which such a connection looks whether it has waited for too long.
+/// Interval at which a connection of HTTP/2 looks whether it has waited for too long.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// A connection, in the clear or encrypted.
@@ -61,27 +58,12 @@ impl<H: Handler> Connection<H> {
             let active = self.activity.begin_request();
             Arc::clone(&self).answer(request, active)
         });
-        let max_list_size = u32::try_from(limits.header_bytes).unwrap_or(u32::MAX);
         if H::SPEAKS_GRPC {
-            let mut http = auto::Builder::new(TokioExecutor::new());
-            http.http1()
-                .timer(TokioTimer::new())
-                .writev(false)
-                .header_read_timeout(limits.header_timeout)
-                .max_buf_size(limits.header_bytes.max(8 << 10));
-            http.http2()
-                .timer(TokioTimer::new())
-                .keep_alive_interval(limits.stall_timeout)
-                .max_header_list_size(max_list_size);
+            let http = protocols::grpc(limits);
             let served = http.serve_connection(TokioIo::new(stream), service);
             self.until_closed(served, |it| it.graceful_shutdown()).await;
         } else if is_http2 {
-            let served = http2::Builder::new(TokioExecutor::new())
-                .timer(TokioTimer::new())
-                .keep_alive_interval(limits.stall_timeout)
-                .max_header_list_size(max_list_size)
-                .max_concurrent_streams(MAX_STREAMS)
-                .serve_connection(TokioIo::new(stream), service);
+            let served = protocols::http2(limits).serve_connection(TokioIo::new(stream), service);
             tokio::select! {
                 () = self.until_closed(served, |it| it.graceful_shutdown()) => {}
                 () = self.until_stalled() => {}
@@ -89,14 +71,7 @@ impl<H: Handler> Connection<H> {
         } else {
             let stream =
                 HalfClosable::new(stream, Arc::clone(&self.activity), limits.stall_timeout);
-            let served = http1::Builder::new()
-                .timer(TokioTimer::new())
-                // Copying a small answer costs less than `writev`.
-                .writev(false)
-                .header_read_timeout(limits.header_timeout)
-                .max_buf_size(limits.header_bytes.max(8 << 10))
-                .max_header_size(limits.header_bytes)
-                .max_headers(MAX_HEADERS)
+            let served = protocols::http1(limits)
                 .serve_connection(TokioIo::new(stream), service)
                 .with_upgrades();
             self.until_closed(served, |it| it.graceful_shutdown()).await;
@@ -107,7 +82,7 @@ impl<H: Handler> Connection<H> {
         self: Arc<Self>,
         request: Request<Incoming>,
         mut active: ActiveRequest,
-    ) -> Result<Response<ObservedBody<Body, ActiveRequest>>, BoxError> {
+    ) -> Result<Response<ObservedBody<LateFailure, ActiveRequest>>, BoxError> {
         let mut request = request.map(|body| {
             if body.is_end_stream() {
                 return Body::empty();
@@ -123,7 +98,7 @@ impl<H: Handler> Connection<H> {
             Some(&hang_up) => Err(hang_up.into()),
             None => {
                 active.answer(response.status() == StatusCode::SWITCHING_PROTOCOLS);
-                Ok(response.map(|body| ObservedBody::new(body, active)))
+                Ok(response.map(|body| ObservedBody::new(LateFailure::new(body), active)))
             }
         }
     }
@@ -140,7 +115,23 @@ impl<H: Handler> Connection<H> {
         // hyper would wait for the rest of a first request that has begun.
         if self.activity.has_served() {
             shut_down(served.as_mut());
-            served.await;
+            tokio::select! {
+                biased;
+                _ = served => {}
+                () = self.until_evicted() => {}
+            }
+        }
+    }
+
+    /// HTTP/2 closes only once its client has answered a ping, which a sleeping one never does.
+    async fn until_evicted(&self) {
+        self.activity.evict.cancelled().await;
+        if self.activity.idle_since_ns().is_none() {
+            // A request has come in between.
+            while self.activity.idle_since_ns().is_none() || self.activity.waits_for() < LOOK_EVERY
+            {
+                sleep(LOOK_EVERY).await;
+            }
         }
     }
 

@@ -144,11 +144,12 @@ impl Group {
                 break;
             };
             let member = self.members.get_mut(&number);
-            let Some((listed_ns, activity)) = member.filter(|it| !it.1.close.is_cancelled()) else {
+            let Some((listed_ns, activity)) = member.filter(|it| !it.1.evict.is_cancelled()) else {
                 continue;
             };
             match activity.idle_since_ns() {
                 Some(since_ns) if since_ns <= *listed_ns || *listed_ns >= now_ns => {
+                    activity.evict.cancel();
                     activity.close.cancel();
                     has_closed = true;
                 }

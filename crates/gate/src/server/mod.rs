@@ -5,7 +5,9 @@ mod connection;
 mod connections;
 mod discard_body;
 mod half_close;
+mod late_failure;
 mod observed_body;
+mod protocols;
 #[cfg(test)]
 pub mod slow_body;
 #[cfg(test)]
@@ -35,6 +37,7 @@ use connections::{Connections, NoRoom, Permit};
 
 pub use discard_body::{discard_body, drain};
 pub use observed_body::{ObservedBody, Observer, Part};
+pub use protocols::MAX_CANCELLED;
 pub use timeouts::{TimedStream, with_total_timeout};
 pub use tls::{Certificate, TlsError};
 pub use workers::Workers;
@@ -51,6 +54,8 @@ const FULL: &[u8] =
 const FULL_TIMEOUT: Duration = Duration::from_millis(100);
 /// Time for requests in progress to end when the gate stops.
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time after that for the answers that keep browsers from repeating their forms.
+const LAST_ANSWERS: Duration = Duration::from_millis(500);
 
 /// Limits of a server.
 #[derive(Debug, Clone)]
@@ -95,6 +100,9 @@ pub trait Handler: Send + Sync + 'static {
 
     /// Learns that the server has no room for a connection.
     fn note_refused(&self) {}
+
+    /// Answers the requests in progress at once, because their connections are about to close.
+    fn give_up(&self) {}
 }
 
 /// Serves until `stop`, and then lets the requests in progress end.
@@ -126,8 +134,6 @@ pub async fn serve<H: Handler>(
             handler.note_refused();
             continue;
         };
-        // If this fails, answers only take longer.
-        let _ = stream.set_nodelay(true);
         let connection = Arc::new(Connection {
             limits: Arc::clone(&limits),
             handler: Arc::clone(&handler),
@@ -139,7 +145,9 @@ pub async fn serve<H: Handler>(
         let serve = async move {
             // From now on, the worker's runtime watches the socket.
             if let Ok(stream) = stream.and_then(TcpStream::from_std) {
+                protocols::tune(&stream, tls.is_some());
                 let stream = TimedStream::new(stream, connection.limits.stall_timeout, permit);
+                let stream = stream.reporting_to(&connection.activity);
                 connection.serve(stream, tls).await;
             }
         };
@@ -150,6 +158,8 @@ pub async fn serve<H: Handler>(
     if timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await.is_err() {
         let connections = tasks.len();
         tracing::warn!(connections, "closing connections with requests in progress");
+        handler.give_up();
+        let _ = timeout(LAST_ANSWERS, tasks.wait()).await;
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 use tower_http::timeout::DeadlineBody;
 
+use super::activity::Activity;
 use super::observed_body::{ObservedBody, Observer, Part};
 
 /// A connection that fails if the other end accepts no data for too long. It keeps its permit for as long as it is
@@ -22,6 +24,7 @@ use super::observed_body::{ObservedBody, Observer, Part};
 pub struct TimedStream<S, P> {
     stream: S,
     stall: StallTimeout,
+    activity: Option<Arc<Activity>>,
     _permit: P,
 }
 
@@ -31,8 +34,29 @@ impl<S, P> TimedStream<S, P> {
         Self {
             stream,
             stall: StallTimeout::new(timeout),
+            activity: None,
             _permit: permit,
         }
+    }
+
+    /// Tells `activity` of each write. A slow client gets an answer long after its body's end.
+    pub(super) fn reporting_to(mut self, activity: &Arc<Activity>) -> Self {
+        self.activity = Some(Arc::clone(activity));
+        self
+    }
+
+    fn check_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        written: Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        if let Some(activity) = &self.activity {
+            activity.note_write(match written {
+                Poll::Ready(Ok(bytes)) => Some(bytes),
+                _ => None,
+            });
+        }
+        self.stall.check(cx, written)
     }
 
     /// Returns the connection itself.
@@ -59,7 +83,7 @@ impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for TimedStream<S, P> {
     ) -> Poll<io::Result<usize>> {
         let this = &mut *self;
         let written = Pin::new(&mut this.stream).poll_write(cx, buf);
-        this.stall.check(cx, written)
+        this.check_write(cx, written)
     }
 
     fn poll_write_vectored(
@@ -69,7 +93,7 @@ impl<S: AsyncWrite + Unpin, P: Unpin> AsyncWrite for TimedStream<S, P> {
     ) -> Poll<io::Result<usize>> {
         let this = &mut *self;
         let written = Pin::new(&mut this.stream).poll_write_vectored(cx, bufs);
-        this.stall.check(cx, written)
+        this.check_write(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -154,7 +178,6 @@ impl Observer for StallTimeout {
 mod tests {
     use super::super::slow_body::slow_body;
     use super::*;
-    use std::sync::Arc;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 
     const TIMEOUT: Duration = Duration::from_secs(10);

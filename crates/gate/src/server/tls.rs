@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use tls::Stamp;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
@@ -72,6 +72,8 @@ impl Certificate {
             .with_no_client_auth()
             .with_cert_resolver(self);
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        // rustls's cache has room for 128 users. Early data stays off, as it can be replayed.
+        config.ticketer = Ticketer::new()?;
         Ok(TlsAcceptor::from(Arc::new(config)))
     }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::http::HeaderMap;
 use client::tokens::Kind;
 use client::{FrontEnd, UserKey};
 use front_end::queue::Step;
@@ -46,12 +47,15 @@ impl Calls {
         &self,
         portal: &Portal,
         request: AcquireRequest,
+        waits: bool,
     ) -> Result<AcquireResponse, Status> {
         let key = key(|| "user".into(), &request.user)?;
         let Some(front_end) = self.front_end().await? else {
             return Ok(describe(&UserStatus::new(State::Seated), u64::MAX));
         };
-        let had_seat = Kind::of(&request.token) == Some(Kind::Seat);
+        // A seat doesn't show whether its user was at work, and work begins only with a session.
+        let had_seat =
+            Kind::of(&request.token) == Some(Kind::Seat) && request.at_work != Some(true);
         let step = request.at_work.map(|is_at_work| match is_at_work {
             true => Step::Work,
             false => Step::EndOfWork,
@@ -63,8 +67,11 @@ impl Calls {
             ..User::default()
         };
         let region = &self.room.region;
-        let reply = region.ask_by_key(front_end, key, &mut user, Question::Enter);
-        let reply = reply.await;
+        let question = match waits {
+            true => Question::Enter,
+            false => Question::Arrive,
+        };
+        let reply = region.ask_by_key(front_end, key, &mut user, question).await;
         self.room.record(EntryPoint::Portal, &reply.answer, &user);
         let state = reply.answer.state_name();
         tracing::debug!(portal = portal.name, state, "a portal asked for a session");
@@ -150,8 +157,11 @@ impl SessionService for Calls {
         &self,
         request: Request<AcquireRequest>,
     ) -> Result<Response<AcquireResponse>, Status> {
+        let waits = may_wait(request.metadata().as_ref());
         let (portal, request) = with_caller(request)?;
-        Self::acquire(self, &portal, request).await.map(Into::into)
+        Self::acquire(self, &portal, request, waits)
+            .await
+            .map(Into::into)
     }
 
     async fn touch(
@@ -169,6 +179,11 @@ impl SessionService for Calls {
         let (portal, request) = with_caller(request)?;
         Self::release(self, &portal, request).await.map(Into::into)
     }
+}
+
+/// Reads the caller's preference (RFC 7240). Unlike a field, older gates ignore it.
+pub fn may_wait(headers: &HeaderMap) -> bool {
+    headers.get("prefer").is_none_or(|it| it != "wait=0")
 }
 
 fn with_caller<T>(request: Request<T>) -> Result<(Arc<Portal>, T), Status> {

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use tonic::{Code, Status};
 
 use super::MAX_REQUEST_BYTES;
-use super::calls::{Calls, shortened};
+use super::calls::{Calls, may_wait, shortened};
 use crate::config::Portal;
 
 const SERVICE: &str = "/preau.v1.SessionService/";
@@ -25,9 +25,10 @@ pub(super) async fn answer(
         let expected = format!("a whole one of at most {MAX_REQUEST_BYTES} bytes");
         Status::invalid_argument(format!("body: {why}; expected {expected}"))
     })?;
+    let waits = may_wait(&head.headers);
     let name = head.uri.path().strip_prefix(SERVICE);
     Ok(match name.filter(|_| head.method == Method::POST) {
-        Some("Acquire") => Json(calls.acquire(portal, read(&body)?).await?).into_response(),
+        Some("Acquire") => Json(calls.acquire(portal, read(&body)?, waits).await?).into_response(),
         Some("Touch") => Json(calls.touch(portal, read(&body)?).await?).into_response(),
         Some("Release") => Json(calls.release(portal, read(&body)?).await?).into_response(),
         _ => {

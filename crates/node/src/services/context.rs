@@ -17,6 +17,7 @@ use tonic::{Request, Response, Status};
 
 use super::call_counts::CallCounts;
 use super::forward::{self, Forwarder};
+use super::relay::Relay;
 use super::standing::Permissions;
 use crate::access::{Call, Caller, RequestLimiter, StreamLimiter};
 use crate::config::Config;
@@ -39,6 +40,7 @@ pub(crate) struct Shared {
     pub streams: StreamLimiter,
     pub permissions: Permissions,
     pub calls: CallCounts,
+    pub relay: Relay,
     pub diagnosis: Arc<Diagnosis>,
     /// `None`: this node does not use TLS.
     pub tls: Option<tls::Client>,
@@ -72,6 +74,7 @@ impl Context {
             permissions: Permissions::new(config.first_admin.clone()),
             calls: CallCounts::default(),
             diagnosis: Arc::default(),
+            relay: Relay::default(),
             tls: connector.tls.clone(),
             forwarder: Forwarder::new(connector),
             started: Instant::now(),

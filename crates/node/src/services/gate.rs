@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 
 use super::context::{Context, refuse};
 use super::lease::Leases;
+use super::relay;
 use crate::access::Caller;
 
 /// First cluster version that knows gates.
@@ -116,8 +117,16 @@ impl Context {
         &self,
         caller: &Caller,
         message: v1::RenewGateRequest,
-        fence: Option<Fence>,
+        mut fence: Option<Fence>,
     ) -> Result<v1::RenewFencedResponse, Status> {
+        let records = fence
+            .as_mut()
+            .map(|it| std::mem::take(&mut it.records))
+            .unwrap_or_default();
+        if records.len() > relay::MAX_BYTES {
+            let expected = format!("at most {} bytes", relay::MAX_BYTES);
+            return Err(refuse("fence.records", records.len(), expected));
+        }
         let renew = message.renew.unwrap_or_default();
         let lease = LeaseId(renew.lease_id);
         let gate = GateReport {
@@ -127,7 +136,8 @@ impl Context {
         };
         let renewed = self.renew(caller, renew, Some((gate, fence))).await?;
         let listed = |state: &State| (state.directory(lease), state.fences(lease));
-        let (directory, fences) = self.replica.with_state(listed);
+        let (directory, mut fences) = self.replica.with_state(listed);
+        self.relay.exchange(lease, records, &mut fences);
         let mut response = without_fences(v1::RenewGateResponse {
             renew: Some(renewed),
             directory: directory.map(Into::into),

@@ -18,6 +18,7 @@ mod maintenance;
 mod notices;
 mod paging;
 mod permissions;
+mod relay;
 mod renewal;
 mod restart;
 mod standing;

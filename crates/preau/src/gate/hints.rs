@@ -32,7 +32,7 @@ fn hint(message: &str) -> Option<&'static str> {
     } else if message.contains("expected a sequence") {
         Some("Write a list, even for one value: [\"…\"].")
     } else if message.contains("wanted exactly 1 element") {
-        Some("Give each credential an entry of its own, with one of header, cookie and query.")
+        Some("Give each credential an entry of its own, with header, cookie, query or form.")
     } else {
         None
     }

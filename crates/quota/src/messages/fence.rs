@@ -28,6 +28,10 @@ pub struct Fence {
     pub stopped_epochs: Vec<u64>,
     /// Users who logged out in those epochs. Other gates may have missed it.
     pub left: Vec<u64>,
+    /// Records of sessions, for gates that this one can't reach. The leader passes them on from
+    /// memory, so they are in no log and no snapshot.
+    #[serde(skip)]
+    pub records: Vec<u8>,
 }
 
 /// Renews the lease of a gate, and replaces its fence. Any other renewal removes the fence.

@@ -113,7 +113,7 @@ impl Preau {
                 if gates.is_some() {
                     host.gate
                         .become_gate(format!("http://gate-{}", host.issuer()));
-                    host.gate.use_fence();
+                    host.gate.use_fence(Default::default());
                 }
                 network.hosts.push(host);
             }

@@ -116,11 +116,8 @@ final class Connector
         // libcurl repeats a request by itself if a keep-alive connection turns out to be stale.
         $this->curl = curl_init() ?: throw new RuntimeException('preau: cURL failed to start');
         curl_setopt_array($this->curl, [
-            CURLOPT_HTTPHEADER => [
-                'Content-Type: application/json',
-                "Authorization: Bearer $secret",
-                'Expect:',
-            ],
+            CURLOPT_HTTPAUTH => CURLAUTH_BEARER,
+            CURLOPT_XOAUTH2_BEARER => $secret,
             CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1,
             CURLOPT_RETURNTRANSFER => true,
             CURLOPT_CONNECTTIMEOUT_MS => $connectTimeoutMs,
@@ -149,11 +146,13 @@ final class Connector
      * @param ?callable(): ?string $userClass Returns the name of the user's class.
      * @param ?callable(): ?bool $atWork Returns true during work such as a quiz, false on the page
      *     after it, and else null.
+     * @param bool $startsWork Whether the request starts a clock, and so must never pass late.
      */
     public function guard(
         callable $user,
         ?callable $userClass = null,
         ?callable $atWork = null,
+        bool $startsWork = false,
     ): void {
         $id = $user();
         $this->watchUsers((bool) $id);
@@ -176,7 +175,7 @@ final class Connector
         $class = $userClass ? $userClass() ?? '' : '';
         $marked = $atWork ? $atWork() : null;
         $marked = $marked === null ? null : (bool) $marked;
-        $refusal = $this->check($id, $_SERVER, $last, $class, $marked);
+        $refusal = $this->check($id, $_SERVER, $last, $class, $marked, $startsWork);
         if ($last !== $before) {
             $this->saveAnswer(['session' => $session] + $last);
         }
@@ -193,6 +192,7 @@ final class Connector
      * @param mixed $last The last answer: null at first. Keep what it becomes in a cache, by
      *     session id. In the session itself, it could undo a logout.
      * @param ?bool $atWork True during work, false on the page after it, and else null.
+     * @param bool $startsWork Whether the request starts a clock, and so must never pass late.
      * @return ?Refusal The response to send, or null if the request passes.
      */
     public function check(
@@ -201,6 +201,7 @@ final class Connector
         mixed &$last,
         string $userClass = '',
         ?bool $atWork = null,
+        bool $startsWork = false,
     ): ?array {
         if (!$user) {
             return null;
@@ -220,8 +221,12 @@ final class Connector
         // The waiting page leads back with a GET, which a form's address may not take.
         $returnPath = $submission ? '/' : $server['REQUEST_URI'] ?? '/';
         $token = $known ? $last['token'] : '';
+        // Work begins only with a session, or its clock would run while the user waits.
+        $mayBeLate = $wasIn && (!$atWork || ($last['atWork'] ?? false));
+        // A page waits at the gate instead of here. Other requests can't, so one at a time may.
+        $turn = $submission || !self::isPage($server) ? $this->turnToWait() : null;
         try {
-            $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork);
+            $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork, (bool) $turn);
         } catch (RuntimeException) {
             $retry = ['Retry-After' => (string) self::UNAVAILABLE_RETRY_S];
             return $submission || $wasIn || $this->whenUnavailable === 'admit'
@@ -235,7 +240,8 @@ final class Connector
             'untilMs' => self::nowMs() + $answer['ask_in_s'] * 1000,
             'atWork' => $atWork,
         ];
-        if ($answer['admitted'] || ($submission && ($wasIn || ($answer['may_submit'] ?? true)))) {
+        $maySubmit = $mayBeLate || ($answer['may_submit'] ?? true);
+        if ($answer['admitted'] || ($submission && $maySubmit && !$startsWork)) {
             return null;
         }
         $retry = ['Retry-After' => (string) max(1, $answer['ask_in_s'])];
@@ -269,6 +275,7 @@ final class Connector
     /**
      * Lets a user in, or gives them a place in the queue.
      *
+     * @param bool $wait Whether the call may take up to 4 s if a slot is on its way.
      * @return Answer The gate's `AcquireResponse`.
      * @throws RuntimeException If no gate answers.
      */
@@ -278,6 +285,7 @@ final class Connector
         string $returnPath = '/',
         string $token = '',
         ?bool $atWork = null,
+        bool $wait = true,
     ): array {
         $request = [
             'user' => self::userKey($user),
@@ -285,7 +293,7 @@ final class Connector
             'return_path' => $returnPath,
             'token' => $token,
         ] + ($atWork === null ? [] : ['at_work' => $atWork]);
-        return (array) $this->call('Acquire', $request, self::isAnswer(...));
+        return (array) $this->call('Acquire', $request, self::isAnswer(...), $wait);
     }
 
     /**
@@ -329,8 +337,15 @@ final class Connector
      * @param array<string, mixed> $request
      * @param callable(stdClass): bool $isReadable
      */
-    private function call(string $method, array $request, callable $isReadable): stdClass
-    {
+    private function call(
+        string $method,
+        array $request,
+        callable $isReadable,
+        bool $wait = true,
+    ): stdClass {
+        $headers = ['Content-Type: application/json', 'Expect:'];
+        $headers = $wait ? $headers : [...$headers, 'Prefer: wait=0'];
+        curl_setopt($this->curl, CURLOPT_HTTPHEADER, $headers);
         $count = count($this->gates);
         $probeMs = $count * $this->timeoutMs;
         [$first, $pausedUntil] = $this->loadState();
@@ -346,7 +361,7 @@ final class Connector
         }
         // The return path comes from the user, who may send any bytes.
         $body = json_encode($request, JSON_INVALID_UTF8_SUBSTITUTE | JSON_UNESCAPED_SLASHES);
-        $invalid = $badClass = false;
+        $invalid = $badClass = $unconfirmed = false;
         for ($tried = 0; $tried < $count; $tried++) {
             $index = ($first + $tried) % $count;
             $url = "{$this->gates[$index]}/preau.v1.SessionService/$method";
@@ -361,6 +376,7 @@ final class Connector
                     return $answer;
                 }
                 $invalid = $invalid || $status === 400;
+                $unconfirmed = $unconfirmed || ($status === 503 && $method === 'Release');
                 $message = is_string($answer->message ?? null) ? $answer->message : null;
                 $problem = "HTTP $status: " . ($message ?? 'unreadable answer');
                 $badClass = $badClass || str_starts_with($problem, 'HTTP 400: class');
@@ -368,18 +384,26 @@ final class Connector
             $problem = preg_replace('/[\x00-\x1f\x7f]/', ' ', substr($problem, 0, 300));
             ($this->log)("preau: $url failed: $problem");
         }
-        // One user's invalid request must not cut off all other users.
-        $this->saveState($first, $invalid ? 0 : self::nowMs() + self::PAUSE_MS);
+        // One user's invalid request or unconfirmed logout must not cut off all other users.
+        $this->saveState($first, $invalid || $unconfirmed ? 0 : self::nowMs() + self::PAUSE_MS);
         // Gates of version 0.2.0 don't know this field.
         if ($invalid && !$badClass && isset($request['at_work'])) {
             unset($request['at_work']);
-            return $this->call($method, $request, $isReadable);
+            return $this->call($method, $request, $isReadable, $wait);
         }
         // An unknown class is no outage, in which the user might pass the queue.
         if ($invalid && ($request['class'] ?? '') !== '') {
-            return $this->call($method, ['class' => ''] + $request, $isReadable);
+            return $this->call($method, ['class' => ''] + $request, $isReadable, $wait);
         }
         throw new RuntimeException('no gate answers');
+    }
+
+    /** @return ?resource A lock that ends with its variable, or null if another worker has it. */
+    private function turnToWait(): mixed
+    {
+        $folder = $this->privateFolder();
+        $lock = $folder === null ? false : @fopen("$folder/waiting", 'c');
+        return $lock !== false && flock($lock, LOCK_EX | LOCK_NB) ? $lock : null;
     }
 
     /** Sends the prepared request. A timeout while this process was stalled doesn't count. */

@@ -6,7 +6,7 @@
 //! The model is free where the code uses a heuristic, so it allows more than the code does:
 //!
 //! - The subject names any peers that have ever been listed with a fence, and counts their
-//!   promises whether it vouches for them or not.
+//!   promises whether it vouches for them or not. That covers the gates of other sites.
 //! - The subject asks for a pledge, or gives its pledges up, whichever peers it hears.
 //! - A peer is in touch with the cluster or not, as it likes.
 //! - The cluster declares at any time, and not only during another gate's renewal.
@@ -369,6 +369,12 @@ impl Model for Fences {
                 "a declared gate never serves",
                 |model: &Self, world: &World| !(world.is_declared && model.serves(world)),
             ),
+            // With sites, none of the witnesses is lost with the subject.
+            Property::always("a lost half can't vouch for itself", |_, world: &World| {
+                let terms = world.fence.filter(|it| it.witnesses != 0);
+                terms
+                    .is_none_or(|it| 2 * (u32::from(it.needed) + 1) > it.witnesses.count_ones() + 1)
+            }),
             Property::sometimes("a dead gate is declared", |_, world: &World| {
                 world.is_declared && world.has_witness(|_| true)
             }),

@@ -20,7 +20,7 @@ impl Terms {
 
     pub(super) fn among(witnesses: u8) -> Self {
         let count = witnesses.count_ones() as u8;
-        let needed = (count / 2).max(count.min(1));
+        let needed = count.div_ceil(2);
         Self { witnesses, needed }
     }
 

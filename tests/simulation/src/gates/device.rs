@@ -3,6 +3,7 @@
 use axum::http::header::SET_COOKIE;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use client::tokens::{Kind, unverified_id};
 use jsonwebtoken::{EncodingKey, Header};
 use serde_json::{Value, json};
@@ -18,7 +19,7 @@ pub enum Known {
     Key,
 }
 
-/// What a device learns from a request.
+/// The outcome of a device's request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Seen {
     /// A gate has let the request through, on the session with this id.
@@ -48,6 +49,14 @@ impl Device {
     pub fn id(&self) -> Option<u64> {
         let token = self.token.rsplit('=').next()?;
         unverified_id(token).filter(|_| Kind::of(token) != Some(Kind::Invitation))
+    }
+
+    /// Returns that id with its arrival second, which orders the queue.
+    pub fn place(&self) -> Option<(u64, u32)> {
+        let token = self.token.rsplit('=').next()?;
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).ok()?;
+        let second = u32::from_be_bytes(*bytes.get(15..)?.first_chunk()?);
+        Some((self.id()?, second))
     }
 
     /// Opens a page of the portal.

@@ -38,6 +38,7 @@ pub enum Action {
 struct Script<'a> {
     plan: &'a Plan,
     all: Vec<usize>,
+    loses_site: bool,
     now_ms: u64,
     steps: Vec<(u64, Action)>,
 }
@@ -46,6 +47,7 @@ struct Script<'a> {
 pub fn script(plan: &Plan) -> Vec<(u64, Action)> {
     let all = Vec::from_iter(0..plan.gates.len());
     let mut script = Script {
+        loses_site: plan.loses_site,
         plan,
         all,
         now_ms: 0,
@@ -115,7 +117,16 @@ impl Script<'_> {
     fn one_fault(&mut self) {
         let (short, long) = (fastrand::u64(300..2_000), fastrand::u64(30_000..40_000));
         let lasts_ms = one_of(&[short, fastrand::u64(2_000..16_000), long]);
-        let (lasts_ms, delay_ms) = self.begin_fault(lasts_ms);
+        let (lasts_ms, delay_ms) = match std::mem::take(&mut self.loses_site) {
+            true => {
+                let sides = self
+                    .all
+                    .iter()
+                    .partition(|&&at| self.plan.gates[at].site == 0);
+                self.begin(0, sides, long)
+            }
+            false => self.begin_fault(lasts_ms),
+        };
         self.expect(Delay(delay_ms));
         self.now_ms += lasts_ms;
         self.heal();
@@ -124,15 +135,30 @@ impl Script<'_> {
     }
 
     /// Returns how long the fault lasts, and for how long it may delay slots.
-    fn begin_fault(&mut self, mut lasts_ms: u64) -> (u64, u64) {
-        let ((hit, rest), all) = (self.sides(), self.all.clone());
+    fn begin_fault(&mut self, lasts_ms: u64) -> (u64, u64) {
+        let sides = self.sides();
+        self.begin(fastrand::u32(..16), sides, lasts_ms)
+    }
+
+    fn begin(
+        &mut self,
+        kind: u32,
+        (hit, rest): (Vec<usize>, Vec<usize>),
+        mut lasts_ms: u64,
+    ) -> (u64, u64) {
+        let all = self.all.clone();
         let mut delay_ms = self.plan.fence_ms() + 6_000;
         let unheard = |at| Action::Expect(Unheard(at, lasts_ms));
-        let name = match fastrand::u32(..16) {
+        let name = match kind {
             0..=2 => {
                 self.each(&hit, unheard);
                 self.each(&hit, one_of(&[Action::Kill, Action::PowerOff]));
-                self.each(if chance(30) { &hit } else { &[] }, Action::LoseFile);
+                // After several faults, its slots may need an operator or the lease's end.
+                let is_safe = self.plan.weather == Weather::OneFault || self.plan.ttl_ms < 60_000;
+                self.each(
+                    if chance(30) && is_safe { &hit } else { &[] },
+                    Action::LoseFile,
+                );
                 if hit.len() > 1 {
                     "fault: site lost"
                 } else {
@@ -190,7 +216,7 @@ impl Script<'_> {
             }
             _ => {
                 self.add(Action::Roughen(one_of(&[3, 10])));
-                delay_ms = lasts_ms;
+                delay_ms = lasts_ms + RECOVERY_MS;
                 "fault: messages late, lost and doubled"
             }
         };

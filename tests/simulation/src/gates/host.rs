@@ -16,8 +16,8 @@ use tokio::sync::Notify;
 use super::cluster::nodes;
 use super::judge::View;
 use super::links::{Call, Links, Outlet};
-use super::now_ms;
 use super::plan::{OUTSIDE, POOL, Plan, REGION, SECRET, WORK_S, machine_of};
+use super::{now_ms, sleep_ms};
 use crate::machine::SimulatedMachine;
 use crate::net::Net;
 use crate::run::KEY;
@@ -156,13 +156,14 @@ impl Host {
     /// Returns whom the gate would let through now.
     pub fn view(&self) -> Option<View> {
         let peers = self.process.gate.get()?.front_end()?.peers();
-        let (issuer, let_in) = self
+        let ((issuer, let_in), unused) = self
             .machine
-            .inspect(|| peers.with(|gate, now| gate.let_in(now)))?;
+            .inspect(|| peers.with(|gate, now| (gate.let_in(now), gate.queue.unused(now))))?;
         Some(View {
             gate: self.at,
             issuer,
             let_in,
+            unused: (unused.held, unused.called),
         })
     }
 
@@ -187,7 +188,12 @@ impl Host {
             let outlet = Arc::new(Outlet(links.clone(), id));
             let started = SimulatedGate::start(settings, nodes(&net, id), outlet);
             let (gate, shutdown) = started.expect("the gate starts");
-            process.gate.get_or_init(|| gate);
+            let probe = process.gate.get_or_init(|| gate).watch_portal(|| async {
+                // A firewall drops the packets, so the proxy's timeout has to pass.
+                links.is_cut(id, OUTSIDE).then_some(())?;
+                sleep_ms(5_000).await;
+                Some("timed out".into())
+            });
             let serve = async {
                 while let Some(call) = calls.recv().await {
                     tokio::spawn(answer(
@@ -201,7 +207,7 @@ impl Host {
                 process.sigterm.notified().await;
                 shutdown.await;
             };
-            tokio::select! { () = serve => {}, () = stop => {} }
+            tokio::select! { () = serve => {}, () = probe => {}, () = stop => {} }
             process.has_exited.store(true, Relaxed);
         });
     }

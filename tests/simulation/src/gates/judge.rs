@@ -6,13 +6,14 @@
 //! | Twice | one person has one session |
 //! | Logout, Idle | a confirmed logout frees its slot, and a silent user's slot frees on time |
 //! | Refused, Place | a session or a place ends only by its own logout or limit |
+//! | Closed | no one reads that an open portal is closed |
 //! | Stall | free slots go to those who wait |
 //! | Portal | the balancer soon avoids a gate that alone can't reach the portal |
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
-use super::device::{Device, Seen};
+use super::device::{Device, Known, Seen};
 use super::now_ms;
 use super::plan::{IDLE_S, Plan, WORK_S, Weather};
 use crate::trace::Trace;
@@ -36,9 +37,11 @@ pub struct View {
     pub gate: usize,
     pub issuer: u32,
     pub let_in: Vec<u64>,
+    /// Its slots that are held back, and those of users who were called.
+    pub unused: (u64, u64),
 }
 
-/// What the book allows a fault to cost.
+/// The cost that the book allows for a fault.
 #[derive(Debug, Clone, Copy)]
 pub enum Expectation {
     /// Slots may move late for this long. No seated user may notice.
@@ -61,6 +64,8 @@ struct Session {
     /// No request has earned a later end.
     last_end_ms: u64,
     is_logging_out: bool,
+    /// Whether all gates that serve have had it at once.
+    is_copied: bool,
     /// When a logout was confirmed; with its gate if it was only a page that passed.
     logout: Option<(u64, Option<usize>)>,
 }
@@ -133,12 +138,27 @@ impl Judge {
         }
     }
 
-    /// Judges the answer to a person who waits, and has been told of the `place` with this id.
-    pub fn polled(&mut self, device: &Device, place: Option<u64>, sent_ms: u64, seen: &Seen) {
+    /// Judges the answer to a person who waits, and has been told of a `place`.
+    pub fn polled(
+        &mut self,
+        device: &Device,
+        place: Option<(u64, u32)>,
+        sent_ms: u64,
+        seen: &Seen,
+    ) {
+        // A lost answer may give a person two places, and the earlier one is no loss.
+        let is_kept = device
+            .place()
+            .zip(place)
+            .is_some_and(|(new, old)| new.0 == old.0 || new.1 <= old.1);
+        let is_behind = !is_kept && matches!(seen, Seen::Out { .. });
         self.note(device, (sent_ms, false), seen);
         self.trace.count("polls judged");
         let is_lost = matches!(seen, Seen::Out { state, .. } if state == "lost" || state == "over");
-        if let Some(id) = place.filter(|_| is_lost || device.id() != place) {
+        if matches!(seen, Seen::Out { state, .. } if state == "no-entry") {
+            self.find("Closed", format!("person {} reads it", device.person));
+        }
+        if let Some((id, _)) = place.filter(|_| is_lost || is_behind) {
             self.find_harm(
                 "Place",
                 format!("person {} has lost {id}: {seen:?}", device.person),
@@ -149,7 +169,12 @@ impl Judge {
     /// Judges the answer to a person who has the session `id`.
     pub fn opened(&mut self, device: &Device, id: u64, request: (u64, bool), seen: &Seen) {
         self.trace.count("pages judged");
-        let is_in = matches!(seen, Seen::In { id: shown, .. } if *shown == id);
+        // In a cut, each of a person's devices may get a session. "Twice" judges that one remains.
+        let is_copied = self.sessions.get(&id).is_some_and(|it| it.is_copied);
+        let is_open = self.let_in.contains(&id) || !is_copied;
+        let is_twin =
+            |other| device.known != Known::Cookie && (is_open || self.let_in.contains(&other));
+        let is_in = matches!(*seen, Seen::In { id: shown, .. } if shown == id || is_twin(shown));
         if !is_in && self.is_owed(id) {
             let (person, known) = (device.person, device.known);
             self.find_harm(
@@ -244,6 +269,13 @@ impl Judge {
             self.trace
                 .tell(format_args!("{id} has ended, {} are in", all.len()));
             self.ends.push_back(now_ms);
+            // Of a person's two sessions, the one that stays has the time that both have earned.
+            let left_ms = self.sessions[id].last_end_ms.saturating_sub(now_ms);
+            let person = self.sessions[id].person;
+            let is_twin = |it: &&u64| person.is_some() && self.sessions[it].person == person;
+            for &twin in Vec::from_iter(before.intersection(&all).filter(is_twin)) {
+                self.allow(twin, left_ms);
+            }
         }
         for &id in all.difference(&before) {
             self.trace
@@ -251,6 +283,20 @@ impl Judge {
             if self.sessions.get(&id).is_none_or(|it| it.person.is_none()) {
                 self.allow(id, IDLE_MS);
             }
+        }
+        for id in &all {
+            let session = self.sessions.entry(*id).or_default();
+            session.is_copied = session.is_copied
+                || views
+                    .iter()
+                    .all(|it| it.let_in.is_empty() || it.let_in.contains(id));
+        }
+        if now_ms.is_multiple_of(1_000) {
+            let gates = views.iter().map(|it| (it.gate, it.let_in.len(), it.unused));
+            self.trace.tell(format_args!(
+                "gates, in, held, called: {:?}",
+                Vec::from_iter(gates)
+            ));
         }
         self.ends.retain(|at_ms| now_ms < at_ms + REFILL_MS);
         if all.len() > self.plan.slots {

@@ -51,41 +51,50 @@ struct Person {
 
 impl Person {
     async fn live(mut self, in_queue: Arc<()>) {
-        let mut in_queue = Some(in_queue);
+        let (mut in_queue, mut former) = (Some(in_queue), None);
         loop {
-            let id = self.wait().await;
+            let id = self.wait(former).await;
             in_queue.take();
-            if self.use_portal(id).await && !(chance(45) && self.log_out(id).await) {
+            former = self.use_portal(id).await;
+            if let Some(id) = former
+                && !(chance(45) && self.log_out(id).await)
+            {
                 return;
             }
         }
     }
 
-    /// Waits for a session, and returns its id.
-    async fn wait(&mut self) -> u64 {
+    /// Waits for a new session, and returns its id. A cut gate still honours the `former` one.
+    async fn wait(&mut self, former: Option<u64>) -> u64 {
         if let Some(other) = self.other.as_mut().filter(|_| chance(50)) {
-            tokio::join!(self.device.poll(), other.poll());
+            let (sent_ms, seen) = (now_ms(), tokio::join!(self.device.poll(), other.poll()));
+            for (device, seen) in [(&self.device, seen.0), (other, seen.1)] {
+                lock(&self.judge).polled(device, None, sent_ms, &seen);
+            }
         }
         let mut place = None;
         loop {
             let (sent_ms, seen) = (now_ms(), self.device.poll().await);
-            let id = self.device.id();
+            let told = self.device.place();
             lock(&self.judge).polled(&self.device, place, sent_ms, &seen);
             match seen {
-                Seen::In { id, .. } => return id,
+                Seen::In { id, .. } if Some(id) != former => return id,
                 Seen::Out { state, .. } if state == "lost" || state == "over" => {
                     (place, self.device.token) = (None, String::new());
                 }
                 // Of two devices' places, the gates may keep either one.
-                Seen::Out { state, .. } if state == "waiting" && self.other.is_none() => place = id,
+                Seen::Out { state, .. } if state == "waiting" && self.other.is_none() => {
+                    place = told
+                }
+                Seen::In { .. } => place = None,
                 Seen::Out { .. } | Seen::NoGate => {}
             }
             sleep_ms(fastrand::u64(1_000..2_000)).await;
         }
     }
 
-    /// Opens some pages. Returns `false` if the session is gone.
-    async fn use_portal(&mut self, id: u64) -> bool {
+    /// Opens some pages. Returns the session's id, unless it is gone.
+    async fn use_portal(&mut self, mut id: u64) -> Option<u64> {
         let mut pages = one_of(&[0, 1, 3, 6, 12]);
         let mut pause_ms = fastrand::u64(..300);
         while pages > 0 || lock(&self.judge).has_lesson_begun() {
@@ -99,16 +108,17 @@ impl Person {
             let sent_ms = now_ms();
             let seen = self.device.open(if is_quiz { "/quiz" } else { "/" }).await;
             lock(&self.judge).opened(&self.device, id, (sent_ms, is_quiz), &seen);
-            if !matches!(seen, Seen::In { id: shown, .. } if shown == id) {
-                return false;
-            }
+            id = self
+                .device
+                .id()
+                .filter(|_| matches!(seen, Seen::In { .. }))?;
             pause_ms = match is_quiz {
                 true => u64::from(WORK_S - 6) * 1_000,
                 false if is_free && chance(4) => u64::from(IDLE_S - 4) * 1_000,
                 false => fastrand::u64(300..4_000),
             };
         }
-        true
+        Some(id)
     }
 
     /// Logs out, and returns whether the person comes back at once.

@@ -44,6 +44,8 @@ pub struct Plan {
     pub sites: usize,
     /// Whether the gates' settings name their sites.
     pub names_sites: bool,
+    /// Whether the run begins with the lasting loss of the larger of two sites.
+    pub loses_site: bool,
     pub slots: usize,
     /// Whether the portal has room for all who come.
     pub has_room: bool,
@@ -59,8 +61,10 @@ impl Plan {
             7 => Weather::Edge(seed / 8),
             _ => Weather::OneFault,
         };
+        let loses_site = seed % 16 == 9;
         let (count, sites, drift_ppm) = match weather {
             Weather::Edge(_) => (3, 1, 40_000),
+            _ if loses_site => (3 + (seed / 16 % 4) as usize, 2, 10_000),
             _ => (
                 one_of(&[2, 2, 3, 3, 3, 4, 4, 5, 6]),
                 fastrand::usize(1..=3),
@@ -86,6 +90,7 @@ impl Plan {
             sites,
             // Without names, a site may be lost if it has at most half of the gates.
             names_sites: sites > 1 && (2 * count.div_ceil(sites) > count || chance(50)),
+            loses_site,
             slots: if has_room { 400 } else { 36 },
             has_room,
             ttl_ms: if is_storm && chance(70) {

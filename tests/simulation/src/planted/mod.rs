@@ -52,13 +52,18 @@ pub fn run(only: &[String], most: usize) -> ExitCode {
 fn find(bug: &str, most: usize, controls: &mut Controls) -> Result<String, String> {
     let finder = FINDERS.iter().find(|(name, _)| *name == bug);
     match finder.ok_or("the table names no seed or test")?.1 {
-        Finder::Seed { first, step, text } => {
+        Finder::Seed {
+            options,
+            first,
+            step,
+            text,
+        } => {
             for seed in (first..).step_by(step).take(most) {
-                let ran = Ran::of(&mut seed_command(seed)?, bug)?;
+                let ran = Ran::of(&mut seed_command(options, seed)?, bug)?;
                 let Some(finding) = ran.finding(text) else {
                     continue;
                 };
-                controls.check(seed_command(seed)?, "\ntrace ")?;
+                controls.check(seed_command(options, seed)?, "\ntrace ")?;
                 let note = match seed == first {
                     true => String::new(),
                     false => format!(" (the table says {first})"),
@@ -82,10 +87,10 @@ fn find(bug: &str, most: usize, controls: &mut Controls) -> Result<String, Strin
     }
 }
 
-fn seed_command(seed: u64) -> Result<Command, String> {
+fn seed_command(options: &[&str], seed: u64) -> Result<Command, String> {
     let me = std::env::current_exe().map_err(|error| format!("can't start seeds: {error}"))?;
     let mut command = Command::new(me);
-    command.args(["--seed", &seed.to_string()]);
+    command.args(options).args(["--seed", &seed.to_string()]);
     Ok(command)
 }
 
@@ -96,7 +101,6 @@ fn test_command(program: &str, name: &str) -> Command {
         .args(program.split(' '))
         .args(["--", "--color=never", "--include-ignored", "--exact", name])
         .env("PREAU_MUTATIONS", "1")
-        .env("PREAU_GATE_SEEDS", "16")
         // The test's own output would break the line with its result.
         .env_remove("RUST_TEST_NOCAPTURE")
         // proptest would shrink the failure, and save it in the source tree.

@@ -6,6 +6,8 @@ pub enum Finder {
     /// A run of the simulation. Any change of the code shifts the runs, so the search goes on after
     /// the named seed.
     Seed {
+        /// Options of `preau-sim` that select the simulation.
+        options: &'static [&'static str],
         /// The seed that found the bug last.
         first: u64,
         /// Distance between the seeds to try. Some settings of a run repeat with the seed.
@@ -28,13 +30,6 @@ pub enum Finder {
 const FRONT_END: &str = "-p front_end -p features -p bench --lib";
 const NODE: &str = "--workspace --test nodes";
 const QUOTA: &str = "--workspace --test rules";
-
-/// The simulation's front-ends are no gates. The gates have a simulation of their own.
-const GATES: Finder = Finder::Test {
-    program: FRONT_END,
-    name: "region_tests::gates::random::budget_holds_whatever_happens_to_gates",
-    text: "\nover budget",
-};
 
 /// Each bug's name, and what finds it.
 pub const FINDERS: &[(&str, Finder)] = &[
@@ -114,52 +109,31 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "11 of 10 in use",
         },
     ),
-    ("free-unacknowledged", GATES),
-    ("copy-outlives-lease", GATES),
-    ("return-shared", GATES),
-    (
-        "inherit-unchecked",
-        Finder::Test {
-            program: FRONT_END,
-            name: "region_tests::gates::stories::\
-                   heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach",
-            text: "\nover budget",
-        },
-    ),
-    (
-        "promise-without-drift",
-        fence("region_tests::gates::fences::gate_has_stopped_when_a_fast_witness_accuses_it"),
-    ),
-    (
-        "promise-from-answer",
-        fence(
-            "region_tests::gates::fences::gate_has_stopped_when_it_is_declared_after_slow_answers",
-        ),
-    ),
-    (
-        "promise-while-accusing",
-        fence(
-            "region_tests::gates::fences::witness_gives_no_promise_after_an_unanswered_accusation",
-        ),
-    ),
-    (
-        "absent-witness-accuses",
-        fence("region_tests::gates::fences::promise_of_a_witness_that_has_stopped_still_counts"),
-    ),
-    (
-        "unknown-witness",
-        fence(
-            "region_tests::gates::fences::\
-             promise_of_a_gate_that_is_no_witness_any_more_does_not_count",
-        ),
-    ),
+    ("free-unacknowledged", gates(1, 3, "found Budget")),
+    ("copy-outlives-lease", gates(8, 115, "found Budget")),
+    ("return-shared", gates(1, 0, "found Budget")),
+    ("idle-anew", gates(1, 0, "found Idle")),
+    ("release-unheard", gates(8, 21, "found Logout")),
+    ("release-by-key", gates(8, 45, "found Refused")),
+    ("half-is-enough", gates(64, 153, "found Stall")),
+    ("witness-at-own-site", gates(32, 9, "found Stall")),
+    ("ready-without-portal", gates(1, 5, "found Portal")),
+    ("wait-for-disk", gates(1, 2, "found Idle")),
+    ("unready-early", gates(1, 4, "found Refused")),
+    // Each of these needs a story of several faults, which every 48th run has.
+    ("promise-without-drift", gates(48, 7, "found Fence")),
+    ("promise-from-answer", gates(48, 15, "found Fence")),
+    ("promise-while-accusing", gates(48, 23, "found Fence")),
+    ("absent-witness-accuses", gates(48, 31, "found Fence")),
+    ("unknown-witness", gates(48, 39, "found Fence")),
+    ("inherit-unchecked", gates(48, 47, "found Budget")),
 ];
 
-const fn fence(name: &'static str) -> Finder {
-    let (program, text) = (FRONT_END, "\ndeclared gate");
-    Finder::Test {
-        program,
-        name,
+const fn gates(step: usize, first: u64, text: &'static str) -> Finder {
+    Finder::Seed {
+        options: &["--gates"],
+        first,
+        step,
         text,
     }
 }
@@ -169,5 +143,10 @@ const fn seed(first: u64, text: &'static str) -> Finder {
 }
 
 const fn every(step: usize, first: u64, text: &'static str) -> Finder {
-    Finder::Seed { first, step, text }
+    Finder::Seed {
+        options: &[],
+        first,
+        step,
+        text,
+    }
 }

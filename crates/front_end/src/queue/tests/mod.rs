@@ -5,6 +5,7 @@ mod claims;
 mod grace;
 mod loans;
 mod modes;
+mod records;
 mod renewal;
 mod sessions;
 mod turns;

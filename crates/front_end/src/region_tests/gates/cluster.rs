@@ -1,4 +1,4 @@
-//! The cluster of the simulation of gates, and the luck of its messages.
+//! The cluster of the stories of gates, and the luck of its messages.
 
 use std::time::Duration;
 

@@ -63,7 +63,14 @@ impl Gates {
 
 #[test]
 fn slots_of_killed_gates_move_within_twenty_seconds() {
-    for (gates, killed) in [(2, 0..1), (2, 1..2), (3, 0..1), (4, 3..4), (5, 1..3)] {
+    for (gates, killed) in [
+        (2, 0..1),
+        (2, 1..2),
+        (3, 0..1),
+        (4, 3..4),
+        (4, 1..3),
+        (5, 1..3),
+    ] {
         let mut region = full(gates);
         killed.for_each(|at| region.net.kill(at));
         region.check_refills_within(20);
@@ -371,11 +378,12 @@ fn only_a_gate_that_is_heard_confirms_a_logout() {
     let verdict = |gates, fault: fn(&mut Gates)| {
         let mut region = full(gates);
         fault(&mut region);
-        let since = region.net.clock(0);
+        let (since, id) = (region.net.clock(0), region.id(0));
+        region.net.hosts[0].gate.log_out(since, id);
         (1..=50).find_map(|_| {
             region.run(100);
             let now = region.net.clock(0);
-            region.net.hosts[0].gate.is_heard_since(now, since)
+            region.net.hosts[0].gate.has_spread(now, since, id)
         })
     };
     assert_eq!(verdict(3, |region| region.cut_from_all(0)), Some(false));
@@ -390,8 +398,6 @@ fn logout_counts_at_a_gate_without_a_copy_of_the_seat() {
     let issuer = region.net.hosts[0].issuer();
     let user = (0..SLOTS).find(|&it| region.tokens[it].issuer == issuer);
     let token = region.tokens[user.unwrap()];
-    let leave = |region: &mut Gates| region.net.hosts[1].gate.leave_unlisted(&token);
-    assert!(!leave(&mut region), "its gate can answer");
     // The issuer has told only this gate of the logout before it dies.
     let now = region.net.clock(0);
     region.net.cuts.insert((2, 0));
@@ -399,7 +405,7 @@ fn logout_counts_at_a_gate_without_a_copy_of_the_seat() {
     region.run(300);
     region.net.kill(0);
     region.run(3_000);
-    assert!(leave(&mut region));
+    region.leave(1, user.unwrap());
     region.run(15_000);
     assert!(!region.is_in(1, user.unwrap()) && !region.is_in(2, user.unwrap()));
     let waiting = SLOTS..2 * SLOTS;

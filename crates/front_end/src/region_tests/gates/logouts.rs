@@ -82,7 +82,7 @@ fn log_out_in_cuts(seed: u64, logout: Logout) {
 
 #[test]
 fn logouts_free_their_slots_whatever_happens_to_gates_that_lose_each_other() {
-    for seed in super::random::seeds() {
+    for seed in super::seeds() {
         for logout in [Logout::AtOnce, Logout::Replayed, Logout::ByRule] {
             log_out_in_cuts(seed, logout);
         }

@@ -1,5 +1,5 @@
-//! The simulation of gates: real queues, keepers and rules on the fake network, with clocks that
-//! drift and messages that come late or never.
+//! Stories of the gates' state machines on the fake network, with clocks that drift. Whole gates
+//! meet random faults in `tests/simulation`.
 //!
 //! After every step, the pool must have a slot for each user that a gate would let through. No
 //! gate may serve once the cluster has declared it stopped.
@@ -9,10 +9,8 @@ mod fences;
 mod logouts;
 mod outage;
 mod polls;
-mod random;
 mod restarts;
 mod stories;
-mod turnover;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +27,11 @@ use crate::tokens::{SeatTerm, Token};
 use cluster::Cluster;
 
 const STEP_MS: u64 = 100;
+
+/// `PREAU_GATE_SEEDS` varies the timing of some stories more often: 16 times in `.ci/run`.
+fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("PREAU_GATE_SEEDS").map_or(2, |seeds| seeds.parse().unwrap())
+}
 
 struct Gates {
     net: Network<Cluster>,
@@ -80,7 +83,7 @@ impl Gates {
         gate.queue.remember_timed_out();
         gate.become_gate(format!("http://gate-{at}"));
         if self.fenced[at % self.fenced.len()] {
-            gate.use_fence();
+            gate.use_fence(Default::default());
         }
         (gate, Keeper::new(FrontEnd::SETTINGS, self.now_ms() + 1))
     }
@@ -300,10 +303,7 @@ impl Gates {
         let token = self.tokens[user];
         let at = self.net.route(from, &token);
         let now = self.net.clock(at);
-        let gate = &mut self.net.hosts[at].gate;
-        if !gate.leave(now, token.id) {
-            gate.leave_unlisted(&token);
-        }
+        self.net.hosts[at].gate.log_out(now, token.id);
     }
 
     /// Lets some users make a request every second, at each gate in turn. Returns how many were in

@@ -51,7 +51,7 @@ impl Gates {
 
 #[test]
 fn all_users_stay_in_if_all_gates_stop_together() {
-    for seed in super::random::seeds() {
+    for seed in super::seeds() {
         let mut region = full_of(&[true; 3], None);
         fastrand::seed(seed);
         region.faults.push(format!("seed {seed}"));

@@ -206,3 +206,25 @@ fn heir_keeps_the_budget_whatever_happens_to_gates_that_it_cannot_reach() {
     region.net.cuts.clear();
     assert_eq!(region.visit(SLOTS..2 * SLOTS, 20).last(), Some(&1));
 }
+
+#[test]
+fn late_answer_of_a_stopped_gate_revives_no_copy_that_its_heir_has_revoked() {
+    let mut region = full(None);
+    // The third gate doesn't hear of the stop, and is no heir.
+    region.net.hosts[2].reaches_cluster = false;
+    region.run(11_000);
+    let (issuer, sent, now) = (
+        region.net.hosts[0].issuer(),
+        region.net.clock(2),
+        region.net.clock(0),
+    );
+    let pull = region.net.hosts[2].gate.pull(sent, issuer).unwrap();
+    let answer = region.net.hosts[0].gate.answer_pull(now, &pull).unwrap();
+    region.net.stop(0);
+    region.run(3_000);
+    let heir = region.net.hosts[1].issuer();
+    let (now, gate) = (region.net.clock(2), &mut region.net.hosts[2].gate);
+    gate.pulled((sent, now), issuer, &pull, Some(&answer));
+    let next = serde_json::to_value(gate.pull(now, heir)).unwrap();
+    assert_eq!(next["honours"], serde_json::json!([heir]));
+}

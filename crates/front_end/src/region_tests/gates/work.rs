@@ -29,3 +29,16 @@ fn step_at_any_gate_counts_even_if_the_gate_of_the_seat_is_dead_by_then() {
         assert_eq!(region.let_in(), 0);
     }
 }
+
+#[test]
+fn work_at_a_gate_that_steps_aside_and_stays_away_counts() {
+    let mut region = full_of(&[true; 3], Some(60));
+    for host in &mut region.net.hosts {
+        let (page_s, work_s) = (0, 300);
+        host.gate.queue.set_grace(Grace { page_s, work_s });
+    }
+    region.set_cut(0, true);
+    (0..SLOTS).for_each(|user| region.take_step(0, user, Step::Work));
+    region.run(250_000);
+    assert_eq!((region.serving(), region.let_in()), (vec![1, 2], SLOTS));
+}

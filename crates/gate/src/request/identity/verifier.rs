@@ -51,6 +51,13 @@ struct Claims {
     others: Map<String, Value>,
 }
 
+impl Person {
+    /// Returns half of the key. It chooses the person's gate, and marks their session's record.
+    pub fn number(&self) -> u64 {
+        u128::from_be_bytes(self.key) as u64
+    }
+}
+
 impl Identity {
     /// Reads the keys that the settings name.
     ///

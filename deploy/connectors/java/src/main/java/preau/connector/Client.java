@@ -51,6 +51,11 @@ public final class Client {
    */
   public CompletableFuture<Decision> decide(
       String user, String userClass, String returnPath, String token, Boolean atWork) {
+    return decide(user, userClass, returnPath, token, atWork, true);
+  }
+
+  CompletableFuture<Decision> decide(String user, String userClass, String returnPath,
+      String token, Boolean atWork, boolean waits) {
     var request = new JsonObject();
     request.addProperty("user", userKey(user));
     request.addProperty("class", Objects.toString(userClass, ""));
@@ -60,7 +65,8 @@ public final class Client {
       request.addProperty("at_work", atWork);
     }
     return gates.call("Acquire", request, json ->
-        new Decision(readAnswer(json), !new JsonPrimitive(false).equals(json.get("may_submit"))));
+        new Decision(readAnswer(json), !new JsonPrimitive(false).equals(json.get("may_submit"))),
+        waits);
   }
 
   /**

@@ -13,6 +13,9 @@ import java.net.http.HttpTimeoutException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -27,6 +30,12 @@ final class Gates {
   /** A timeout that fires this much too late shows that the JVM was stalled. */
   private static final long STALL_NS = TimeUnit.MILLISECONDS.toNanos(250);
 
+  /** The client's own threads. A portal may keep the JVM's common pool busy for long. */
+  private final ExecutorService threads = Executors.newCachedThreadPool(task -> {
+    Thread thread = new Thread(task, "preau");
+    thread.setDaemon(true);
+    return thread;
+  });
   private final List<String> addresses;
   private final String authorization;
   private final long timeoutNs;
@@ -52,10 +61,16 @@ final class Gates {
 
   /** Tries each gate once, starting with the one that answered last. The reader may throw. */
   <T> CompletableFuture<T> call(String method, JsonObject request, Function<JsonObject, T> read) {
+    return call(method, request, read, true);
+  }
+
+  /** Unless the call waits, the gate answers at once even if a slot is on its way. */
+  <T> CompletableFuture<T> call(
+      String method, JsonObject request, Function<JsonObject, T> read, boolean waits) {
     if (!mayCall()) {
       return CompletableFuture.failedFuture(new UnavailableException());
     }
-    return new Call<>(method, request, read).tryNextGate();
+    return new Call<>(method, request, read, waits).tryNextGate();
   }
 
   private synchronized boolean mayCall() {
@@ -75,14 +90,22 @@ final class Gates {
   }
 
   private CompletableFuture<HttpResponse<String>> send(HttpRequest request, long deadlineNs) {
-    var exchange = http.sendAsync(request, HttpResponse.BodyHandlers.ofString());
+    var response = new CompletableFuture<HttpResponse<String>>();
+    // `sendAsync` completes on the common pool, whichever executor the client has.
+    Future<?> exchange = threads.submit(() -> {
+      try {
+        response.complete(http.send(request, HttpResponse.BodyHandlers.ofString()));
+      } catch (IOException | InterruptedException | RuntimeException e) {
+        response.completeExceptionally(e);
+      }
+    });
     // HttpRequest's own timeout ends with the headers. Only cancelling closes the connection.
-    return exchange.copy()
+    return response
         .orTimeout(deadlineNs - System.nanoTime(), TimeUnit.NANOSECONDS)
         .exceptionallyComposeAsync(error -> {
           exchange.cancel(true);
           return CompletableFuture.failedFuture(error);
-        });
+        }, threads);
   }
 
   /** HttpClient doesn't tell whether it reused a connection, so any broken one counts. */
@@ -109,38 +132,41 @@ final class Gates {
     private final String method;
     private final JsonObject body;
     private final Function<JsonObject, T> read;
+    private final boolean waits;
     private final int first = current;
     private int tried;
     private boolean invalid;
     private boolean badClass;
+    private boolean unconfirmed;
 
-    Call(String method, JsonObject body, Function<JsonObject, T> read) {
+    Call(String method, JsonObject body, Function<JsonObject, T> read, boolean waits) {
       this.method = method;
       this.body = body;
       this.read = read;
+      this.waits = waits;
     }
 
     CompletableFuture<T> tryNextGate() {
       if (tried == addresses.size()) {
-        // One user's invalid request must not cut off all other users.
-        setPaused(!invalid);
+        // One user's invalid request or unconfirmed logout must not cut off all other users.
+        setPaused(!invalid && !unconfirmed);
         // Gates of version 0.2.0 don't know this field.
         if (invalid && !badClass && body.remove("at_work") != null) {
-          return call(method, body, read);
+          return call(method, body, read, waits);
         }
         // An unknown class is no outage, in which the user might pass the queue.
         if (invalid && body.remove("class") != null) {
-          return call(method, body, read);
+          return call(method, body, read, waits);
         }
         return CompletableFuture.failedFuture(new UnavailableException());
       }
       int index = (first + tried++) % addresses.size();
       URI uri = URI.create(addresses.get(index) + "/preau.v1.SessionService/" + method);
-      HttpRequest request = HttpRequest.newBuilder(uri)
+      HttpRequest.Builder builder = HttpRequest.newBuilder(uri)
           .header("Content-Type", "application/json")
           .header("Authorization", authorization)
-          .POST(HttpRequest.BodyPublishers.ofString(body.toString()))
-          .build();
+          .POST(HttpRequest.BodyPublishers.ofString(body.toString()));
+      HttpRequest request = (waits ? builder : builder.header("Prefer", "wait=0")).build();
       long startNs = System.nanoTime();
       long deadlineNs = startNs + timeoutNs;
       return send(request, deadlineNs)
@@ -159,6 +185,7 @@ final class Gates {
     private CompletableFuture<T> accept(int index, HttpResponse<String> response) {
       int status = response.statusCode();
       invalid |= status == 400;
+      unconfirmed |= status == 503 && method.equals("Release");
       String problem;
       try {
         JsonObject json = JsonParser.parseString(response.body()).getAsJsonObject();

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** Servlet filter that sends waiting users to their page. Map it after the portal's login. */
@@ -57,6 +58,7 @@ public class PreauFilter extends HttpFilter {
   private final transient Map<String, LastAnswer> answers =
       Collections.synchronizedMap(new Recent<>());
   private final AtomicLong anonymous = new AtomicLong();
+  private final Semaphore turnToWait = new Semaphore(1);
   private volatile boolean hasSeenUser;
 
   /**
@@ -194,15 +196,20 @@ public class PreauFilter extends HttpFilter {
     // The waiting page leads back with a GET, which a form's address may not take.
     String returnPath =
         submission ? "/" : request.getRequestURI() + (query == null ? "" : "?" + query);
+    // A page waits at the gate instead of here. Other requests can't, so one at a time may.
+    boolean waits = (submission || !isPage(request)) && turnToWait.tryAcquire();
     Decision decision;
     try {
-      decision = client.decide(id, userClass(request), returnPath, last.token(), atWork).join();
+      decision =
+          client.decide(id, userClass(request), returnPath, last.token(), atWork, waits).join();
     } catch (CompletionException e) {
       if (submission || last.admitted() || admitWhenUnavailable) {
         return true;
       }
       response.setHeader("Retry-After", UNAVAILABLE_RETRY_S);
       return turnAway(response, 503, UNAVAILABLE_TEXT);
+    } finally {
+      turnToWait.release(waits ? 1 : 0);
     }
     Answer answer = decision.answer();
     if (session != null) {
@@ -210,8 +217,10 @@ public class PreauFilter extends HttpFilter {
       answers.put(
           session.getId(), new LastAnswer(key, answer.token(), answer.admitted(), untilMs, atWork));
     }
+    // Work begins only with a session, or its clock would run while the user waits.
+    boolean beginsWork = Boolean.TRUE.equals(atWork) && !atWork.equals(last.atWork());
     return answer.admitted()
-        || submission && (last.admitted() || decision.maySubmit())
+        || submission && (last.admitted() && !beginsWork || decision.maySubmit())
         || sendToWait(answer, submission, request, response);
   }
 

@@ -1,23 +1,20 @@
 //! The proxy before a portal that misbehaves on request.
 
+mod http2;
+
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use axum::http::Request;
 use futures_util::FutureExt as _;
-use http_body_util::BodyExt as _;
-use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::*;
 use crate::address::TrustedProxies;
-use crate::config::{Config, Https};
+use crate::config::Config;
 use crate::endpoints::Endpoints;
 use crate::server::{self, Certificate, ServerLimits, Workers};
 
@@ -68,6 +65,18 @@ async fn portal(mut stream: Stream, log: Log) -> Option<()> {
         login = header(&head, "authorization").map_or(login, str::to_owned);
         let status = match path {
             "/stale" if nth > 0 => return None,
+            "/half" => {
+                return stream
+                    .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nab")
+                    .await
+                    .ok();
+            }
+            "/endless" => {
+                stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.ok()?;
+                loop {
+                    stream.write_all(&[0; 4_096]).await.ok()?;
+                }
+            }
             "/refuse" => "413 Too Much",
             "/challenge" => "401 Who\r\nWWW-Authenticate: Basic, NTLM",
             "/slow" => sleep(TIMEOUT / 10).map(|()| "200 OK").await,
@@ -101,6 +110,8 @@ async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     let port = listener.local_addr().unwrap().port();
     (config.upstream, config.observe) = (Some(format!("http://127.0.0.1:{port}")), true);
     config.limits.upload_bytes = 64 << 20;
+    let limits = &mut config.limits;
+    (limits.upstream_s, limits.header_s, limits.connections) = (2, 2, 100);
     change(&mut config);
     let portal_log = Arc::clone(&log);
     tokio::spawn(async move {
@@ -110,12 +121,13 @@ async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     });
     let room = WaitingRoom::for_test(&config);
     let mut upstream = Upstream::new(&config).unwrap().unwrap();
-    upstream.timeout = TIMEOUT;
+    upstream.timeout = Duration::from_secs(config.limits.upstream_s.into());
+    tokio::spawn(upstream.sweep());
     let endpoints = Endpoints::new(&room, 4 << 10, Some(Proxy::new(&room, upstream, true)));
     let limits = ServerLimits {
-        connections: 100,
+        connections: config.limits.connections,
         header_bytes: 64 << 10,
-        header_timeout: TIMEOUT,
+        header_timeout: Duration::from_secs(config.limits.header_s.into()),
         stall_timeout: 30 * TIMEOUT,
         trusted_proxies: TrustedProxies::new(Vec::new()),
     };
@@ -152,6 +164,11 @@ impl Setup {
     /// Sends a request on a new connection.
     async fn ask(&self, line: &str, headers: &str, bytes: usize) -> (u16, String) {
         ask(&mut self.connect().await, line, headers, bytes).await
+    }
+
+    /// Counts the portal's open connections. The test and the listener have the log too.
+    fn open(&self) -> usize {
+        Arc::strong_count(&self.log) - 2
     }
 
     fn count(&self, start: &str) -> usize {
@@ -304,6 +321,33 @@ async fn client_that_half_closes_gets_its_answer_and_one_that_leaves_frees_the_p
 }
 
 #[tokio::test]
+async fn answer_that_the_portal_breaks_off_begins_at_the_browser_too() {
+    let setup = start().await;
+    for _ in 0..10 {
+        let mut user = setup.connect().await;
+        send(&mut user, "POST /half", PAGE, 9).await;
+        let head = read_head(&mut user).await;
+        assert!(head.starts_with("http/1.1 200"), "{head}");
+        assert_eq!(read_body(&mut user, &head).await, None);
+    }
+}
+
+#[tokio::test]
+#[ignore = "long: waits for the gate to stop"]
+async fn gate_that_stops_answers_a_form_that_is_still_at_the_portal() {
+    let setup = start_with(|it| it.limits.upstream_s = 600).await;
+    let mut user = setup.connect().await;
+    send(&mut user, "POST /never", PAGE, 9).await;
+    testkit::until("the form", async || setup.count("post") == 1).await;
+    drop(setup);
+    let (status, page) = answer(&mut user).await;
+    assert!(
+        status == 504 && page.contains("Nous ne savons pas si"),
+        "{page}"
+    );
+}
+
+#[tokio::test]
 async fn headers_of_the_hop_cannot_remove_those_of_the_gate() {
     let setup = start().await;
     let headers = "Connection: x-forwarded-for, host, x-own\r\nX-Own: 1\r\nHost: b\r\nTE: gzip\r\n";
@@ -313,49 +357,6 @@ async fn headers_of_the_hop_cannot_remove_those_of_the_gate() {
     let values = names.map(|name| header(&head, name));
     assert_eq!(values, [Some("127.0.0.1"), Some("a"), None, None, None]);
     assert!(!head.contains("host: b"), "{head}");
-}
-
-#[tokio::test]
-async fn browsers_get_http_2_and_go_back_to_http_1_for_a_login_of_the_connection() {
-    let dir = tempfile::tempdir().unwrap();
-    let made = rcgen::generate_simple_self_signed(vec!["ent.example".into()]).unwrap();
-    let (cert, key) = (dir.path().join("cert"), dir.path().join("key"));
-    std::fs::write(&cert, made.cert.pem()).unwrap();
-    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    let setup = start_with(|it| it.https = Some(Https { cert, key })).await;
-    let mut roots = RootCertStore::empty();
-    roots.add(made.cert.der().clone()).unwrap();
-    let config = ClientConfig::builder_with_provider(crypto::ring::default_provider().into());
-    let config = config.with_safe_default_protocol_versions().unwrap();
-    let mut config = config.with_root_certificates(roots).with_no_client_auth();
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    let (name, tls) = (
-        "ent.example".try_into().unwrap(),
-        TlsConnector::from(Arc::new(config)),
-    );
-    let stream = tls.connect(name, setup.connect().await).await.unwrap();
-    assert_eq!(stream.get_ref().1.alpn_protocol(), Some(&b"h2"[..]));
-    let client = hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream));
-    let (mut client, connection) = client.await.unwrap();
-    let connection = tokio::spawn(connection);
-
-    let request = Request::post("https://ent.example:8443/?a=1").header("cookie", "a=1");
-    let request = request.header("cookie", "b=2").body(Body::from("form"));
-    let answer = client.send_request(request.unwrap()).await.unwrap();
-    assert_eq!(answer.collect().await.unwrap().to_bytes(), "nobody 4");
-    let head = setup.log.lock().unwrap().remove(0);
-    assert!(head.starts_with("post /?a=1 http/1.1\r\n"), "{head}");
-    let values = ["host", "cookie"].map(|name| header(&head, name));
-    assert_eq!(values, [Some("ent.example:8443"), Some("a=1; b=2")]);
-
-    let request = Request::get("https://ent.example/challenge").body(Body::empty());
-    let error = client.send_request(request.unwrap()).await.unwrap_err();
-    assert!(
-        format!("{error:?}").contains("HTTP_1_1_REQUIRED"),
-        "{error:?}"
-    );
-    // The gate closes the idle connection.
-    let _ = connection.await.unwrap();
 }
 
 #[tokio::test]

@@ -1,0 +1,74 @@
+//! How far a record has spread, and its way around a cut: through the cluster's leader.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::messages::{MAX_ROWS, Stage};
+use super::peers::Peer;
+use super::{Gate, PULL_TIMEOUT};
+use crate::queue::records::Record;
+use crate::tokens::TOKEN_LIFE_S;
+
+/// Most records in a renewal, and in one sweep.
+const FEW: usize = 1_024;
+
+impl Gate {
+    /// Whether a session's logout at `since` outlasts this gate, and the gates within reach have
+    /// it. Returns `None` until that shows.
+    pub fn has_spread(&mut self, now: Duration, since: Duration, id: u64) -> Option<bool> {
+        let untold = &self.queue.records.untold;
+        let lacks = |gate: u32| untold.get(&gate).is_some_and(|ids| ids.contains(&id));
+        let is_on_its_way = self
+            .peers()
+            .any(|(gate, it)| lacks(gate) && !it.is_overdue(now));
+        if is_on_its_way || self.list_age.delays_logout(now, since) {
+            return None;
+        }
+        let is_relayed = since < self.relayed && self.relayed <= self.listed_at;
+        let is_safe =
+            self.promises.are_enough(|it| !lacks(it)) || is_relayed || self.needs_no_promise(now);
+        self.is_urgent |= !is_safe;
+        (is_safe || self.is_lapsing(now)).then_some(is_safe && self.joining.is_none())
+    }
+
+    /// Whether a gate lacks a record, and has been silent so briefly that it may be back soon.
+    pub fn may_soon_learn(&self, now: Duration, id: u64) -> bool {
+        let is_brief = |it: &Peer| it.pulled.is_some_and(|at| now < at + PULL_TIMEOUT);
+        let mut untold = self.queue.records.untold.iter();
+        untold.any(|(&gate, ids)| ids.contains(&id) && self.peer_is(gate, is_brief))
+    }
+
+    /// Returns the recent records that an overdue gate lacks: ends and holds first.
+    pub(super) fn stranded(&self, now: Duration) -> Vec<Record> {
+        let is_cut = |it: &Peer| it.is_overdue(now) && it.said.stage != Stage::Joining;
+        let untold = self.queue.records.untold.iter();
+        let untold = untold.filter(|(gate, _)| self.peers.get(gate).is_none_or(is_cut));
+        let ids = BTreeSet::from_iter(untold.flat_map(|it| it.1).take(4 * MAX_ROWS));
+        let since_s = u64::from(self.second(now)).saturating_sub(self.takeover().as_secs());
+        let mut records = Vec::from_iter(ids.into_iter().map(|&id| self.record(id)));
+        records.retain(|it| u64::from(it.seen_s.max(it.stay().until_s())) >= since_s);
+        records.sort_by_key(|it| (!it.is_logged_out(), it.hold.is_none(), !it.seen_s));
+        records
+    }
+
+    /// Writes records for a renewal. The cluster has no need to know who a user is.
+    pub(super) fn relay(&mut self, now: Duration, mut records: Vec<Record>) -> Vec<u8> {
+        if records.is_empty() {
+            return Vec::new();
+        }
+        self.relayed = now;
+        records.truncate(FEW);
+        records.iter_mut().for_each(|it| it.person = None);
+        serde_json::to_vec(&records).unwrap_or_default()
+    }
+
+    /// Forgets some sessions that have ended without a tombstone, as with their lease.
+    pub(super) fn sweep(&mut self, now: Duration) {
+        for id in self.queue.records.sweep(FEW) {
+            let is_old = self.record(id).seen_s.saturating_add(TOKEN_LIFE_S) < self.second(now);
+            if is_old && self.token_of(now, id, 0).is_none() {
+                self.queue.records.forget(id);
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Confirms a logout once it would outlast this gate.
+
+use client::tokens::{TokenError, unverified_id};
+use client::{FrontEnd, QueueAnswer, clock};
+use tokio::time::timeout;
+
+use super::hints::Hint;
+use super::{Admission, CONFIRM_EVERY, retry_while};
+use crate::request::User;
+
+impl Admission {
+    /// Gives up the place or session of a token, and returns whether it is gone.
+    pub(super) async fn give_up(&self, front_end: &FrontEnd, token: &str) -> bool {
+        let id = unverified_id(token).unwrap_or(0);
+        let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
+        let has_left = match retry_while(is_pending, || front_end.poll(token)).await {
+            Ok(QueueAnswer::Checking) => bury(front_end, id),
+            Ok(_) => front_end.leave(token).is_ok(),
+            Err(TokenError::NotYet) => false,
+            Err(TokenError::AlreadyUsed) => !self.status_cache.is_stranded(),
+            Err(_) => return true,
+        };
+        has_left && self.spread(front_end, id).await
+    }
+
+    /// Ends the session of a user's seat, which may be at a gate that is out of reach.
+    pub(super) async fn log_out_unseen(&self, front_end: &FrontEnd, user: &User) {
+        let id = user.tokens.first().and_then(|it| front_end.id(it).ok());
+        let is_open = |id| front_end.peers().with(|it, _| it.record(id).end.is_none());
+        if let Some(id) = id.filter(|&id| is_open(id) && bury(front_end, id)) {
+            self.spread(front_end, id).await;
+        }
+    }
+
+    /// Notes that the logout of a user without a session passes.
+    pub(super) fn note_logout(&self, user: &User) {
+        news_of(user).inspect(|&hint| self.hints.set(hint, 1));
+    }
+
+    /// Whether the user has yet to learn of that.
+    pub(super) fn take_logout(&self, user: &User) -> bool {
+        news_of(user).and_then(|it| self.hints.take(it)).is_some()
+    }
+
+    /// Sends a session's record now. Returns `false` if this gate turns out to be cut off.
+    pub async fn spread(&self, front_end: &FrontEnd, id: u64) -> bool {
+        let (since, peers) = (clock::now(), front_end.peers());
+        self.has_news.notify_waiters();
+        loop {
+            let pulled = self.has_pulled.notified();
+            if let Some(has) = peers.with(|gate, now| gate.has_spread(now, since, id)) {
+                return has;
+            }
+            let _ = timeout(CONFIRM_EVERY, pulled).await;
+        }
+    }
+}
+
+/// Writes a tombstone if that will reach the session's gate, and returns whether it has.
+fn bury(front_end: &FrontEnd, id: u64) -> bool {
+    let peers = front_end.peers();
+    peers.with(|gate, now| {
+        gate.shares_records()
+            .then(|| gate.log_out(now, id))
+            .is_some()
+    })
+}
+
+fn news_of(user: &User) -> Option<Hint<'static>> {
+    unverified_id(user.tokens.first()?).map(|id| Hint::LoggedOut { id })
+}

@@ -1,0 +1,100 @@
+//! The record of a session outlasts its gate, and crosses cuts and delays.
+
+use std::time::{Duration, Instant};
+
+use testkit::Cluster;
+use testkit::network::{Links, Proxies};
+use tokio::time::{sleep, sleep_until};
+
+use crate::chaos::Fault;
+use crate::connected_portal::{PORTAL, settings};
+use crate::portal::id;
+use crate::session_api::{acquire, get_in, release};
+use crate::site::{Site, caller, server};
+
+async fn start(pool: &str) -> (Site, Proxies) {
+    let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
+    let settings = format!(
+        "drain_s = 0\n{}",
+        settings(&cluster, "", &[("portal", PORTAL.into())])
+    );
+    let mut site = Site::prepare(cluster, pool, &settings, 500, 3).await;
+    site.start_gates_behind(&proxies).await;
+    site.wait_until_met().await;
+    (site, proxies)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for an idle limit"]
+async fn silent_users_slots_free_on_time_after_their_gates_stop_or_die() {
+    let (mut site, _proxies) = start("[pool.session]\nidle_s = 30").await;
+    tokio::join!(get_in(&site, 0, "ana"), get_in(&site, 1, "bob"));
+    let began = Instant::now();
+    let at = |second| sleep_until((began + Duration::from_secs(second)).into());
+    at(8).await;
+    site.stop_gate(0).await;
+    sleep(Duration::from_secs(2)).await;
+    site.kill_gate(1);
+    at(26).await;
+    assert_eq!(site.metric_at(2, "in_use_slots").await, Some(2));
+    at(34).await;
+    assert_eq!(site.metric_at(2, "in_use_slots").await, Some(0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: cuts and delays"]
+async fn release_ends_its_own_session_across_a_cut_and_never_the_next() {
+    let (mut site, proxies) = start("").await;
+    let session = |answer: serde_json::Value| id(answer["token"].as_str().unwrap());
+    get_in(&site, 0, "ana").await;
+    release(&site, 0, "ana").await;
+
+    // No copy has this session, and the other gates have given up on its gate.
+    Fault::Unreachable(0)
+        .inject(&mut site, &proxies.links)
+        .await;
+    get_in(&site, 0, "bob").await;
+    sleep(Duration::from_millis(2_200)).await;
+    tokio::join!(release(&site, 1, "bob"), async {
+        sleep(Duration::from_millis(500)).await;
+        proxies.links.heal();
+    });
+    site.wait_for_sum("in_use_slots", 0).await;
+
+    let first = session(get_in(&site, 0, "eve").await);
+    sleep(Duration::from_millis(500)).await;
+    proxies.links.block(caller(1), server(0));
+    release(&site, 1, "eve").await;
+    site.wait_for_sum("held_slots", 1).await;
+    let next = session(get_in(&site, 0, "eve").await);
+    assert_ne!(next, first);
+    proxies.links.heal();
+    site.wait_for_sum("held_slots", 0).await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(session(acquire(&site, 2, "eve").await), next);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: cuts and delays"]
+async fn acquire_after_a_release_across_a_short_cut_begins_a_new_session_at_any_gate() {
+    let (mut site, proxies) = start("").await;
+    let session = |answer: serde_json::Value| id(answer["token"].as_str().unwrap());
+    for (gate, user) in ["ana", "bob", "eve"].into_iter().enumerate() {
+        let first = session(get_in(&site, 0, user).await);
+        sleep(Duration::from_secs(1)).await;
+        Fault::Unreachable(0)
+            .inject(&mut site, &proxies.links)
+            .await;
+        let again = async {
+            release(&site, 1, user).await;
+            session(get_in(&site, gate, user).await)
+        };
+        let (next, ()) = tokio::join!(again, async {
+            sleep(Duration::from_millis(800)).await;
+            proxies.links.heal();
+        });
+        assert_ne!(next, first);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(session(acquire(&site, 2, user).await), next);
+    }
+}
