@@ -4,8 +4,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rustix::process::Signal;
 use store::Snapshots;
 use testkit::{Cluster, eventually};
+use tokio::time::sleep;
 
 /// Restarts nodes with a fault of `faults.c`, which lasts while the file of its name exists.
 fn restart_with_fault(cluster: &mut Cluster, ids: &[u64], fault: &str) {
@@ -87,6 +89,30 @@ async fn cluster_goes_on_while_the_leaders_disk_hangs() {
     cluster.wait_for_finding("The disk of node 1 ").await;
     switch(&cluster, "HUNG_DISK", false);
     change_everywhere(&cluster, 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a write may take 30 s"]
+async fn write_stops_a_node_if_its_disk_hangs_but_not_if_its_machine_was_frozen() {
+    let mut nodes = [Cluster::start(1).await, Cluster::start(1).await];
+    for node in &mut nodes {
+        restart_with_fault(node, &[1], "HUNG_DISK");
+        change(node, 1).await;
+        switch(node, "HUNG_DISK", true);
+        let set = node.preau(&["pool", "set", "ent", "--capacity=2", "--timeout-ms=500"]);
+        assert_ne!(set.code, 0, "{set}");
+    }
+    let [mut hung, frozen] = nodes;
+    frozen.signal(1, Signal::STOP);
+    sleep(Duration::from_secs(31)).await;
+    frozen.signal(1, Signal::CONT);
+    // The watchdog runs before the write ends.
+    sleep(Duration::from_secs(1)).await;
+    switch(&frozen, "HUNG_DISK", false);
+    change(&frozen, 3).await;
+
+    assert!(!hung.wait_for_exit(1).await.success());
+    assert!(hung.log(1).contains("so the disk hangs"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -207,7 +233,7 @@ async fn node_whose_state_differs_stops_for_good() {
             break;
         }
         change(&cluster, capacity).await;
-        tokio::time::sleep(Duration::from_millis(500)).await;
+        sleep(Duration::from_millis(500)).await;
     }
     assert!(!cluster.wait_for_exit(id).await.success());
     let finding = format!("The state of node {id} differs");
@@ -223,12 +249,12 @@ async fn node_whose_state_differs_stops_for_good() {
 async fn diagnosis_names_a_frozen_leader_and_a_lost_majority() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    cluster.signal(leader, rustix::process::Signal::STOP);
+    cluster.signal(leader, Signal::STOP);
     cluster.wait_for_finding(&format!("node {leader} (")).await;
     let other = leader % 3 + 1;
     cluster.kill(other);
     cluster.wait_for_finding("Only 1 of 3 voters").await;
-    cluster.signal(leader, rustix::process::Signal::CONT);
+    cluster.signal(leader, Signal::CONT);
     cluster.spawn(other);
     cluster.wait_for_health().await;
 }

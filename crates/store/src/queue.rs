@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -22,8 +22,10 @@ pub type Done = Box<dyn FnOnce(Result<(), Failure>) + Send>;
 /// Called with the failure that ended a store.
 pub type OnFailure = Box<dyn FnOnce(Failure) + Send>;
 
-/// Time after which a write counts as hanging.
-const STALLED_AFTER: Duration = Duration::from_secs(30);
+/// The watchdog counts its looks and not time, so a frozen machine doesn't count as a hung disk.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Looks after which a write counts as hanging.
+const STALLED_AFTER: u32 = 30;
 
 /// A request to the writer thread. `revision` is [`Memory::revision`] at the time of the request.
 pub(crate) enum Request {
@@ -89,7 +91,8 @@ pub(crate) struct Inner {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WriterStatus {
     Idle,
-    WritingSince(Instant),
+    /// With the times that the watchdog has seen this write.
+    Writing(u32),
     /// It hangs in a write.
     Stalled,
     Ended,
@@ -216,7 +219,7 @@ impl Queue {
         };
         inner.alive()?;
         inner.writing_bytes = std::mem::take(&mut inner.queued_bytes);
-        inner.writer = WriterStatus::WritingSince(Instant::now());
+        inner.writer = WriterStatus::Writing(0);
         Ok(std::mem::take(&mut inner.requests))
     }
 
@@ -275,17 +278,19 @@ impl Queue {
     pub(crate) fn watch(&self) {
         let mut inner = self.lock();
         while inner.writer != WriterStatus::Ended {
-            if let WriterStatus::WritingSince(since) = inner.writer
-                && since.elapsed() > STALLED_AFTER
-            {
+            if inner.writer == WriterStatus::Writing(STALLED_AFTER) {
                 inner.writer = WriterStatus::Stalled;
                 drop(inner);
                 self.writer_stopped.notify_all();
-                return self.fail(&Failure::stalled(&self.dir, STALLED_AFTER), Vec::new());
+                let failure = Failure::stalled(&self.dir, LOOK_EVERY * STALLED_AFTER);
+                return self.fail(&failure, Vec::new());
+            }
+            if let WriterStatus::Writing(looks) = &mut inner.writer {
+                *looks += 1;
             }
             inner = self
                 .writer_stopped
-                .wait_timeout(inner, Duration::from_secs(1))
+                .wait_timeout(inner, LOOK_EVERY)
                 .unwrap_or_else(PoisonError::into_inner)
                 .0;
         }
