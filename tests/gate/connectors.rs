@@ -94,6 +94,11 @@ impl Pupil {
         self.send(Method::POST, "/save", kind, "essay".into()).await
     }
 
+    async fn start_quiz(&mut self) -> u16 {
+        let form = self.send(Method::POST, "/quiz?start", BROWSER, "go".into());
+        form.await.status.as_u16()
+    }
+
     /// Opens a page with one more header.
     async fn get_with(&mut self, path: &str, header: (&str, &str)) -> Answer {
         let headers = [BROWSER, &[header]].concat();
@@ -314,6 +319,9 @@ async fn connectors_outlast_a_killed_gate_and_do_as_told_without_any() {
         let page = newcomer.get(PAGE).await;
         assert!(page.status == 503 && !page.header("retry-after").is_empty());
         newcomer.check_saves().await;
+        // The questions would be refused like that page.
+        assert_eq!(newcomer.start_quiz().await, 503);
+        assert_eq!(pupil.start_quiz().await, 200);
         assert_eq!(pupil.get("/logout").await.status, 200);
     }
     region.restart_portals("admit").await;
@@ -550,8 +558,8 @@ impl Scripted {
     async fn check_start_never_passes_late(&self) {
         self.gate.refuse(Some(true));
         let mut pupil = Pupil::log_in(self.port, "resitter").await;
-        let form = pupil.send(Method::POST, "/quiz?start", BROWSER, "go".into());
-        assert_eq!(form.await.status, 503);
+        assert_eq!(pupil.start_quiz().await, 503);
+        self.gate.take_calls();
     }
 
     /// Node has no workers to spend.
@@ -663,6 +671,7 @@ async fn connectors_follow_a_scripted_gate_alike() {
         portal.check_submissions().await;
         portal.check_work().await;
         portal.check_work_begins_only_with_a_session().await;
+        portal.check_start_never_passes_late().await;
         portal.check_no_page_waits_in_the_portal(kind).await;
         portal.check_unconfirmed_logout_is_no_outage().await;
         portal.check_speculation().await;
@@ -670,8 +679,6 @@ async fn connectors_follow_a_scripted_gate_alike() {
         // PHP's own server runs one request at a time.
         if kind != "php" {
             portal.check_logout_during_a_slow_page().await;
-        } else {
-            portal.check_start_never_passes_late().await;
         }
     }
 }

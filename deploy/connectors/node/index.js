@@ -260,6 +260,8 @@ class Client {
  * @property {(req: Request) => string | undefined | Promise<string | undefined>} [userClass]
  * @property {(req: Request) => boolean | undefined | Promise<boolean | undefined>} [atWork]
  *   Returns true during work such as a quiz, false on the page after it, and else nothing.
+ * @property {(req: Request) => boolean | Promise<boolean>} [startsWork]
+ *   Returns whether the request starts a clock, and so must never pass late.
  * @property {(req: Request) => object | undefined} [session] Only read. Default: `req.session`.
  */
 
@@ -269,8 +271,9 @@ class Client {
  * @param {GuardOptions<Request>} options
  */
 function guard(options) {
-  const { client, whenUnavailable, user, userClass, atWork, session, ...unknown } = options;
-  refuseUnknown(unknown, "client, whenUnavailable, user, userClass, atWork or session");
+  const { client, whenUnavailable, user, userClass, atWork, startsWork, session, ...unknown } =
+    options;
+  refuseUnknown(unknown, "client, whenUnavailable, user, userClass, atWork, startsWork or session");
   if (!(client instanceof Client)) throw badOption("client", client, "pass a `new Client(…)`");
   if (whenUnavailable !== "admit" && whenUnavailable !== "refuse") {
     throw badOption("whenUnavailable", whenUnavailable, 'choose "admit" or "refuse"');
@@ -278,6 +281,7 @@ function guard(options) {
   const userOf = callback("user", user);
   const classOf = callback("userClass", userClass ?? (() => ""));
   const workOf = atWork === undefined ? undefined : callback("atWork", atWork);
+  const isStart = callback("startsWork", startsWork ?? (() => false));
   /** @type {(req: Request) => { id?: unknown, preau?: LastAnswer & { key: string } } | void} */
   const sessionOf = callback("session", session ?? ((/** @type {any} */ req) => req.session));
   /**
@@ -332,12 +336,14 @@ function guard(options) {
     // The waiting page leads back with a GET, which a form's address may not take.
     const returnPath = submission ? "/" : (req.originalUrl ?? req.url);
     const userClass = (await classOf(req)) ?? "";
+    // A start passes only if the questions after it would.
+    const handsIn = submission && !(await isStart(req));
     let answer;
     try {
       answer = await client.acquire(id, { userClass, returnPath, token: last?.token, atWork });
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error;
-      if (submission || last?.admitted || whenUnavailable === "admit") return true;
+      if (handsIn || last?.admitted || whenUnavailable === "admit") return true;
       return turnAway(res, 503, { "Retry-After": UNAVAILABLE_RETRY_S }, UNAVAILABLE_TEXT);
     }
     const { admitted, token, ask_in_s, wait_url, may_submit } = answer;
@@ -345,7 +351,7 @@ function guard(options) {
     remember(key, { token, admitted, untilMs, sessionId: store?.id, atWork });
     // Work begins only with a session, or its clock would run while the user waits.
     const mayBeLate = last?.admitted && (!atWork || last.atWork);
-    if (admitted || (submission && (mayBeLate || may_submit !== false))) return true;
+    if (admitted || (handsIn && (mayBeLate || may_submit !== false))) return true;
     const retry = { "Retry-After": Math.max(1, ask_in_s) };
     if (!wait_url || !isPage(req)) return turnAway(res, 429, retry, WAITING_TEXT);
     if (!submission) return turnAway(res, 303, { Location: wait_url }, "");

@@ -70,6 +70,11 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       protected Boolean atWork(HttpServletRequest request) {
         return Map.of("/quiz", true, "/marks", false).get(request.getServletPath());
       }
+
+      @Override
+      protected boolean startsWork(HttpServletRequest request) {
+        return request.getServletPath().equals("/quiz") && "start".equals(request.getQueryString());
+      }
     };
     FilterRegistration.Dynamic filter = context.addFilter("preau", guard);
     filter.setAsyncSupported(true);

@@ -33,6 +33,7 @@ const preau = guard({
   user: (req) => (EXEMPT.includes(req.path) ? undefined : req.session.user),
   userClass: (req) => (req.session.user.startsWith("prof-") ? "teachers" : undefined),
   atWork: (req) => ({ "/quiz": true, "/marks": false })[req.path],
+  startsWork: (req) => req.path === "/quiz" && "start" in req.query,
 });
 app.use(preau);
 

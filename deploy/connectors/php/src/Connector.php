@@ -225,11 +225,13 @@ final class Connector
         $mayBeLate = $wasIn && (!$atWork || ($last['atWork'] ?? false));
         // A page waits at the gate instead of here. Other requests can't, so one at a time may.
         $turn = $submission || !self::isPage($server) ? $this->turnToWait() : null;
+        // A start passes only if the questions after it would.
+        $handsIn = $submission && !$startsWork;
         try {
             $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork, (bool) $turn);
         } catch (RuntimeException) {
             $retry = ['Retry-After' => (string) self::UNAVAILABLE_RETRY_S];
-            return $submission || $wasIn || $this->whenUnavailable === 'admit'
+            return $handsIn || $wasIn || $this->whenUnavailable === 'admit'
                 ? null
                 : self::refusal(503, $retry, self::UNAVAILABLE_TEXT);
         }
@@ -241,7 +243,7 @@ final class Connector
             'atWork' => $atWork,
         ];
         $maySubmit = $mayBeLate || ($answer['may_submit'] ?? true);
-        if ($answer['admitted'] || ($submission && $maySubmit && !$startsWork)) {
+        if ($answer['admitted'] || ($handsIn && $maySubmit)) {
             return null;
         }
         $retry = ['Retry-After' => (string) max(1, $answer['ask_in_s'])];

@@ -99,6 +99,11 @@ public class PreauFilter extends HttpFilter {
     return null;
   }
 
+  /** Returns whether the request starts a clock, and so must never pass late. */
+  protected boolean startsWork(HttpServletRequest request) {
+    return false;
+  }
+
   /**
    * Returns whether an expired session releases its user.
    *
@@ -196,6 +201,8 @@ public class PreauFilter extends HttpFilter {
     // The waiting page leads back with a GET, which a form's address may not take.
     String returnPath =
         submission ? "/" : request.getRequestURI() + (query == null ? "" : "?" + query);
+    // A start passes only if the questions after it would.
+    boolean handsIn = submission && !startsWork(request);
     // A page waits at the gate instead of here. Other requests can't, so one at a time may.
     boolean waits = (submission || !isPage(request)) && turnToWait.tryAcquire();
     Decision decision;
@@ -203,7 +210,7 @@ public class PreauFilter extends HttpFilter {
       decision =
           client.decide(id, userClass(request), returnPath, last.token(), atWork, waits).join();
     } catch (CompletionException e) {
-      if (submission || last.admitted() || admitWhenUnavailable) {
+      if (handsIn || last.admitted() || admitWhenUnavailable) {
         return true;
       }
       response.setHeader("Retry-After", UNAVAILABLE_RETRY_S);
@@ -220,7 +227,7 @@ public class PreauFilter extends HttpFilter {
     // Work begins only with a session, or its clock would run while the user waits.
     boolean beginsWork = Boolean.TRUE.equals(atWork) && !atWork.equals(last.atWork());
     return answer.admitted()
-        || submission && (last.admitted() && !beginsWork || decision.maySubmit())
+        || handsIn && (last.admitted() && !beginsWork || decision.maySubmit())
         || sendToWait(answer, submission, request, response);
   }
 
