@@ -104,12 +104,12 @@ async fn pass_on(
         .portal_request(peer(&parts), Some(&target), headers);
     let credentials = &room.requests.credentials;
     let is_unknown = user.tokens.is_empty() && user.credential.is_none();
-    let memory = is_unknown.then(|| credentials.room_for(headers, &body));
-    if let Some(Some(_)) = &memory {
+    let _memory;
+    if is_unknown && credentials.may_be_in(headers, &body) {
         let Some(read) = Box::pin(credentials.in_form(body)).await else {
             return (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
         };
-        (body, user.credential) = read;
+        (body, user.credential, _memory) = read;
     }
 
     let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;

@@ -1,13 +1,15 @@
 //! Finds the secret by which an app holds its seat.
 
-use std::time::Duration;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 
-use axum::body::{Body, HttpBody as _, to_bytes};
+use axum::body::{Body, Bytes, HttpBody};
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
+use http_body_util::BodyExt as _;
+use hyper::body::{Frame, SizeHint};
 use ring::digest::{SHA256, digest};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::timeout;
 
 use super::Target;
 use super::browser_headers::text;
@@ -15,9 +17,11 @@ use super::cookies::cookie_values;
 use crate::config::Credential;
 
 /// Bytes of forms that the gate holds: of one, and of all.
-const FORM_BYTES: (u32, usize) = (1 << 20, 256 << 20);
-/// Time for a whole form, so that slow senders don't keep that memory.
-const FORM_WITHIN: Duration = Duration::from_secs(60);
+const FORM_BYTES: (u64, usize) = (1 << 20, 256 << 20);
+const FORM: &str = "application/x-www-form-urlencoded";
+
+/// A form's whole body, the hash of its first secret, and the memory that it takes.
+type Form<'a> = (Body, Option<u128>, SemaphorePermit<'a>);
 
 /// The places of such secrets.
 #[derive(Debug)]
@@ -44,24 +48,33 @@ impl Credentials {
         })
     }
 
-    /// Reserves the memory for a body, if that is a form which may have a secret.
-    pub fn room_for(&self, headers: &HeaderMap, body: &Body) -> Option<SemaphorePermit<'_>> {
-        self.fields().next()?;
-        let kind = text(headers, &CONTENT_TYPE)?.split(';').next()?.trim();
-        let is_form = kind.eq_ignore_ascii_case("application/x-www-form-urlencoded");
-        let bytes = u32::try_from(body.size_hint().exact()?).ok()?;
-        (is_form && bytes <= FORM_BYTES.0).then(|| self.form_bytes.try_acquire_many(bytes).ok())?
+    /// Whether a body is a form that may have a secret.
+    pub fn may_be_in(&self, headers: &HeaderMap, body: &Body) -> bool {
+        let is_form = |kind: &str| kind.trim().eq_ignore_ascii_case(FORM);
+        let kind = || text(headers, &CONTENT_TYPE)?.split(';').next();
+        self.fields().next().is_some()
+            && kind().is_some_and(is_form)
+            && (body.size_hint().exact()).is_some_and(|bytes| bytes <= FORM_BYTES.0)
     }
 
-    /// Reads a form. Returns it with the hash of its first secret; `None` if it breaks off.
-    pub async fn in_form(&self, body: Body) -> Option<(Body, Option<u128>)> {
-        let form = timeout(FORM_WITHIN, to_bytes(body, FORM_BYTES.0 as usize));
-        let form = form.await.ok()?.ok()?;
+    /// Reads a form, however slowly it comes. Returns `None` if it breaks off.
+    pub async fn in_form(&self, mut rest: Body) -> Option<Form<'_>> {
+        let (mut read, mut memory) = (Vec::new(), self.form_bytes.try_acquire_many(0).ok()?);
+        while let Some(frame) = rest.frame().await {
+            let data = frame.ok()?.into_data().unwrap_or_default();
+            read.extend_from_slice(&data);
+            // Only bytes that have come count, so a form that is merely announced takes no memory.
+            let Ok(more) = self.form_bytes.try_acquire_many(data.len() as u32) else {
+                let read = read.into();
+                return Some((Body::new(PartlyRead { read, rest }), None, memory));
+            };
+            memory.merge(more);
+        }
         let secret = self.fields().find_map(|name| {
-            let values = form_urlencoded::parse(&form).filter(|it| it.0 == name);
+            let values = form_urlencoded::parse(&read).filter(|it| it.0 == name);
             hash(values.last()?.1.as_bytes())
         });
-        Some((form.into(), secret))
+        Some((read.into(), secret, memory))
     }
 
     fn fields(&self) -> impl Iterator<Item = &str> {
@@ -72,8 +85,76 @@ impl Credentials {
     }
 }
 
+/// A body whose beginning the gate has read. Unlike a chain of streams, it keeps its length.
+struct PartlyRead {
+    read: Bytes,
+    rest: Body,
+}
+
+impl HttpBody for PartlyRead {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        match std::mem::take(&mut self.read) {
+            read if read.is_empty() => Pin::new(&mut self.rest).poll_frame(cx),
+            read => Poll::Ready(Some(Ok(Frame::data(read)))),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let with_read = |rest| SizeHint::with_exact(rest + self.read.len() as u64);
+        let rest = self.rest.size_hint().exact();
+        rest.map(with_read).unwrap_or_default()
+    }
+}
+
 fn hash(secret: &[u8]) -> Option<u128> {
     let hash = digest(&SHA256, secret);
     let first = hash.as_ref().first_chunk().filter(|_| !secret.is_empty())?;
     Some(u128::from_be_bytes(*first))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use axum::body::to_bytes;
+    use futures_util::{StreamExt as _, stream};
+
+    use super::*;
+
+    const PARTS: [&str; 3] = ["essay=long&", "wstoken", "=secret"];
+
+    /// Sends a part each minute. Returns the secret that the gate finds with this much memory.
+    async fn read_slowly(bytes: usize) -> Option<u128> {
+        let credentials = Credentials {
+            places: vec![Credential::Form("wstoken".into())],
+            form_bytes: Semaphore::new(bytes),
+        };
+        let parts = stream::iter(PARTS).then(async |part| {
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            Ok::<_, axum::Error>(Bytes::from(part))
+        });
+        let (body, secret, memory) = credentials.in_form(Body::from_stream(parts)).await.unwrap();
+        assert_eq!(to_bytes(body, usize::MAX).await.unwrap(), PARTS.concat());
+        drop(memory);
+        assert_eq!(credentials.form_bytes.available_permits(), bytes);
+        secret
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_form_arrives_whole_even_without_the_memory_to_find_its_secret() {
+        assert_eq!(read_slowly(PARTS.concat().len()).await, hash(b"secret"));
+        assert_eq!(read_slowly(PARTS[0].len()).await, None);
+    }
+
+    #[test]
+    fn partly_read_form_keeps_its_length() {
+        let (read, rest) = (Bytes::from("a="), Body::from("123"));
+        assert_eq!(PartlyRead { read, rest }.size_hint().exact(), Some(5));
+    }
 }
