@@ -128,10 +128,17 @@ async fn monitor_gives_its_slot_up_but_neither_a_reader_nor_a_program_that_comes
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for sessions to end"]
 async fn after_a_sessions_end_work_is_handed_in_but_never_begun() {
-    for (last_page, was_at_work) in [("/mod/quiz/review.php", false), (QUIZ, true)] {
+    let (shipped, review) = (RULES.concat(), "/mod/quiz/review.php");
+    let without_start = shipped.replace("action = \"start\"", "action = \"work\"");
+    for (rules, last_page, was_at_work, hand_in) in [
+        (&shipped, QUIZ, true, 307),
+        // That may be the result of an earlier quiz, beside an open one.
+        (&shipped, review, false, 307),
+        (&without_start, review, false, 429),
+    ] {
         let cluster = Cluster::start(1).await;
         let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
-        let lines = format!("work_s = 4\n{api}{}", RULES.concat());
+        let lines = format!("work_s = 4\n{api}{rules}");
         let site = Site::start_with(cluster, "[pool.session]\nidle_s = 4", &lines, 2, 1).await;
         let acquire = async |call: Value| {
             let (secret, mut portal) = (
@@ -171,7 +178,7 @@ async fn after_a_sessions_end_work_is_handed_in_but_never_begun() {
         let start = post(&mut pupil, "/mod/quiz/startattempt.php", &script).await;
         assert_eq!(start.status, 429);
         let work = post(&mut pupil, "/mod/quiz/processattempt.php", &script).await;
-        assert_eq!(work.status, if was_at_work { 307 } else { 429 });
+        assert_eq!(work.status, hand_in);
     }
 }
 

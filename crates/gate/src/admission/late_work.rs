@@ -83,8 +83,12 @@ impl Admission {
             .map_or(wanted.is_submission, |action| action == Action::Logout);
         let seat = is_urgent.then(|| self.last_seat(user))??;
         let key = UserKey::of(unverified_id(&seat)?);
-        let may_start = begins_work(self.front_end.get()?, key, wanted.step);
-        (!wanted.is_start && !may_start).then_some(seat)
+        // The guess would refuse a hand-in after the result of an earlier quiz in another tab.
+        let starts_work = match self.has_start_rules {
+            true => wanted.is_start,
+            false => begins_work(self.front_end.get()?, key, wanted.step),
+        };
+        (!starts_work).then_some(seat)
     }
 
     fn last_seat(&self, user: &User) -> Option<String> {

@@ -97,6 +97,8 @@ pub struct Admission {
     devices: devices::Devices,
     lender: Lender,
     grace: Grace,
+    /// Whether rules name the requests that start a clock, so that the gate needn't guess.
+    has_start_rules: bool,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
     /// Whatever the gate knows to be wrong.
@@ -189,6 +191,7 @@ impl Admission {
             devices: devices::Devices::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
+            has_start_rules: has(Action::Start),
             observer: config.observe.then(|| Observer::new(config.trial)),
             problems: Problems::default(),
             has_news: Notify::new(),
