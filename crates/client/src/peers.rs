@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use front_end::gates::{Gate, Obstacle};
+use front_end::gates::Gate;
 
 use crate::clock;
 use crate::queue::ForeignToken;
@@ -84,12 +84,6 @@ impl<'a> Peers<'a> {
     pub fn pulled(self, pending: &PendingPull, changes: Option<&Changes>) {
         let PendingPull { pull, issuer, sent } = pending;
         self.with(|gate, now| gate.pulled((*sent, now), *issuer, pull, changes));
-    }
-
-    /// Returns the reason why this gate isn't ready for users, if there is one.
-    #[doc(hidden)]
-    pub fn obstacle(self) -> Option<Obstacle> {
-        self.0.lock().gate.obstacle(clock::now())
     }
 
     /// Whether this gate is passing its users on, because it stops.

@@ -21,7 +21,7 @@ const CURVE_SECONDS: u64 = 128;
 /// Interval at which a reader gets the queue, in milliseconds. It only makes places exact.
 const TELL_WAITING_MS: u64 = 1_000;
 /// Pause between two pulls from one gate: usually, and while a slot waits for the next one.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(5));
+pub const PAUSE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_millis(5));
 /// A gate that takes longer to answer counts as out of reach. A promise has room for five tries.
 pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
@@ -174,7 +174,10 @@ impl Gate {
         }
         self.queue.expire_lease(now);
         for &id in pull.taken.iter().take(MAX_ROWS) {
-            self.queue.give_up(now, id);
+            // A gate that has yet to learn that it was declared stopped has no slot for a session.
+            if self.is_running(pull.from) || !self.queue.is_seated(id) {
+                self.queue.give_up(now, id);
+            }
         }
         for &record in pull.records.iter().take(MAX_ROWS) {
             self.write(now, record, Some(pull.from));
@@ -349,7 +352,6 @@ impl Gate {
     pub(super) fn readers(&self) -> impl Iterator<Item = (&Peer, bool)> {
         self.queue.readers.all.iter().filter_map(|(issuer, it)| {
             let peer = self.peers.get(issuer).filter(|peer| peer.is_serving())?;
-
             let has_all = it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty();
             it.is_registered.then_some((peer, has_all))
         })

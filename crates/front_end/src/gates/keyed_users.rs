@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Gate, Peer};
+use super::Gate;
 use crate::queue::records::End;
 use crate::queue::slab::NONE;
 use crate::queue::{Arrival, ForeignToken, NoEntry, Session, UserKey};
+
+/// A user's arrival second, and the gate that they came to.
+type Came = (u32, u32);
 
 impl Gate {
     /// Returns the users with a key who wait or are in here, and then those in the copies.
@@ -57,27 +60,30 @@ impl Gate {
         Some(seat.token(id, issuer))
     }
 
-    /// Ends a key's known places and sessions. Returns their ids, and the last arrival second.
-    pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<u32>) {
+    /// Ends a key's known places and sessions. Returns their ids, and the last arrival.
+    pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<Came>) {
         let mut ids = Vec::from_iter(self.find_by_key(now, key));
         let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
-        let came_s = tokens.map(|it| it.second).max();
+        let came = tokens.map(|it| (it.second, it.issuer)).max();
         ids.iter().for_each(|&id| _ = self.leave(now, id));
         for id in Vec::from_iter(self.queue.records.open_within(key.ids())) {
             self.log_out(now, id);
             ids.push(id);
         }
-        (ids, came_s)
+        (ids, came)
     }
 
-    /// Whether a gate that is not among these may have given a user a session of its own, because
-    /// it has been silent since they came.
-    pub fn lacks_answer(&self, now: Duration, answered: &[u32], came_s: Option<u32>) -> bool {
-        let age_s = came_s.map_or(0, |it| self.second(now).saturating_sub(it));
-        let came = now.saturating_sub(Duration::from_secs(age_s.into()));
-        let is_silent = |it: &Peer| it.pulled.map_or(it.is_reachable(), |at| at <= came);
+    /// Whether a gate that is not among these may have given a user a session of its own. A dead
+    /// one must not fail every logout, so one out of reach counts only if silent since they came.
+    pub fn lacks_answer(&self, now: Duration, answered: &[u32], came: Option<Came>) -> bool {
+        let age_s = came.map_or(0, |it| self.second(now).saturating_sub(it.0));
+        let since = now.saturating_sub(Duration::from_secs(age_s.into()));
         let mut others = self.peers().filter(|it| !answered.contains(&it.0));
-        others.any(|(_, it)| it.is_awaited() && is_silent(it)) && !mutation::on("release-unheard")
+        others.any(|(gate, it)| {
+            let is_silent = it.pulled.is_some_and(|at| at <= since);
+            let may_have_one = it.is_reachable() || is_silent && came.is_none_or(|it| it.1 != gate);
+            it.is_awaited() && may_have_one && !mutation::on("release-unheard")
+        })
     }
 
     /// Notes that the user with a key is active, and returns their session. It begins none.
@@ -123,7 +129,7 @@ impl Gate {
         let is_cut = self.is_any_overdue(now);
         self.queue.records.tell(id, |_| is_cut);
         self.is_urgent |= is_cut;
-        match self.queue.arrive_as(now, class, Some(id)) {
+        match self.add_user(now, class, Some(id)) {
             Arrival::Refused(why) => Err(why),
             Arrival::Seated(_) | Arrival::Waiting(..) => Ok(id),
         }
@@ -133,7 +139,15 @@ impl Gate {
     /// so too, both have the same place. A lone gate saves the memory for that.
     pub fn arrive(&mut self, now: Duration, class: u8, invitation: Option<u64>) -> Arrival {
         let id = invitation.filter(|&id| !self.peers.is_empty() && self.is_unused(id));
-        self.queue.arrive_as(now, class, id)
+        self.add_user(now, class, id)
+    }
+
+    /// A request that outlasts its gate's epoch goes on elsewhere, and would leave a place behind.
+    fn add_user(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
+        match self.joining {
+            Some(_) => Arrival::Refused(NoEntry::NotReady),
+            None => self.queue.arrive_as(now, class, id),
+        }
     }
 
     fn is_unused(&self, id: u64) -> bool {

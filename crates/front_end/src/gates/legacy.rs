@@ -12,7 +12,7 @@ use super::messages::{Changes, MAX_ROWS, Pull, Stage};
 use super::promises::PROMISE;
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::records::{End, Record};
-use crate::queue::{Hold, LOGOUT_PAGE_S, Step, ms};
+use crate::queue::{Hold, LOGOUT_PAGE_S, Step, UserKey, ms};
 
 /// The first protocol in which a pull carries polls: that of 0.3.0.
 pub const POLLS: u8 = 1;
@@ -185,8 +185,16 @@ impl Gate {
     }
 
     /// Whether to answer a question about a user. 0.3.0 dates only this kind of message.
-    pub fn takes_question(&self, now: Duration, sent_ms: Option<u64>) -> bool {
-        let is_fresh = |sent_ms| ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT);
+    pub fn takes_question(
+        &self,
+        now: Duration,
+        sent_ms: Option<u64>,
+        key: Option<UserKey>,
+    ) -> bool {
+        let is_fresh = |sent_ms| {
+            ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT)
+                && !key.is_some_and(|key| self.is_overtaken(now, sent_ms, key))
+        };
         self.joining.is_none() && sent_ms.is_none_or(is_fresh)
     }
 }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use super::exchange::PAUSE;
 use super::legacy::RECORDS;
 use super::peers::Contact;
 use super::{Gate, PULL_TIMEOUT};
-use crate::queue::ms;
+use crate::queue::{UserKey, ms};
 use crate::tokens::Token;
 
 /// The gate that has a user.
@@ -49,6 +50,14 @@ impl Gate {
             self.stamps.pop_first();
         }
         stamp >= oldest && self.stamps.insert(stamp) || mutation::on("release-by-key")
+    }
+
+    /// Whether a user has logged out while a question was on its way. It would begin a session.
+    pub(super) fn is_overtaken(&self, now: Duration, sent_ms: u64, key: UserKey) -> bool {
+        let late = now.saturating_sub(Duration::from_millis(sent_ms));
+        let sent_s = self.second(now).saturating_sub(late.as_secs() as u32 + 1);
+        let mut records = self.queue.records.all.range(key.ids());
+        late >= PAUSE.0 && records.any(|(_, it)| it.is_logged_out() && sent_s <= it.seen_s)
     }
 
     /// Whether this gate can answer for a user whose own gate is lost.

@@ -14,8 +14,8 @@ use crate::queue::{ForeignToken, MAX_USERS, Session, UserKey, UserState, ms};
 impl Gate {
     /// Whether a user is in, here or at a gate whose seats this one honours.
     pub fn is_let_in(&self, now: Duration, id: u64) -> bool {
-        let has_seat = self.queue.is_seated(id) || self.copies.honoured(now, id).is_some();
-        has_seat && !self.queue.is_lapsed(now)
+        let is_own = self.queue.is_seated(id) && !self.queue.has_expired(now);
+        (is_own || self.copies.honoured(now, id).is_some()) && !self.queue.is_lapsed(now)
     }
 
     /// Returns this gate's issuer, and all users whom it would let through.

@@ -199,9 +199,14 @@ impl Queue {
     /// before the keeper's next look at the clock.
     pub(crate) fn expire_lease(&mut self, now: Duration) {
         self.release_held(now);
-        if now >= self.slots.deadline && self.uses_lease() {
+        if self.has_expired(now) {
             self.lease_expired(now, false);
         }
+    }
+
+    /// Whether sessions may still be on the slots of a lease that has expired.
+    pub(crate) fn has_expired(&self, now: Duration) -> bool {
+        now >= self.slots.deadline && self.uses_lease()
     }
 
     /// Stops admitting users and accepting arrivals. Sessions continue, and waiting users can go to other front-ends.

@@ -123,27 +123,27 @@ impl Region {
             sleep(LOOK_EVERY).await;
         }
         let was_cut = self.is_cut();
-        let (mut ids, mut came_s) = peers.with(|gate, now| gate.release(now, key));
+        let (mut ids, mut came) = peers.with(|gate, now| gate.release(now, key));
         self.admission.has_news.notify_waiters();
         if mutation::on("release-by-key") {
             self.call_all(front_end, &Message::Release(key)).await;
         }
         loop {
-            // A second place is too rare to keep the portal waiting for an overdue gate.
-            let within = came_s.map_or(PULL_TIMEOUT, |_| OVERDUE);
+            // By then, the call has given up on a gate that is cut off.
             let places = self.call_in_batch(None, Message::StandingOf { key });
-            let places = timeout(within, places).await.unwrap_or_default();
-            let (answered, places): (Vec<_>, Vec<_>) = places.into_iter().unzip();
-            for place in places {
+            let places = timeout(PULL_TIMEOUT + OVERDUE, places).await;
+            let mut answered = Vec::new();
+            for (gate, place) in places.unwrap_or_default() {
+                answered.push(gate);
                 if let Response::Standing(place) = place
                     && place != Standing::INTENDED
                 {
                     peers.with(|gate, now| gate.log_out(now, place.id));
                     ids.push(place.id);
-                    came_s = came_s.max(Some(place.second));
+                    came = came.max(Some((place.second, gate)));
                 }
             }
-            match peers.with(|gate, now| gate.lacks_answer(now, &answered, came_s)) {
+            match peers.with(|gate, now| gate.lacks_answer(now, &answered, came)) {
                 true if began.elapsed() >= PULL_TIMEOUT => return false,
                 true => sleep(LOOK_EVERY).await,
                 false => break,

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use client::peers::{Changes, Pull};
 use client::queue::{ForeignToken, Session};
+use client::tokens::unverified_id;
 use client::{FrontEnd, UserKey};
 use front_end::gates::Stamp;
 use futures_util::future::join_all;
@@ -34,7 +35,7 @@ pub enum Message<'a> {
         remembered: Option<String>,
         /// Whether the gate must answer by itself.
         is_final: bool,
-        /// For 0.3.0, which reads no stamp: the time of the sending, on the recipient's clock.
+        /// The time of the sending, on the recipient's clock. 0.3.0 reads no stamp.
         #[serde(default)]
         sent_ms: Option<u64>,
     },
@@ -118,18 +119,18 @@ impl Region {
             Message::Pull(pull) => peers
                 .answer_pull(&pull)
                 .map_or(Response::No, Response::Changes),
-            Message::Ask { sent_ms, .. }
-                if !peers.with(|gate, now| gate.takes_question(now, sent_ms)) =>
-            {
-                Response::No
-            }
             Message::Ask {
                 user,
                 question,
                 remembered,
                 is_final,
-                ..
+                sent_ms,
             } => {
+                let token = user.tokens.first().or(remembered.as_ref());
+                let key = (user.key).or_else(|| unverified_id(token?).map(UserKey::of));
+                if !peers.with(|gate, now| gate.takes_question(now, sent_ms, key)) {
+                    return Response::No;
+                }
                 let mut user = user.into_owned();
                 admission.recall(front_end, &user);
                 if let Some(token) = remembered.filter(|_| admission.remembered(&user).is_none()) {

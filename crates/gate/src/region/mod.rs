@@ -107,8 +107,8 @@ impl Region {
     /// Returns the reason why a load balancer should send no users to this gate, because of the
     /// other gates.
     pub fn unreadiness(&self) -> Option<String> {
-        let peers = self.admission.front_end()?.peers();
-        match peers.obstacle() {
+        self.admission.front_end()?;
+        match self.obstacle() {
             Some(obstacle) => Some(explain(&obstacle)),
             None if self.is_warm.load(Relaxed) => None,
             None => Some("the gate is copying the other gates' seats".into()),
@@ -117,7 +117,7 @@ impl Region {
 
     fn obstacle(&self) -> Option<Obstacle> {
         let front_end = self.admission.front_end().filter(|_| self.is_shared());
-        front_end?.peers().obstacle()
+        front_end?.peers().with(|gate, now| gate.obstacle(now))
     }
 
     /// Whether the gate turns all users away.

@@ -34,7 +34,7 @@ impl Region {
                 for peer in peers.list().iter().filter(|it| pulled.insert(it.issuer)) {
                     tasks.spawn(Arc::clone(&self).pull_from(peer.issuer));
                 }
-                let obstacle = peers.obstacle().filter(Obstacle::stops_users);
+                let obstacle = self.obstacle().filter(Obstacle::stops_users);
                 if obstacle.is_some() {
                     self.out_of_service.notify_waiters();
                     // The copies are for the time after it.

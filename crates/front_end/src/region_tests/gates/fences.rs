@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::Gates;
 use super::stories::{SLOTS, full_of};
 use crate::gates::Obstacle;
-use crate::queue::UserState;
+use crate::queue::{Arrival, ForeignToken, NoEntry, UserKey, UserState};
 
 fn full(gates: usize) -> Gates {
     full_of(&vec![true; gates], Some(600))
@@ -446,8 +446,57 @@ fn question_that_a_cut_has_held_up_gets_no_answer() {
             .clock_ms_of(region.net.clock(from), region.net.hosts[to].issuer());
         let takes_after = |seconds| {
             let now = region.net.clock(to) + std::time::Duration::from_secs(seconds);
-            region.net.hosts[to].gate.takes_question(now, sent_ms)
+            region.net.hosts[to].gate.takes_question(now, sent_ms, None)
         };
         assert_eq!([0, 1, 3].map(takes_after), [true, true, false]);
     }
+}
+
+#[test]
+fn declared_gate_lets_no_one_in_from_the_instant_at_which_its_lease_ends() {
+    let mut region = full(3);
+    let (at, id) = (region.gate_of(0), region.id(0));
+    region.cut_from_all(at);
+    region.run(15_000);
+    let gate = &region.net.hosts[at].gate;
+    assert!(gate.queue.is_seated(id));
+    assert!(!gate.is_let_in(gate.queue.lapse.end, id));
+}
+
+#[test]
+fn declared_gate_takes_no_session_from_its_heir_when_the_cut_heals() {
+    let mut region = full(2);
+    region.cut_from_all(1);
+    region.run(15_000);
+    // The copy of the cut gate lacks this seat.
+    region.leave(0, 0);
+    region.visit(SLOTS..2 * SLOTS, 5);
+    let user = (SLOTS..2 * SLOTS).find(|&it| region.is_in(0, it)).unwrap();
+    // As if the user had shown their ticket there during the cut.
+    let (now, token) = (region.net.clock(1), region.tokens[user]);
+    let gate = &mut region.net.hosts[1].gate;
+    let ticket = ForeignToken {
+        id: token.id,
+        issuer: token.issuer,
+        class: token.class,
+        second: token.second,
+        start_s: None,
+    };
+    assert!(gate.take_over(now, ticket));
+    region.set_cut(1, false);
+    region.run(1_000);
+    assert!(region.net.hosts[0].gate.queue.is_seated(token.id));
+}
+
+#[test]
+fn gate_that_has_stepped_aside_gives_no_place_until_it_has_joined_again() {
+    let mut region = full(3);
+    region.set_cut(2, true);
+    region.run(10_000);
+    assert!(matches!(region.obstacle(2), Some(Obstacle::Unmet(_))));
+    let (now, gate) = (region.net.clock(2), &mut region.net.hosts[2].gate);
+    let refused = Arrival::Refused(NoEntry::NotReady);
+    assert_eq!(gate.arrive(now, 0, None), refused);
+    let keyed = gate.arrive_by_key(now, 0, UserKey::new("ana"));
+    assert_eq!(keyed, Err(NoEntry::NotReady));
 }

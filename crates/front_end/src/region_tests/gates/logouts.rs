@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::Gates;
 use super::stories::{SLOTS, full_of};
-use crate::queue::{LOGOUT_PAGE_S, Step, UserState};
+use crate::queue::{LOGOUT_PAGE_S, Step, UserKey, UserState, ms};
 
 const LOGOUTS: usize = SLOTS / 2;
 const LOGOUT_PAGE_MS: u64 = LOGOUT_PAGE_S as u64 * 1_000;
@@ -181,4 +181,34 @@ fn logout_reaches_the_heir_of_a_gate_that_died_while_telling_of_it() {
         let are_in = region.visit(SLOTS..2 * SLOTS, 15);
         assert_eq!(are_in.last(), Some(&1), "{}", region.describe());
     }
+}
+
+#[test]
+fn question_that_its_users_logout_has_overtaken_gets_no_answer() {
+    let mut region = full_of(&[true; 3], None);
+    let sent_ms = Some(ms(region.net.clock(1)));
+    region.run(300);
+    region.leave(0, 0);
+    region.run(700);
+    let (now, gate) = (region.net.clock(1), &region.net.hosts[1].gate);
+    let [gone, other] = [0, 1].map(|user| Some(UserKey::of(region.id(user))));
+    assert!(!gate.takes_question(now, sent_ms, gone));
+    assert!(gate.takes_question(now, sent_ms, other));
+    assert!(gate.takes_question(now, Some(ms(now)), gone));
+}
+
+#[test]
+fn release_needs_the_answer_of_each_gate_within_reach() {
+    let mut region = full_of(&[true; 3], None);
+    let [_, second, third] = [0, 1, 2].map(|at| region.net.hosts[at].issuer());
+    let came = Some((region.tokens[0].second, second));
+    let lacks = |region: &Gates, answered: &[u32], came| {
+        (region.net.hosts[0].gate).lacks_answer(region.net.clock(0), answered, came)
+    };
+    assert!(lacks(&region, &[second], came));
+    assert!(!lacks(&region, &[second, third], came));
+    region.net.kill(2);
+    region.run(500);
+    assert!(!lacks(&region, &[second], came));
+    assert!(lacks(&region, &[second], None));
 }
