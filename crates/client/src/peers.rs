@@ -86,12 +86,6 @@ impl<'a> Peers<'a> {
         self.with(|gate, now| gate.pulled((*sent, now), *issuer, pull, changes));
     }
 
-    /// Whether this gate is passing its users on, because it stops.
-    #[doc(hidden)]
-    pub fn is_retiring(self) -> bool {
-        self.0.lock().gate.is_retiring()
-    }
-
     /// Answers the pull of another gate; `None` once this one has stopped.
     pub fn answer_pull(self, pull: &Pull) -> Option<Changes> {
         self.0.lock().gate.answer_pull(clock::now(), pull)

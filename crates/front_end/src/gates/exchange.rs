@@ -97,9 +97,9 @@ impl Gate {
         };
         (peer.link, peer.pulled, peer.said) = (Link::Works, Some(sent), changes.said.clone());
         pull.taken.iter().for_each(|id| _ = peer.taken.remove(id));
-        pull.polled
-            .iter()
-            .for_each(|it| _ = peer.polled.remove(&it.0));
+        for Polled(id, _) in &pull.polled {
+            peer.polled.remove(id);
+        }
         if let Some(waiting) = &changes.waiting {
             peer.waiting.clone_from(waiting);
         }
@@ -317,11 +317,8 @@ impl Gate {
 
     /// Returns a session for a copy, and the time by which it has expired there.
     fn row(&self, now: Duration, id: u64) -> Option<(Row, u64)> {
-        let at = self
-            .queue
-            .find_seated(id)
-            .filter(|_| !self.queue.is_loan(id))?;
-        let (user, limits) = (&self.queue.users[at], &self.queue.limits);
+        let (queue, limits) = (&self.queue, &self.queue.limits);
+        let user = Some(&queue.users[queue.find_seated(id)?]).filter(|it| !it.is_loan)?;
         // A user who comes back at the last moment stays in until an heir has heard of that.
         let idle_end_s = limits.round_up(limits.idle_end(user));
         let end_s = limits

@@ -59,15 +59,12 @@ impl Gate {
 
     /// Returns the reason why the gate isn't ready for users, if there is one.
     pub fn obstacle(&self, now: Duration) -> Option<Obstacle> {
-        if self.joining.is_some() {
-            Some(self.obstacle_to_joining())
-        } else if self.queue.is_lapsed(now) || mutation::on("unready-early") && self.is_lapsing(now)
-        {
-            Some(Obstacle::Lapsed)
-        } else {
-            self.promises
-                .needs_cluster()
-                .then_some(Obstacle::Unconfirmed)
+        match self.joining {
+            Some(_) => Some(self.obstacle_to_joining()),
+            None if self.queue.is_lapsed(now) => Some(Obstacle::Lapsed),
+            None if mutation::on("unready-early") && self.is_lapsing(now) => Some(Obstacle::Lapsed),
+            None if self.promises.needs_cluster() => Some(Obstacle::Unconfirmed),
+            None => None,
         }
     }
 

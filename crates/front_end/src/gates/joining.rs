@@ -129,14 +129,10 @@ impl Gate {
 /// Returns the gate that should step aside: one that joins, or else the one that is cut from the
 /// most others, or else the youngest. All gates compute the same from a directory.
 fn choose<'a>(gates: &'a [ListedGate], fences: &[ListedFence]) -> Option<&'a ListedGate> {
-    let reporting = gates
-        .iter()
-        .filter(|gate| !gate.is_silent)
-        .filter_map(|gate| {
-            let listed = fences.iter().find(|listed| listed.lease == gate.lease)?;
-            is_reporting(listed).then_some((gate, listed.fence.as_ref()))
-        });
-    let reporting = Vec::from_iter(reporting);
+    let reporting = Vec::from_iter(gates.iter().filter_map(|gate| {
+        let listed = fences.iter().find(|listed| listed.lease == gate.lease)?;
+        (!gate.is_silent && is_reporting(listed)).then_some((gate, listed.fence.as_ref()))
+    }));
     let ranks = reporting.iter().filter_map(|&(gate, fence)| {
         let cuts = reporting.iter().filter(|(other, other_fence)| {
             let is_cut = fence.is_some_and(|it| it.unreached.contains(&other.issuer))

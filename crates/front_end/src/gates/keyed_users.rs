@@ -66,7 +66,8 @@ impl Gate {
         let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
         let came = tokens.map(|it| (it.second, it.issuer)).max();
         ids.iter().for_each(|&id| _ = self.leave(now, id));
-        for id in Vec::from_iter(self.queue.records.open_within(key.ids())) {
+        let records = self.queue.records.all.range(key.ids());
+        for id in Vec::from_iter(records.filter_map(|(&id, it)| it.end.is_none().then_some(id))) {
             self.log_out(now, id);
             ids.push(id);
         }

@@ -220,13 +220,8 @@ impl Promises {
     pub fn give(&mut self, now: Duration, to: u32, ask: Ask) -> Option<Promise> {
         let before = self.asked.get(&to).copied().unwrap_or_default();
         self.asked.insert(to, before.max(now + self.extra()));
-        if self
-            .pledges
-            .get(&to)
-            .is_some_and(|&round| round < ask.round)
-        {
-            self.pledges.remove(&to);
-        }
+        let is_given_up = |gate, round| gate == to && round < ask.round;
+        self.pledges.retain(|&gate, it| !is_given_up(gate, *it));
         if !self.confirmed.contains(&to) {
             return None;
         }

@@ -86,15 +86,8 @@ impl Gate {
         let users = queue.users.sessions_within(..).map(|at| &queue.users[at]);
         let sessions = users.filter(|it| !it.is_loan).take(most).map(|it| {
             let (idle_s, hold) = (now_s.saturating_sub(it.seen), queue.limits.stay(it).hold);
-            (
-                it.id,
-                it.class,
-                it.second,
-                it.start,
-                idle_s,
-                it.is_on_page,
-                hold,
-            )
+            let (id, class, is_on_page) = (it.id, it.class, it.is_on_page);
+            (id, class, it.second, it.start, idle_s, is_on_page, hold)
         });
         SavedSeats {
             sessions: sessions.collect(),

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::Gate;
 use super::messages::{MAX_ROWS, Stage};
 use super::peers::Peer;
-use super::{Gate, PULL_TIMEOUT};
 use crate::queue::records::Record;
 use crate::tokens::TOKEN_LIFE_S;
 
@@ -18,9 +18,8 @@ impl Gate {
     pub fn has_spread(&mut self, now: Duration, since: Duration, id: u64) -> Option<bool> {
         let untold = &self.queue.records.untold;
         let lacks = |gate: u32| untold.get(&gate).is_some_and(|ids| ids.contains(&id));
-        let is_on_its_way = self
-            .peers()
-            .any(|(gate, it)| lacks(gate) && !it.is_overdue(now));
+        // A gate that lacks it would answer the user's next request with the ended session.
+        let is_on_its_way = self.peers().any(|it| lacks(it.0) && it.1.is_reachable());
         if is_on_its_way || self.list_age.delays_logout(now, since) {
             return None;
         }
@@ -29,13 +28,6 @@ impl Gate {
             self.promises.are_enough(|it| !lacks(it)) || is_relayed || self.needs_no_promise(now);
         self.is_urgent |= !is_safe;
         (is_safe || self.is_lapsing(now)).then_some(is_safe && self.joining.is_none())
-    }
-
-    /// Whether a gate lacks a record, and has been silent so briefly that it may be back soon.
-    pub fn may_soon_learn(&self, now: Duration, id: u64) -> bool {
-        let is_brief = |it: &Peer| it.pulled.is_some_and(|at| now < at + PULL_TIMEOUT);
-        let mut untold = self.queue.records.untold.iter();
-        untold.any(|(&gate, ids)| ids.contains(&id) && self.peer_is(gate, is_brief))
     }
 
     /// Returns the recent records that an overdue gate lacks: ends and holds first.

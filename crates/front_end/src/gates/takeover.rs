@@ -22,10 +22,8 @@ impl Gate {
     pub fn let_in(&self, now: Duration) -> (u32, Vec<u64>) {
         let own = self.queue.users.seated_ids();
         let all = own.chain(self.copies.ids_within(0..=u64::MAX));
-        (
-            self.issuer,
-            all.filter(|&id| self.is_let_in(now, id)).collect(),
-        )
+        let let_in = all.filter(|&id| self.is_let_in(now, id));
+        (self.issuer, let_in.collect())
     }
 
     /// Lets in a user who has a seat at another gate. Returns the content of their token.

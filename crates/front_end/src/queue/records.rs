@@ -1,7 +1,7 @@
 //! One record for each session, and the rule that merges two of them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::{Not, RangeInclusive};
+use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
 
@@ -109,11 +109,6 @@ impl Records {
     pub fn of_person(&self, person: u64) -> impl Iterator<Item = u64> {
         let sessions = self.by_person.range((person, 0)..=(person, u64::MAX));
         sessions.map(|it| it.1)
-    }
-
-    pub fn open_within(&self, ids: RangeInclusive<u64>) -> impl Iterator<Item = u64> {
-        let open = self.all.range(ids).filter(|it| it.1.end.is_none());
-        open.map(|it| *it.0)
     }
 
     pub fn merge(&mut self, record: Record) {

@@ -83,7 +83,7 @@ impl Region {
             match self.places(front_end, user).await.first() {
                 Some((Standing::INTENDED, _)) => *intent = None,
                 Some(&(_, gate)) => return Target::surely(gate),
-                None if peers.is_retiring() => break,
+                None if peers.with(|it, _| it.is_retiring()) => break,
                 None => return Target::surely(None),
             }
             sleep(Duration::from_millis(fastrand::u64(..most_ms))).await;
@@ -157,12 +157,6 @@ impl Region {
         let has_spread = !join_all(Vec::from_iter(spread)).await.contains(&false);
         if was_cut && has_spread && !self.is_cut() {
             return Box::pin(self.release(front_end, key)).await;
-        }
-        // A gate that lacks the logout would answer the next `Acquire` with the ended session.
-        while began.elapsed() < PULL_TIMEOUT - OVERDUE / 2
-            && peers.with(|gate, now| ids.iter().any(|&id| gate.may_soon_learn(now, id)))
-        {
-            sleep(LOOK_EVERY).await;
         }
         has_spread && !self.is_out_of_service()
     }

@@ -144,7 +144,8 @@ impl Region {
                 }
                 let mut reply = self.ask_at(front_end, to, &mut user, &question).await;
                 // The sender has yet to hear that this gate gives no more places.
-                if reply.answer.state_name() == State::NoEntry.name() && peers.is_retiring() {
+                let is_refused = reply.answer.state_name() == State::NoEntry.name();
+                if is_refused && peers.with(|it, _| it.is_retiring()) {
                     return Response::No;
                 }
                 reply.basis.detach();

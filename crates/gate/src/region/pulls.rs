@@ -73,9 +73,8 @@ impl Region {
         if let Some(lost) = last.filter(|it| !it.is_reachable && !it.is_retiring)
             && !self.is_cut()
         {
-            let address = lost.address;
             tracing::info!(
-                address,
+                address = lost.address,
                 "the region goes on without a gate that has stopped"
             );
         }

@@ -144,7 +144,7 @@ impl Region {
                 places.first().map_or(peers.home(key), |it| it.1)
             }
             Some(key) => peers.home(key),
-            None if peers.is_retiring() => peers.home(fastrand::u64(..)),
+            None if peers.with(|it, _| it.is_retiring()) => peers.home(fastrand::u64(..)),
             None => None,
         };
         // That gate may remember a place of the user's, which has moved on since.
@@ -240,10 +240,8 @@ impl Region {
         places.retain(|it| it.0 != Standing::INTENDED);
         let best = *places.first()?;
         // A session may have just ended. Each gate ends its own twins of one that it has heard of.
-        for (place, _) in places
-            .iter()
-            .filter(|it| best.0.waits && it.0.id != best.0.id)
-        {
+        places.retain(|it| best.0.waits && it.0.id != best.0.id);
+        for (place, _) in places {
             front_end.peers().with(|it, now| it.log_out(now, place.id));
             self.admission.has_news.notify_waiters();
         }
