@@ -376,6 +376,8 @@ struct ScriptedGate {
     answer: Mutex<Value>,
     /// A field that the gate refuses with a 400.
     refused: Mutex<&'static str>,
+    /// Whether the user's session has ended after their work, so that no more of it may come late.
+    has_finished: Mutex<bool>,
     calls: Mutex<Vec<Value>>,
     /// Whether the last call allowed the gate to wait for a slot.
     may_wait: Mutex<bool>,
@@ -409,9 +411,14 @@ impl ScriptedGate {
             let error = json!({ "message": format!("{field}: unknown") });
             return (StatusCode::BAD_REQUEST, error.to_string());
         }
+        let begins_work = call["at_work"] == true && *self.has_finished.lock().unwrap();
         self.calls.lock().unwrap().push(call);
         drop(self.hold.read().await);
-        (StatusCode::OK, self.answer.lock().unwrap().to_string())
+        let mut answer = self.answer.lock().unwrap().clone();
+        if begins_work {
+            answer["may_submit"] = false.into();
+        }
+        (StatusCode::OK, answer.to_string())
     }
 
     fn admit_for(&self, seconds: u32) {
@@ -555,10 +562,16 @@ impl Scripted {
         self.gate.take_calls();
     }
 
-    async fn check_start_never_passes_late(&self) {
+    /// The result of an earlier quiz in another tab looks like the end of the work.
+    async fn check_hand_in_passes_late_but_never_a_start(&self) {
         self.gate.refuse(Some(true));
         let mut pupil = Pupil::log_in(self.port, "resitter").await;
-        assert_eq!(pupil.start_quiz().await, 503);
+        for has_finished in [true, false] {
+            *self.gate.has_finished.lock().unwrap() = has_finished;
+            assert_eq!(pupil.start_quiz().await, 503);
+            let hand_in = pupil.send(Method::POST, "/quiz", BROWSER, "essay".into());
+            assert_eq!(hand_in.await.status, 200);
+        }
         self.gate.take_calls();
     }
 
@@ -671,7 +684,7 @@ async fn connectors_follow_a_scripted_gate_alike() {
         portal.check_submissions().await;
         portal.check_work().await;
         portal.check_work_begins_only_with_a_session().await;
-        portal.check_start_never_passes_late().await;
+        portal.check_hand_in_passes_late_but_never_a_start().await;
         portal.check_no_page_waits_in_the_portal(kind).await;
         portal.check_unconfirmed_logout_is_no_outage().await;
         portal.check_speculation().await;

@@ -281,7 +281,7 @@ function guard(options) {
   const userOf = callback("user", user);
   const classOf = callback("userClass", userClass ?? (() => ""));
   const workOf = atWork === undefined ? undefined : callback("atWork", atWork);
-  const isStart = callback("startsWork", startsWork ?? (() => false));
+  const isStart = startsWork === undefined ? undefined : callback("startsWork", startsWork);
   /** @type {(req: Request) => { id?: unknown, preau?: LastAnswer & { key: string } } | void} */
   const sessionOf = callback("session", session ?? ((/** @type {any} */ req) => req.session));
   /**
@@ -337,10 +337,15 @@ function guard(options) {
     const returnPath = submission ? "/" : (req.originalUrl ?? req.url);
     const userClass = (await classOf(req)) ?? "";
     // A start passes only if the questions after it would.
-    const handsIn = submission && !(await isStart(req));
+    const handsIn = submission && !(await isStart?.(req));
     let answer;
     try {
-      answer = await client.acquire(id, { userClass, returnPath, token: last?.token, atWork });
+      const details = { userClass, returnPath, token: last?.token };
+      answer = await client.acquire(id, { ...details, atWork });
+      // The gate takes work after a result page for a start, but the portal knows better.
+      if (handsIn && atWork && answer.may_submit === false && isStart) {
+        answer.may_submit = (await client.acquire(id, details)).may_submit;
+      }
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error;
       if (handsIn || last?.admitted || whenUnavailable === "admit") return true;

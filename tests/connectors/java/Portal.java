@@ -72,7 +72,7 @@ public final class Portal extends HttpServlet implements ServletContextListener 
       }
 
       @Override
-      protected boolean startsWork(HttpServletRequest request) {
+      protected Boolean startsWork(HttpServletRequest request) {
         return request.getServletPath().equals("/quiz") && "start".equals(request.getQueryString());
       }
     };

@@ -146,13 +146,14 @@ final class Connector
      * @param ?callable(): ?string $userClass Returns the name of the user's class.
      * @param ?callable(): ?bool $atWork Returns true during work such as a quiz, false on the page
      *     after it, and else null.
-     * @param bool $startsWork Whether the request starts a clock, and so must never pass late.
+     * @param ?bool $startsWork Whether the request starts a clock, and so must never pass late.
+     *     If null, any work after other pages may.
      */
     public function guard(
         callable $user,
         ?callable $userClass = null,
         ?callable $atWork = null,
-        bool $startsWork = false,
+        ?bool $startsWork = null,
     ): void {
         $id = $user();
         $this->watchUsers((bool) $id);
@@ -192,7 +193,8 @@ final class Connector
      * @param mixed $last The last answer: null at first. Keep what it becomes in a cache, by
      *     session id. In the session itself, it could undo a logout.
      * @param ?bool $atWork True during work, false on the page after it, and else null.
-     * @param bool $startsWork Whether the request starts a clock, and so must never pass late.
+     * @param ?bool $startsWork Whether the request starts a clock, and so must never pass late.
+     *     If null, any work after other pages may.
      * @return ?Refusal The response to send, or null if the request passes.
      */
     public function check(
@@ -201,7 +203,7 @@ final class Connector
         mixed &$last,
         string $userClass = '',
         ?bool $atWork = null,
-        bool $startsWork = false,
+        ?bool $startsWork = null,
     ): ?array {
         if (!$user) {
             return null;
@@ -229,6 +231,12 @@ final class Connector
         $handsIn = $submission && !$startsWork;
         try {
             $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork, (bool) $turn);
+            // The gate takes work after a result page for a start, but the portal knows better.
+            $isHeldBack = $handsIn && $atWork && !($answer['may_submit'] ?? true);
+            if ($isHeldBack && $startsWork === false) {
+                $again = $this->acquire($user, $userClass, $returnPath, $token, null, false);
+                $answer['may_submit'] = $again['may_submit'] ?? true;
+            }
         } catch (RuntimeException) {
             $retry = ['Retry-After' => (string) self::UNAVAILABLE_RETRY_S];
             return $handsIn || $wasIn || $this->whenUnavailable === 'admit'

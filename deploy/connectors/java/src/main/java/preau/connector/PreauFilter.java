@@ -99,9 +99,12 @@ public class PreauFilter extends HttpFilter {
     return null;
   }
 
-  /** Returns whether the request starts a clock, and so must never pass late. */
-  protected boolean startsWork(HttpServletRequest request) {
-    return false;
+  /**
+   * Returns whether the request starts a clock, and so must never pass late. With null, any work
+   * after other pages may.
+   */
+  protected Boolean startsWork(HttpServletRequest request) {
+    return null;
   }
 
   /**
@@ -202,13 +205,19 @@ public class PreauFilter extends HttpFilter {
     String returnPath =
         submission ? "/" : request.getRequestURI() + (query == null ? "" : "?" + query);
     // A start passes only if the questions after it would.
-    boolean handsIn = submission && !startsWork(request);
+    Boolean startsWork = startsWork(request);
+    boolean handsIn = submission && !Boolean.TRUE.equals(startsWork);
     // A page waits at the gate instead of here. Other requests can't, so one at a time may.
     boolean waits = (submission || !isPage(request)) && turnToWait.tryAcquire();
     Decision decision;
     try {
-      decision =
-          client.decide(id, userClass(request), returnPath, last.token(), atWork, waits).join();
+      String userClass = userClass(request);
+      decision = client.decide(id, userClass, returnPath, last.token(), atWork, waits).join();
+      // The gate takes work after a result page for a start, but the portal knows better.
+      if (handsIn && Boolean.TRUE.equals(atWork) && !decision.maySubmit() && startsWork != null) {
+        Decision again = client.decide(id, userClass, returnPath, last.token(), null, false).join();
+        decision = new Decision(decision.answer(), again.maySubmit());
+      }
     } catch (CompletionException e) {
       if (handsIn || last.admitted() || admitWhenUnavailable) {
         return true;
