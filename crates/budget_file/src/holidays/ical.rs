@@ -1,66 +1,61 @@
 //! The events of an iCalendar file (RFC 5545) that last whole days.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use input::{echo, name};
+use jiff::Span;
 use jiff::civil::{DateTime, Time};
-use jiff::{SignedDuration, Span};
-use quota::Day;
+use jiff::tz::TimeZone;
 
+use super::Row;
+use super::components::{Component, HALF_A_DAY, ZONE, calendars, nearest_midnight, time};
 use super::mentions::Mentions;
 use super::periods::Period;
-use super::{Row, plausible, recurrence};
+use super::recurrence::{Start, occurrences};
+use super::revisions::{Overrides, latest};
 
-const HALF_A_DAY: SignedDuration = SignedDuration::from_hours(12);
 const DATE: &str = "a date such as 20261017";
 /// Most events of whole days that repeat.
 const MAX_REPEATING: usize = 64;
-
-/// The properties of an event or a calendar by name, each with its line and value.
-#[derive(Default)]
-struct Component {
-    end_line: usize,
-    properties: BTreeMap<String, (usize, String)>,
-}
+const NAMES: [&str; 3] = ["X-WR-CALNAME", "NAME", "X-WR-CALDESC"];
+/// Words that tell of a day off wherever they stand, and as the first word of a title.
+const DAY_OFF: &str =
+    "vacances conge conges ferie feries pont fermeture ferme fermee holiday holidays";
+const HOLIDAYS: &str = "automne toussaint noel hiver carnaval printemps paques ascension pentecote \
+    ete assomption armistice victoire abolition";
 
 /// Returns the events. `notes` gets what was left out.
 pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, String> {
     let (mut rows, mut repeating) = (Vec::new(), 0);
-    for (calendar, events) in calendars(text)? {
-        let whole =
-            Mentions::of(["X-WR-CALNAME", "NAME", "X-WR-CALDESC"].map(|it| calendar.text(it)));
-        // An occurrence that was moved or cancelled is an event of its own.
-        let replaced = BTreeSet::from_iter(events.iter().filter_map(|event| {
-            Some((
-                event.text("UID"),
-                nearest_midnight(time(event.text("RECURRENCE-ID"))?)?,
-            ))
-        }));
-        for event in events
-            .iter()
-            .filter(|it| !it.text("STATUS").eq_ignore_ascii_case("CANCELLED"))
-        {
-            let is_replaced = |day| event.repeats() && replaced.contains(&(event.text("UID"), day));
-            let row = event.row(&whole);
-            match event.periods() {
+    let calendars = latest(calendars(text)?);
+    for (calendar, events) in &calendars {
+        let names = NAMES.map(|it| calendar.text(it));
+        let (whole, is_of_holidays) = (Mentions::of(names), has_word(&names.join(" "), DAY_OFF));
+        let overrides = Overrides::of(events, |it| it.first_period().ok().flatten());
+        for event in events.iter().filter(|it| overrides.is_valid(it)) {
+            let (row, mut is_costly) = (event.row(&whole, is_of_holidays), false);
+            match event.periods(calendar, &mut is_costly) {
                 Ok(None) => drop(
                     notes
                         .insert("events of a few hours are left out: only whole days count".into()),
                 ),
                 Ok(Some(periods)) => {
-                    repeating += usize::from(periods.len() > 1 || event.repeats_for_ever());
-                    let periods = periods.into_iter().filter(|it| !is_replaced(it.0));
+                    is_costly |= periods.len() > 1 || event.repeats_for_ever();
+                    let periods = periods.into_iter().filter_map(|it| match event.repeats() {
+                        true => overrides.apply(event, it),
+                        false => Some(it),
+                    });
                     rows.extend(periods.map(|days| Row {
                         days,
                         ..row.clone()
                     }));
                 }
                 Err(why) => {
-                    let ends =
-                        ["DTSTART", "DTEND"].map(|it| nearest_midnight(time(event.text(it))?));
+                    let ends = ["DTSTART", "DTEND"].map(|it| event.day(it));
                     rows.push(row.with_fault(why, ends.map(|it| it.filter(|_| !event.repeats()))));
                 }
             }
+            repeating += usize::from(is_costly);
             if repeating > MAX_REPEATING {
                 let expected = format!("at most {MAX_REPEATING} events of whole days that repeat");
                 return Err(event.invalid("RRULE", &expected));
@@ -70,101 +65,7 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
     Ok(rows)
 }
 
-/// Returns each calendar of a file with its events.
-fn calendars(text: &str) -> Result<Vec<(Component, Vec<Component>)>, String> {
-    let (mut calendars, mut events) = (Vec::new(), Vec::new());
-    let mut open: Vec<(String, Component)> = Vec::new();
-    for (line, content) in unfolded(text) {
-        // A parameter in quotes can have a colon.
-        let mut is_quoted = false;
-        let colon = |c| {
-            is_quoted ^= c == '"';
-            c == ':' && !is_quoted
-        };
-        let (head, value) = content.split_once(colon).unwrap_or((&content, ""));
-        let name = head
-            .split(';')
-            .next()
-            .unwrap_or_default()
-            .trim()
-            .to_ascii_uppercase();
-        match (name.as_str(), open.last_mut()) {
-            ("BEGIN", _) => open.push((value.trim().to_ascii_uppercase(), Component::default())),
-            ("END", _) => match open.pop() {
-                Some((kind, it)) if kind == "VEVENT" => events.push(Component {
-                    end_line: line,
-                    ..it
-                }),
-                Some((_, it)) if open.is_empty() => {
-                    calendars.push((it, std::mem::take(&mut events)))
-                }
-                _ => {}
-            },
-            ("EXDATE" | "RDATE" | "CATEGORIES", Some((_, it))) => {
-                let (_, list) = it.properties.entry(name).or_insert((line, String::new()));
-                list.extend([value.trim(), ","]);
-            }
-            (_, Some((_, it))) => drop(it.properties.insert(name, (line, value.trim().to_owned()))),
-            (_, None) => {}
-        }
-    }
-    calendars.push((Component::default(), events));
-    match open.last() {
-        None => Ok(calendars),
-        Some((kind, _)) => Err(format!(
-            "the file is cut short, expected END:{}",
-            echo::value(kind)
-        )),
-    }
-}
-
-/// Moves each fold that splits a character of UTF-8 behind it (RFC 5545, 3.1).
-pub fn mend_folds(mut bytes: Vec<u8>) -> Vec<u8> {
-    let original = bytes.clone();
-    for at in 1..bytes.len() {
-        match bytes[at - 1..] {
-            [0x80..=0xff, b'\r', b'\n', b' ' | b'\t', 0x80..=0xbf, ..] => {
-                bytes[at..at + 4].rotate_right(1)
-            }
-            [0x80..=0xff, b'\n', b' ' | b'\t', 0x80..=0xbf, ..] => {
-                bytes[at..at + 3].rotate_right(1)
-            }
-            _ => {}
-        }
-    }
-    if str::from_utf8(&bytes).is_ok() {
-        bytes
-    } else {
-        original
-    }
-}
-
-/// Joins folded lines, and numbers them.
-fn unfolded(text: &str) -> Vec<(usize, String)> {
-    let mut lines: Vec<(usize, String)> = Vec::new();
-    let end = if text.contains('\n') { '\n' } else { '\r' };
-    for (line, number) in text.split(end).zip(1..) {
-        let line = line.trim_end_matches('\r');
-        match (line.strip_prefix([' ', '\t']), lines.last_mut()) {
-            (Some(rest), Some((_, last))) => last.push_str(rest),
-            _ if line.is_empty() => {}
-            _ => lines.push((number, line.to_owned())),
-        }
-    }
-    lines
-}
-
 impl Component {
-    fn text(&self, name: &str) -> &str {
-        self.properties.get(name).map_or("", |(_, value)| value)
-    }
-
-    fn invalid(&self, name: &str, expected: &str) -> String {
-        let line = self.properties.get(name).map_or(self.end_line, |it| it.0);
-        let given = echo::value(self.text(name).trim_end_matches(','));
-        format!("line {line}: {name}: \"{given}\" given, expected {expected}")
-    }
-
     fn repeats(&self) -> bool {
         !self.text("RRULE").is_empty() || !self.text("RDATE").is_empty()
     }
@@ -176,8 +77,19 @@ impl Component {
                 .any(|it| self.text("RRULE").contains(it))
     }
 
+    /// Whether an event says that it is a day off. A school's own calendar also has exams and trips.
+    fn tells_of_day_off(&self) -> bool {
+        let title = name::plain(self.text("SUMMARY"));
+        let mut words = title
+            .split(is_mark)
+            .filter(|it| it.len() > 2 && !it.starts_with("zone"));
+        words.next().is_some_and(|first| has_word(first, HOLIDAYS))
+            || has_word(&title, DAY_OFF)
+            || has_word(self.text("CATEGORIES"), DAY_OFF)
+    }
+
     /// Returns the event without its days. `whole` has the places of its calendar.
-    fn row(&self, whole: &Mentions) -> Row {
+    fn row(&self, whole: &Mentions, is_of_holidays: bool) -> Row {
         let title = self.text("SUMMARY");
         // A title that begins so is that of a meeting.
         let (first, rest) = title.split_once(' ').unwrap_or((title, ""));
@@ -203,60 +115,119 @@ impl Component {
             places: own.places.into(),
             doubt: own.doubt.map(|it| echo::value(&it)),
             is_inferred: true,
+            may_be_lesson: !(is_of_holidays || title.is_empty() || self.tells_of_day_off()),
             repeats: !self.text("RRULE").is_empty(),
             ..Row::default()
         }
     }
 
-    /// Returns the days of each occurrence, or `None` if the event lasts a few hours.
-    fn periods(&self) -> Result<Option<Vec<Period>>, String> {
-        let read = |name, text| time(text).ok_or_else(|| self.invalid(name, DATE));
-        let start = read("DTSTART", self.text("DTSTART"))?;
+    fn read(&self, name: &str, text: &str) -> Result<DateTime, String> {
+        time(text).ok_or_else(|| self.invalid(name, DATE))
+    }
+
+    fn after(&self, start: DateTime, name: &str, span: &str) -> Result<DateTime, String> {
+        let end = span.parse().and_then(|span: Span| start.checked_add(span));
+        end.map_err(|_| self.invalid(name, "a duration such as P14D"))
+    }
+
+    /// Returns the days of the first occurrence, or `None` if it lasts a few hours or a night.
+    fn first_period(&self) -> Result<Option<Period>, String> {
+        let start = self.read("DTSTART", self.text("DTSTART"))?;
         let end = match (self.text("DTEND"), self.text("DURATION")) {
             ("", "") => start,
-            ("", span) => {
-                let end = span.parse().and_then(|span: Span| start.checked_add(span));
-                end.map_err(|_| self.invalid("DURATION", "a duration such as P14D"))?
-            }
-            (end, _) => read("DTEND", end)?,
+            ("", span) => self.after(start, "DURATION", span)?,
+            (end, _) => self.read("DTEND", end)?,
         };
+        self.whole_days(("DTSTART", start), ("DTEND", end))
+    }
+
+    fn whole_days(
+        &self,
+        (start_name, start): (&str, DateTime),
+        (end_name, end): (&str, DateTime),
+    ) -> Result<Option<Period>, String> {
         let length = end.duration_since(start);
         if length.is_negative() {
-            return Err(self.invalid("DTEND", "a date after DTSTART"));
+            return Err(self.invalid(end_name, "a date after DTSTART"));
         }
-        if length <= HALF_A_DAY && (start.time() != Time::midnight() || !length.is_zero()) {
+        let is_date = start.time() == Time::midnight() && length.is_zero();
+        if length <= HALF_A_DAY && !is_date {
             return Ok(None);
         }
-        let first = nearest_midnight(start).ok_or_else(|| self.invalid("DTSTART", DATE))?;
-        let back = nearest_midnight(end).ok_or_else(|| self.invalid("DTEND", DATE))?;
-        let starts = match self.text("RRULE") {
-            "" => vec![start],
-            rule => recurrence::beginnings(start, rule).ok_or_else(|| {
-                self.invalid("RRULE", "a rule of whole days, such as FREQ=YEARLY")
-            })?,
+        let first = nearest_midnight(start).ok_or_else(|| self.invalid(start_name, DATE))?;
+        let back = nearest_midnight(end).ok_or_else(|| self.invalid(end_name, DATE))?;
+        Ok((first < back || is_date).then_some((first, first.max(back - 1))))
+    }
+
+    /// Returns the days of each occurrence, or `None` if the event has no whole day. Sets
+    /// `is_costly` if its rules took a long search.
+    fn periods(
+        &self,
+        calendar: &Component,
+        is_costly: &mut bool,
+    ) -> Result<Option<Vec<Period>>, String> {
+        let Some((first, last)) = self.first_period()? else {
+            return Ok(None);
         };
-        let days = |name| -> Result<BTreeSet<Day>, String> {
-            let day =
-                |text| nearest_midnight(read(name, text)?).ok_or_else(|| self.invalid(name, DATE));
-            self.text(name).split_terminator(',').map(day).collect()
+        let start = self.start(calendar)?;
+        let mut by_rules = |name| -> Result<BTreeSet<_>, String> {
+            let rules = Vec::from_iter(self.text(name).split_terminator('|'));
+            *is_costly |= rules.len() > 1;
+            let found = occurrences(&start, &rules, name == "RRULE", is_costly);
+            let expected = "a rule of whole days, such as FREQ=YEARLY";
+            let found = found.ok_or_else(|| self.invalid(name, expected))?;
+            Ok(found.into_iter().filter_map(nearest_midnight).collect())
         };
-        let (mut firsts, except) = (days("RDATE")?, days("EXDATE")?);
-        firsts.extend(starts.into_iter().filter_map(nearest_midnight));
-        let more = (back - 1 - first).max(0);
-        Ok(Some(
-            firsts
-                .difference(&except)
-                .map(|&it| (it, it + more))
-                .collect(),
-        ))
+        let (firsts, mut except) = (by_rules("RRULE")?, by_rules("EXRULE")?);
+        let day = |name, text| {
+            nearest_midnight(self.read(name, text)?).ok_or_else(|| self.invalid(name, DATE))
+        };
+        for text in self.text("EXDATE").split_terminator(',') {
+            except.insert(day("EXDATE", text)?);
+        }
+        let as_first = |day| (day, day + last - first);
+        let mut periods = BTreeSet::from_iter(firsts.into_iter().chain([first]).map(as_first));
+        for text in self.text("RDATE").split_terminator(',') {
+            periods.extend(match text.split_once('/') {
+                Some(ends) => self.own_period(ends)?,
+                None => Some(as_first(day("RDATE", text)?)),
+            });
+        }
+        periods.retain(|it| !except.contains(&it.0));
+        Ok(Some(periods.into_iter().collect()))
+    }
+
+    /// Reads an `RDATE` that has its own end or duration.
+    fn own_period(&self, (start, end): (&str, &str)) -> Result<Option<Period>, String> {
+        let start = self.read("RDATE", start)?;
+        let end = time(end).map_or_else(|| self.after(start, "RDATE", end), Ok)?;
+        self.whole_days(("RDATE", start), ("RDATE", end))
+    }
+
+    fn start(&self, calendar: &Component) -> Result<Start, String> {
+        let text = self.text("DTSTART");
+        // Outlook has names of its own for time zones.
+        let names = [
+            self.text(ZONE),
+            calendar.text("X-WR-TIMEZONE"),
+            "Europe/Paris",
+        ];
+        let zone = names.iter().find_map(|it| TimeZone::get(it).ok());
+        Ok(Start {
+            at: self.read("DTSTART", text)?,
+            zone: zone
+                .filter(|_| !text.ends_with('Z'))
+                .unwrap_or(TimeZone::UTC),
+            has_zone: text.ends_with('Z') || !self.text(ZONE).is_empty(),
+        })
     }
 }
 
-fn time(text: &str) -> Option<DateTime> {
-    text.trim_end_matches('Z').parse().ok()
+fn has_word(text: &str, words: &str) -> bool {
+    let is_listed = |it| words.split(' ').any(|word| word == it);
+    name::plain(text).split(is_mark).any(is_listed)
 }
 
-/// A day counts if the event has its noon, so the time zone hardly matters.
-fn nearest_midnight(at: DateTime) -> Option<Day> {
-    plausible(at.checked_add(HALF_A_DAY).ok()?.date())
+fn is_mark(c: char) -> bool {
+    !c.is_alphanumeric()
 }

@@ -1,10 +1,12 @@
 //! Files of days without school: the ministry's school calendar, the public holidays, iCalendar.
 
+mod components;
 mod ical;
 mod mentions;
 pub mod periods;
 mod places;
 mod recurrence;
+mod revisions;
 mod selection;
 mod table;
 
@@ -49,6 +51,8 @@ struct Row {
     is_inferred: bool,
     /// A text that may limit it to some places.
     doubt: Option<String>,
+    /// Whether nothing says that it is a day off, so that it may be an exam or a trip.
+    may_be_lesson: bool,
     days: Period,
     /// Whether a rule has made it. It then doesn't show how far the file reaches.
     repeats: bool,
@@ -92,7 +96,8 @@ impl Holidays {
 
     /// Reads the bytes of a file. A wrong row counts only for [the regions](Self::check) of it.
     pub(crate) fn read(name: &str, bytes: Vec<u8>) -> Result<Self, String> {
-        let text = text_file::decode(&ical::mend_folds(bytes)).map_err(|why| why.to_string())?;
+        let text =
+            text_file::decode(&components::mend_folds(bytes)).map_err(|why| why.to_string())?;
         let mut file = Self::parse_since(&text, today())?;
         let named = Mentions::of(name.rsplit('/').next());
         if file.zones().is_empty() && (named.doubt.is_some() || !named.places.is_empty()) {
@@ -113,6 +118,7 @@ impl Holidays {
         let mut for_teachers = 0;
         for mut row in rows {
             let (first, last) = row.days;
+            row.may_be_lesson &= today <= last;
             if !(0..MAX_HOLIDAY_DAYS).contains(&(last - first)) {
                 let why = format!(
                     "line {}: {} to {} given, expected an end within {MAX_HOLIDAY_DAYS} days after \

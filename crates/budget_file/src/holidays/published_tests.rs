@@ -55,7 +55,7 @@ fn places_count_wherever_an_event_names_them() {
             "SUMMARY:Vacances Corse",
         ),
         (
-            "SUMMARY:Réunion",
+            "SUMMARY:Réunion\nCATEGORIES:Congés",
             "SUMMARY:Abolition de l'esclavage (La Réunion)",
         ),
     ] {
@@ -184,6 +184,113 @@ fn events_repeat_by_their_rule_and_its_exceptions() {
             "{events:?}"
         );
     }
+}
+
+#[track_caller]
+fn check_days(cases: &[(&[&str], &[i8])]) {
+    for (events, expected) in cases {
+        let (off, _) = read(&calendar("", events), NORMANDIE).unwrap();
+        assert_eq!(off, *expected, "{events:?}");
+    }
+}
+
+#[test]
+fn a_rule_ends_at_its_until_in_the_zone_of_the_event() {
+    let (paris, outlook) = ("Europe/Paris", "\"Romance Standard Time\"");
+    for (zone, until, expected) in [
+        (paris, "0302T230000Z", &[1, 2, 3][..]),
+        (paris, "0302T225959Z", &[1, 2]),
+        (outlook, "0302T230000Z", &[1, 2, 3]),
+        ("Indian/Reunion", "0302T200000Z", &[1, 2, 3]),
+        ("America/Martinique", "0303T035959Z", &[1, 2]),
+        (paris, "0303", &[1, 2, 3]),
+    ] {
+        let start = format!("DTSTART;TZID={zone}:YYYY0301T000000\nDURATION:P1D");
+        let event = format!("{start}\nRRULE:FREQ=DAILY;UNTIL=YYYY{until}");
+        check_days(&[(&[&event], expected)]);
+    }
+    check_days(&[
+        (&["RRULE:FREQ=DAILY;UNTIL=YYYY0302T230000Z"], &[1, 2, 3]),
+        (&["RRULE:FREQ=DAILY;UNTIL=YYYY0302T235959Z"], &[1, 2]),
+    ]);
+}
+
+#[test]
+fn every_kind_of_recurrence_counts() {
+    check_days(&[
+        // The start is the first of three, although the rule doesn't give it.
+        (&["RRULE:FREQ=MONTHLY;BYMONTHDAY=5,6,7;COUNT=3"], &[1, 5, 6]),
+        (
+            &["RRULE:FREQ=DAILY;COUNT=2\nRRULE:FREQ=WEEKLY;COUNT=2"],
+            &[1, 2, 8],
+        ),
+        (
+            &["RRULE:FREQ=DAILY;COUNT=5\nEXRULE:FREQ=DAILY;INTERVAL=2"],
+            &[2, 4],
+        ),
+        (
+            &["RDATE;VALUE=PERIOD:YYYY0310T000000/P2D,YYYY0320T000000/YYYY0321T000000"],
+            &[1, 10, 11, 20],
+        ),
+    ]);
+}
+
+#[test]
+fn only_the_last_revision_of_an_event_counts() {
+    let weekly = "UID:a\nRRULE:FREQ=WEEKLY;COUNT=4";
+    let from_15th = "UID:a\nRECURRENCE-ID;RANGE=THISANDFUTURE:YYYY0315";
+    let [moved, dropped] = ["DTSTART:YYYY0316", "STATUS:CANCELLED"];
+    let [moved, dropped] = [moved, dropped].map(|it| format!("{from_15th}\n{it}"));
+    let instance = |nth| format!("UID:a\nRECURRENCE-ID:YYYY0308\nSEQUENCE:{nth}");
+    check_days(&[
+        (&["UID:a", "UID:a\nSEQUENCE:1"], &[2]),
+        (&["UID:a\nSEQUENCE:10", "UID:a\nSEQUENCE:9"], &[1]),
+        (&["UID:a", "UID:a\nSEQUENCE:1\nSTATUS:CANCELLED", ""], &[3]),
+        (&["UID:a", "UID:a", "SEQUENCE:1", ""], &[1, 2, 3, 4]),
+        (&[weekly, &instance(1), &instance(2)], &[1, 3, 15, 22]),
+        (&[weekly, &moved], &[1, 8, 16, 23]),
+        (&[weekly, &dropped], &[1, 8]),
+        (&["UID:a\nSTATUS:CANCELLED", &instance(1), ""], &[3]),
+    ]);
+    let first = calendar("", &["UID:a", "UID:b"]);
+    let withdrawal = calendar("METHOD:CANCEL", &["UID:a\nSEQUENCE:1"]);
+    assert_eq!(read(&(first + &withdrawal), NORMANDIE).unwrap().0, [2]);
+}
+
+#[test]
+fn a_night_is_no_day_off() {
+    let night = "DTSTART:YYYY0310T180000\nDTEND:YYYY0311T070000";
+    let two_nights = "DTSTART:YYYY0310T180000\nDTEND:YYYY0312T070000";
+    check_days(&[(&["", night], &[1]), (&["", two_nights], &[1, 11])]);
+}
+
+#[test]
+fn an_event_that_may_be_school_has_a_note_with_its_title() {
+    for title in [
+        "Brevet blanc",
+        "Marché de Noël",
+        "Voyage d’hiver",
+        "Réunion",
+    ] {
+        let event = format!("SUMMARY:{title}\nCATEGORIES:Agenda");
+        let notes = |head| read(&calendar(head, &[&event]), NORMANDIE).unwrap().1;
+        assert!(notes("").contains(&format!("\"{title}\" counts as days off")));
+        assert_eq!(notes("X-WR-CALNAME:Jours fériés"), "");
+    }
+    let past = calendar("", &["", "SUMMARY:Brevet blanc\nDTSTART:20200302"]);
+    assert_eq!(read(&past, NORMANDIE).unwrap().1, "");
+}
+
+#[test]
+fn rules_that_never_match_count_towards_the_limit_but_finished_ones_do_not() {
+    let many = |rule: &str| {
+        let event = format!("BEGIN:VEVENT\nDTSTART:20200301\nRRULE:{rule}\nEND:VEVENT\n");
+        let text = calendar(&event.repeat(500), &[""]);
+        read(&text, NORMANDIE).map(|it| it.0)
+    };
+    let never = many("FREQ=YEARLY;INTERVAL=100;BYMONTH=2;BYMONTHDAY=30;COUNT=2");
+    assert!(never.unwrap_err().contains("at most 64 events"));
+    assert_eq!(many("FREQ=WEEKLY;COUNT=3"), Ok(vec![1]));
 }
 
 #[test]

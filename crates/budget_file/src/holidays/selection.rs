@@ -49,6 +49,12 @@ impl Holidays {
         {
             notes.extend(holds(row).and_then(|holds| note(row, holds, &region.name)));
         }
+        for row in rows.iter().filter(|it| it.may_be_lesson) {
+            notes.insert(format!(
+                "\"{}\" counts as days off; if there is school then, remove it from the file",
+                echo::value(&row.title)
+            ));
+        }
         Some((rows, self.returns.iter().filter(is_there).collect()))
     }
 
