@@ -9,6 +9,7 @@ mod limits;
 mod page;
 mod rule;
 mod session_api;
+mod warnings;
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;

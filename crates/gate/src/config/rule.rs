@@ -70,6 +70,12 @@ impl TryFrom<String> for Network {
 }
 
 impl Rule {
+    /// Whether a rule with the path `wanted` includes another path.
+    pub(crate) fn is_below(path: &str, wanted: &str) -> bool {
+        let rest = path.strip_prefix(wanted);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || wanted.ends_with('/'))
+    }
+
     /// Whether a request to which the rule applies can do nothing but log out. A parameter can be
     /// added to any page, so it shows that only at the rule's very path. If its value matters, a
     /// body or another parameter could override it.

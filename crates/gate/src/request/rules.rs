@@ -43,7 +43,7 @@ impl Target<'_> {
         let host = self.host.split(':').next().unwrap_or_default();
         let host = host.trim_end_matches('.');
         let is_method = |method: &String| method.eq_ignore_ascii_case(self.method.as_str());
-        let is_path = |wanted: &str| path.as_ref().is_some_and(|path| is_below(path, wanted));
+        let is_path = |wanted: &str| path.as_ref().is_some_and(|it| Rule::is_below(it, wanted));
         let applies = |rule: &&Rule| {
             rule.host
                 .as_ref()
@@ -72,11 +72,6 @@ impl Target<'_> {
             values.peek().is_some() && values.all(|value| value == wanted)
         })
     }
-}
-
-fn is_below(path: &str, wanted: &str) -> bool {
-    let rest = path.strip_prefix(wanted);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || wanted.ends_with('/'))
 }
 
 /// Decodes a path; `None` if servers disagree on where it leads. Tomcat reads `..;` as `..`, IIS

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use admin::failure::Failure;
-use admin::output::print_line;
+use admin::output::{print_line, warn};
 use admin::toml_file;
 use gate::{Config, Gate, Options};
 
@@ -115,7 +115,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     if args.check {
         Gate::check(&config).map_err(failure)?;
         service::GATE.check(args.config.as_deref())?;
-        return print_line("the configuration is valid");
+        return confirm(&config, &options);
     }
     config
         .validate()
@@ -126,10 +126,23 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     };
     let mut hangups = server::prepare(log)?;
     let mut signals = Signals::new()?;
+    for warning in config.warnings(&options) {
+        tracing::warn!("{warning}");
+    }
     let gate = start(config.clone(), options).await?;
     tokio::spawn(names::check(config));
     notify_ready();
     serve_until_signal(gate, &mut hangups, &mut signals).await
+}
+
+/// Says that settings have passed their check, and warns of those that can't work.
+pub fn confirm(config: &Config, options: &Options) -> Result<(), Failure> {
+    let warnings = config.warnings(options);
+    warnings.iter().for_each(|it| warn(it));
+    print_line(match warnings.is_empty() {
+        true => "the configuration is valid",
+        false => "the configuration is valid, but has warnings",
+    })
 }
 
 /// Reads a gate's file. Without a path, returns the defaults.

@@ -52,7 +52,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 Examples:
   preau run --upstream http://127.0.0.1:8000 --capacity 500 --restrict
   preau run --upstream http://127.0.0.1:8000 --capacity 500 --listen 0.0.0.0:80 --data /srv/preau
-  preau run --config gate.toml --capacity 500 --restrict staff --output json")]
+  preau run --config gate.toml --capacity 500 --restrict staff --output json
+  preau run --config gate.toml --capacity 500 --check")]
 pub struct Args {
     /// URL of the portal; makes the gate its proxy.
     #[arg(long, value_name = "URL", required_unless_present = "config")]
@@ -86,6 +87,9 @@ pub struct Args {
     /// Port of the node on 127.0.0.1, for the first start [default: 4501, where commands look].
     #[arg(long, value_name = "PORT", value_parser = whole::<u16>(1..=65_535))]
     port: Option<u16>,
+    /// Check the flags, the configuration and the files that it names, then exit.
+    #[arg(long)]
+    check: bool,
     /// Log filter, such as warn or info,gate=debug.
     #[arg(
         long,
@@ -104,6 +108,13 @@ pub struct Args {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (mut config, options) = args.gate_config()?;
     let admins = args.admins()?;
+    if args.check {
+        // The directory may be another account's, or in use.
+        let port = args.port.unwrap_or(FIRST_PORT);
+        config.nodes = vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port)).to_string()];
+        Gate::check(&config).map_err(gate_command::failure)?;
+        return gate_command::confirm(&config, &options);
+    }
     let data = Data::open(args.data.as_deref())?;
     let last = data.last_start()?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, args.node_port(last.as_ref())?));
@@ -165,9 +176,9 @@ async fn start(
         port: node.port(),
         capacity: args.capacity,
     })?;
-    let observe = config.observe;
+    let (observe, mut warnings) = (config.observe, config.warnings(&options));
     let mut gate = gate_command::start(config, options).await?;
-    let warnings = gate.check_up().await;
+    warnings.extend(gate.check_up().await);
     budget::wait_for_gate(&cluster, &pool, observe).await?;
     let read = cluster.pools(&pool, false).await?;
     let is_regional = read.pools.iter().any(|it| !of_regions(it).is_empty());

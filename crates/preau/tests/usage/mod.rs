@@ -117,6 +117,78 @@ fn check_gate(added: &str) -> Ran {
 }
 
 #[test]
+fn gate_check_warns_of_settings_that_cannot_work() {
+    let rules = |first: &str, second: &str| {
+        format!("rules = [{{ action = 'work', {first} }}, {{ action = 'start', {second} }}]")
+    };
+    let hidden = "rule 2 never applies, because rule 1";
+    for (added, warning) in [
+        (
+            "cookie = { name = '__Host-a', domain = 'a.example' }",
+            "drop a __Host- cookie",
+        ),
+        ("cookie.domain = '.fr'", "top-level domain"),
+        (
+            "upstream = 'http://127.0.0.1:80000'",
+            "a port is 1 to 65535",
+        ),
+        (
+            "portal_health_url = 'http://[::1]:0/a:b'",
+            "a port is 1 to 65535",
+        ),
+        (
+            "upstream = 'http://localhost:8080'",
+            "the gate's own `listen`",
+        ),
+        ("trusted_proxies = ['0.0.0.0/0']", "any user"),
+        ("rules = [{ action = 'bypass', path = '/' }]", "every page"),
+        ("fencing = false\nsite = 'rouen'", "without effect"),
+        (&rules("path = '/quiz'", "path = '/quiz/start'"), hidden),
+        (&rules("query = 'do'", "path = '/', query = 'do=1'"), hidden),
+        (
+            &rules("networks = ['10.0.0.0/8']", "networks = ['10.0.0.1']"),
+            hidden,
+        ),
+    ] {
+        let ran = check_gate(added);
+        assert!(
+            ran.err.starts_with("warning: ") && ran.err.contains(warning),
+            "{added}: {ran}"
+        );
+        assert_eq!(ran.ok(), "the configuration is valid, but has warnings\n");
+    }
+    let folder = testkit::paths::repository().join("deploy/rules");
+    let shipped = folder.read_dir().unwrap().map(|it| it.unwrap().path());
+    let shipped = String::from_iter(shipped.map(|it| std::fs::read_to_string(it).unwrap()));
+    for added in [
+        &shipped,
+        "cookie.name = '__Host-a'\nupstream = 'http://user:a@[::1]:8000'",
+        "rules = [{ action = 'bypass', path = '/', host = 'cdn.example' }]",
+        &rules("path = '/quiz'", "path = '/quizzes'"),
+        &rules("path = '/quiz', methods = ['GET']", "path = '/quiz'"),
+    ] {
+        assert_eq!(check_gate(added).err, "", "{added}");
+    }
+}
+
+#[test]
+fn run_check_reads_the_settings_and_creates_nothing() {
+    let data = tempfile::tempdir().unwrap().path().join("data");
+    let check = |file: &str| {
+        let flags = ["run", "--check", "--capacity=5", "--config=-", "--data"];
+        preau_with(&[&flags[..], &[data.to_str().unwrap()]].concat(), file)
+    };
+    assert_eq!(check("").ok(), "the configuration is valid\n");
+    assert!(check("cookie.domain = 'fr'").err.starts_with("warning: "));
+    assert!(
+        check("page.logo = '/no/logo'")
+            .failed(2)
+            .contains("page.logo")
+    );
+    assert!(!data.exists());
+}
+
+#[test]
 fn gate_check_reads_every_file_that_the_configuration_names() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();

@@ -1,0 +1,124 @@
+//! Settings that a gate accepts although they can't work. Earlier releases started with them, so
+//! they are no errors.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::http::Uri;
+
+use super::{Action, Config, Options, Rule};
+
+impl Config {
+    /// Returns the settings that are valid but can't work as meant, each with its cause and cure.
+    pub fn warnings(&self, options: &Options) -> Vec<String> {
+        let mut all = Vec::from_iter(self.cookie_warning());
+        let api = self.session_api.as_ref();
+        let urls = [
+            ("upstream", self.upstream.as_ref()),
+            ("portal_health_url", self.portal_health_url.as_ref()),
+            (
+                "session_api.public_url",
+                api.and_then(|it| it.public_url.as_ref()),
+            ),
+        ];
+        let urls = urls.into_iter().filter_map(|it| Some((it.0, it.1?)));
+        let nodes = self.nodes.iter().map(|it| ("nodes", it));
+        all.extend(urls.chain(nodes).filter_map(|it| port_warning(it.0, it.1)));
+        if let Some(url) = self.upstream.as_ref().filter(|it| is_at(it, self.listen)) {
+            all.push(format!(
+                "upstream: {url:?} is the gate's own `listen`, so requests go in a circle; name \
+                 the portal's address"
+            ));
+        }
+        if let Some(everyone) = self.trusted_proxies.iter().find(|it| it.prefix_len() == 0) {
+            all.push(format!(
+                "trusted_proxies: {everyone} lets any user choose their address; list only your \
+                 proxies"
+            ));
+        }
+        all.extend((0..self.rules.len()).filter_map(|at| rule_warning(&self.rules, at)));
+        let needs_fence = options.site.is_some() || options.fence_s != Options::default().fence_s;
+        if needs_fence && !options.fencing {
+            all.push("fencing: false leaves `site` and `fence_s` without effect; remove it".into());
+        }
+        all
+    }
+
+    fn cookie_warning(&self) -> Option<String> {
+        let (name, domain) = (self.cookie.name.as_deref(), self.cookie.domain.as_ref()?);
+        let is_for_host = |it: &&str| it.to_ascii_lowercase().starts_with("__host-");
+        if let Some(name) = name.filter(is_for_host) {
+            return Some(format!(
+                "cookie.name: {name:?} with cookie.domain: browsers drop a __Host- cookie that has \
+                 a domain; remove one of the two"
+            ));
+        }
+        let labels = domain.trim_matches('.');
+        (!labels.contains('.') && labels != "localhost").then(|| {
+            format!(
+                "cookie.domain: {domain:?}: browsers drop a cookie for a top-level domain; name \
+                 the portal's own, such as ent.example"
+            )
+        })
+    }
+}
+
+fn port_warning(field: &str, address: &str) -> Option<String> {
+    let rest = address.split_once("://").map_or(address, |it| it.1);
+    let authority = rest.split(['/', '?']).next()?.rsplit(['@', ']']).next()?;
+    let port = authority.split_once(':')?.1.trim();
+    let is_port = port.is_empty() || port.parse::<u16>().is_ok_and(|it| it > 0);
+    (!is_port)
+        .then(|| format!("{field}: port {port:?} given, but a port is 1 to 65535; correct it"))
+}
+
+/// Whether a URL surely leads to a listener of this machine.
+fn is_at(url: &str, listen: SocketAddr) -> bool {
+    let Ok(uri) = url.parse::<Uri>() else {
+        return false;
+    };
+    let is_own = |ip: IpAddr| ip == listen.ip() || ip.is_loopback() && listen.ip().is_unspecified();
+    let ip = match api::resolve::host(url) {
+        "localhost" => Ok([127, 0, 0, 1].into()),
+        host => host.parse(),
+    };
+    uri.port_u16() == Some(listen.port()) && ip.is_ok_and(is_own)
+}
+
+fn rule_warning(rules: &[Rule], at: usize) -> Option<String> {
+    let (rule, nth) = (&rules[at], at + 1);
+    let has_pages = |all: &Vec<String>| all.iter().any(|it| it.eq_ignore_ascii_case("GET"));
+    let is_for_all = (rule.host.is_none() && rule.query.is_none() && rule.networks.is_none())
+        && rule.path.as_deref().is_none_or(|it| it == "/")
+        && rule.methods.as_ref().is_none_or(has_pages);
+    if rule.action == Action::Bypass && is_for_all {
+        return Some(format!(
+            "rules: rule {nth} lets every page bypass the gate, because a path includes those \
+             below it; give it a longer path, or a host"
+        ));
+    }
+    let first = rules[..at].iter().position(|it| covers(it, rule))?;
+    (rules[first].action != rule.action).then(|| {
+        let first = first + 1;
+        format!("rules: rule {nth} never applies, because rule {first} comes first; swap them")
+    })
+}
+
+/// Whether a rule applies to every request of another one.
+fn covers(wide: &Rule, narrow: &Rule) -> bool {
+    fn includes<T>(wide: &Option<T>, narrow: &Option<T>, has: impl Fn(&T, &T) -> bool) -> bool {
+        wide.as_ref()
+            .is_none_or(|wide| narrow.as_ref().is_some_and(|it| has(wide, it)))
+    }
+    includes(&wide.host, &narrow.host, |a, b| a.eq_ignore_ascii_case(b))
+        && includes(&wide.path, &narrow.path, |a, b| Rule::is_below(b, a))
+        && includes(&wide.query, &narrow.query, |a, b| {
+            a == b || b.split_once('=').is_some_and(|it| it.0 == a)
+        })
+        && includes(&wide.methods, &narrow.methods, |a, b| {
+            b.iter()
+                .all(|it| a.iter().any(|own| own.eq_ignore_ascii_case(it)))
+        })
+        && includes(&wide.networks, &narrow.networks, |a, b| {
+            b.iter().all(|it| a.iter().any(|own| own.0.contains(&it.0)))
+        })
+}
