@@ -467,6 +467,12 @@ async fn backup_is_restored_on_a_new_cluster_and_replaces_no_budget_by_mistake()
     let written = lost.run(&["backup", file]);
     let content = "1 pool, 2 regions and 1 role, as of ";
     assert!(written.contains(content), "{written}");
+    let inspected = testkit::preau(&["backup", file, "--inspect"]).ok();
+    assert!(inspected.contains(content), "{inspected}");
+    assert!(inspected.ends_with(" slots, 2 regions\n"), "{inspected}");
+    let (cut, bytes) = (lost.file("cut.backup"), std::fs::read(file).unwrap());
+    std::fs::write(&cut, &bytes[..bytes.len() - 1]).unwrap();
+    testkit::preau(&["backup", cut.to_str().unwrap(), "--inspect"]).failed(2);
 
     let new = Cluster::start(1).await;
     let restored = new.run(&["restore", file]);

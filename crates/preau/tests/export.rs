@@ -110,6 +110,19 @@ async fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_
 }
 
 #[tokio::test]
+async fn an_export_that_lacks_roles_says_so() {
+    let cluster = Cluster::start_secure(1).await;
+    cluster.new_cert(&["marie"]);
+    cluster.run(&["access", "grant", "marie", "operator"]);
+    cluster.run(&["access", "grant", "jean", "viewer"]);
+    let own = cluster.preau_as("marie", &["export"]);
+    assert!(own.err.contains("lacks all roles but your own"), "{own}");
+    assert!(own.out.starts_with("# Only an admin's") && !own.out.contains("jean"));
+    let all = cluster.preau(&["export"]);
+    assert!(all.err.is_empty() && all.out.contains("jean"), "{all}");
+}
+
+#[tokio::test]
 async fn no_output_lets_a_reason_or_a_name_turn_the_text_around() {
     let (cluster, name) = (Cluster::start(1).await, "a\u{202e}b\u{200f}c");
     cluster.run(&["pool", "set", name, "--capacity", "1"]);

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use admin::cluster::{self, budget};
 use admin::failure::Failure;
 use admin::output::time::local_text;
-use admin::output::{Output, thousands};
+use admin::output::{Output, counted};
 use api::v1;
 use quota::State;
+use quota::limits::MAX_BACKUP_BYTES;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
@@ -24,10 +25,14 @@ use tempfile::NamedTempFile;
 #[command(after_help = "\
 Examples:
   preau backup ent.backup
-  preau backup /var/backups/preau-$(date +%F-%H)")]
+  preau backup /var/backups/preau-$(date +%F-%H)
+  preau backup ent.backup --inspect")]
 pub struct Args {
     /// File to write.
     file: PathBuf,
+    /// Read the file instead: check that it is whole, and show what it has. Needs no cluster.
+    #[arg(long)]
+    inspect: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -42,12 +47,31 @@ pub struct Content {
     pub roles: usize,
 }
 
+/// Content of a backup, with its pools.
+#[derive(Debug, Serialize)]
+struct Inspected {
+    #[serde(flatten)]
+    content: Content,
+    budget: Vec<SavedPool>,
+}
+
+#[derive(Debug, Serialize)]
+struct SavedPool {
+    name: String,
+    capacity: u64,
+    regions: usize,
+}
+
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    if args.inspect {
+        return inspect(&args.file, output);
+    }
     let cluster = args.cluster.cluster()?;
     let answer = cluster
         .call(|channel| async { budget(channel).backup(v1::BackupRequest {}).await })
         .await?;
-    let content = Content::read(&answer.backup).map_err(Failure::operation)?;
+    let state = State::restore(&answer.backup);
+    let content = Content::of(&state.map_err(|error| Failure::operation(error.to_string()))?);
     write_private(&args.file, &answer.backup).map_err(|error| {
         let file = args.file.display();
         Failure::operation(format!("can't write {file}: {error}"))
@@ -57,11 +81,39 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     })
 }
 
+fn inspect(file: &Path, output: Output) -> Result<(), Failure> {
+    let (_, state) = read(file)?;
+    let pools = state.pools().map(|pool| SavedPool {
+        capacity: pool.capacity,
+        regions: state.regions(&pool.name).len(),
+        name: pool.name,
+    });
+    let (content, budget) = (Content::of(&state), pools.collect());
+    output.show(&Inspected { content, budget }, |it| {
+        let pools = it.budget.iter().map(|pool| {
+            let slots = counted(pool.capacity, "slot");
+            let regions = counted(pool.regions as u64, "region");
+            format!("\npool {:?}: {slots}, {regions}", pool.name)
+        });
+        let (file, content) = (file.display(), it.content.text());
+        format!("{file} is whole: {content}{}", String::from_iter(pools))
+    })
+}
+
+/// Returns the bytes of a backup's file, and the state in them.
+pub fn read(path: &Path) -> Result<(Vec<u8>, State), Failure> {
+    let file = path.display();
+    let bytes = File::open(path).and_then(|it| text_file::bytes(it, MAX_BACKUP_BYTES as u64));
+    let bytes = bytes.map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
+    let state =
+        State::restore(&bytes).map_err(|error| Failure::usage(format!("{file}: {error}")))?;
+    Ok((bytes, state))
+}
+
 impl Content {
-    /// Returns what is in a backup, or why its bytes are none.
-    pub fn read(backup: &[u8]) -> Result<Self, String> {
-        let state = State::restore(backup).map_err(|error| error.to_string())?;
-        Ok(Self {
+    /// Counts what a backup has.
+    pub fn of(state: &State) -> Self {
+        Self {
             cluster_time_ms: state.now_ms(),
             pools: state.pools().count(),
             regions: state
@@ -69,15 +121,12 @@ impl Content {
                 .map(|pool| state.regions(&pool.name).len())
                 .sum(),
             roles: state.access().count(),
-        })
+        }
     }
 
     /// Returns the content for people.
     pub fn text(&self) -> String {
-        let count = |n: usize, what: &str| {
-            let plural = if n == 1 { "" } else { "s" };
-            format!("{} {what}{plural}", thousands(n as u64))
-        };
+        let count = |n: usize, what| counted(n as u64, what);
         format!(
             "{}, {} and {}, as of {}",
             count(self.pools, "pool"),

@@ -4,6 +4,7 @@ use admin::cluster;
 use admin::failure::Failure;
 use admin::output::overrides::Override;
 use admin::output::{Output, note, warn};
+use api::v1;
 use budget_file::diff::Diff;
 use budget_file::{Budget, export};
 use serde::Serialize;
@@ -33,7 +34,18 @@ struct Exported {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let (now, access) = (cluster.pools("", false).await?, cluster.access().await?);
-    let budget = export::text(&now.pools, &access);
+    let mut budget = export::text(&now.pools, &access);
+    // Any other caller reads only their own role.
+    if matches!(&access[..], [only] if only.role() != v1::Role::Admin) {
+        let why = "unless you are an admin, the file lacks all roles but your own";
+        warn(&format!(
+            "{why}, and `preau apply --prune` would remove them"
+        ));
+        budget.insert_str(
+            0,
+            "# Only an admin's export has all roles. This one may lack some.\n",
+        );
+    }
     let is_limit = |it| Override::of(it).is_some_and(|it| it.setting != "mode");
     let overridden = now
         .pools

@@ -7,10 +7,10 @@ use admin::failure::Failure;
 use admin::output::time::local_text;
 use admin::output::{Output, counted, thousands};
 use api::v1;
-use quota::limits::{MAX_BACKUP_BYTES, MAX_RESTORE_PART_BYTES};
+use quota::limits::MAX_RESTORE_PART_BYTES;
 
 use super::apply::RECOVERS;
-use super::backup::Content;
+use super::backup::{self, Content};
 
 /// Restore a backup on a new cluster, after the loss of all nodes' data.
 ///
@@ -32,12 +32,8 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let file = args.file.display();
-    let backup = std::fs::File::open(&args.file)
-        .and_then(|file| text_file::bytes(file, MAX_BACKUP_BYTES as u64))
-        .map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
-    let content =
-        Content::read(&backup).map_err(|error| Failure::usage(format!("{file}: {error}")))?;
+    let (backup, state) = backup::read(&args.file)?;
+    let content = Content::of(&state);
     let cluster = args.cluster.cluster_to_change().await?;
     let now = cluster.pools("", false).await?;
     if !args.replace && !now.pools.is_empty() {
