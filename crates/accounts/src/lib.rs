@@ -76,8 +76,10 @@ impl Admins {
         // Read each time, so that a change of the group needs no restart.
         let group = self.group.as_ref().and_then(uzers::get_group_by_name);
         let is_member = user.as_ref().zip(group).is_some_and(|(user, group)| {
-            let mut members = group.members().iter();
-            user.primary_group_id() == group.gid() || members.any(|it| it == user.name())
+            // A directory such as LDAP may list no members. `getgrouplist` asks as a login does.
+            let groups = uzers::get_user_groups(user.name(), user.primary_group_id());
+            groups.iter().flatten().any(|it| it.gid() == group.gid())
+                || group.members().iter().any(|it| it == user.name())
         });
         let name = user.as_ref().and_then(|it| it.name().to_str());
         Account {
