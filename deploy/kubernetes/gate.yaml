@@ -21,6 +21,8 @@ data:
     upstream = "http://portal.default.svc"
     # Addresses of your Ingress controller, whose X-Forwarded-For the gate believes.
     trusted_proxies = ["10.0.0.0/8"]
+    # The Ingress must close an idle connection first. ingress-nginx does so after 60 s.
+    limits.header_s = 75
 
     [tls]
     ca = "/etc/preau/ca.pem"
@@ -74,8 +76,8 @@ spec:
         app: preau-gate
     spec:
       automountServiceAccountToken: false
-      # A gate stops within drain_s + 25 s.
-      terminationGracePeriodSeconds: 40
+      # A gate stops within drain_s + 25 s, and drain_s may be 300.
+      terminationGracePeriodSeconds: 330
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
