@@ -52,7 +52,7 @@ app.get("/login", (req, res) => {
     res.end();
   });
 });
-app.get(["/", "/course", "/quiz", "/marks"], (req, res) => {
+app.all(["/", "/course", "/quiz", "/marks"], (req, res) => {
   res.type("text").send(`page of ${req.session.user ?? "nobody"}`);
 });
 app.get("/session", (req, res) => {
