@@ -2,7 +2,8 @@
 
 use client::tokens::{TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer, clock};
-use tokio::time::timeout;
+use front_end::gates::OVERDUE;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::hints::Hint;
 use super::{Admission, CONFIRM_EVERY, retry_while};
@@ -53,6 +54,18 @@ impl Admission {
             }
             let _ = timeout(CONFIRM_EVERY, pulled).await;
         }
+    }
+}
+
+/// While a gate is overdue, waits briefly for a renewal, which carries records around a cut.
+pub async fn around_cuts(front_end: &FrontEnd) {
+    let (began, peers) = (Instant::now(), front_end.peers());
+    let is_renewed = peers.fresh_answer();
+    while peers.with(|gate, now| gate.is_any_overdue(now))
+        && !is_renewed()
+        && began.elapsed() < OVERDUE
+    {
+        sleep(CONFIRM_EVERY).await;
     }
 }
 

@@ -54,6 +54,7 @@ use token_map::TokenMap;
 
 pub use answer::{Answer, TokenChange};
 pub use decision::{Basis, Decision};
+pub use logouts::around_cuts;
 pub use observer::{Observed, Observer};
 pub use overtime::passes_anywhere;
 pub use polls::max_pause_s;

@@ -8,7 +8,7 @@ use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
 use super::late_work::begins_work;
-use super::{Activity, Admission, Answer, Basis, Decision};
+use super::{Activity, Admission, Answer, Basis, Decision, around_cuts};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 
@@ -173,6 +173,7 @@ impl Admission {
         if user.tokens.is_empty() {
             user.tokens.extend(self.token_by_key(user));
         }
+        let is_new_key = user.key.is_some() && user.tokens.is_empty();
         let mut answer = match question {
             Question::Explain(wanted) | Question::Decide { wanted, .. } => {
                 self.explain(user, wanted).await
@@ -189,6 +190,10 @@ impl Admission {
             }
             Question::Leave => self.leave(user).await.into(),
         };
+        if let Some(front_end) = self.front_end().filter(|_| is_new_key && answer.is_in()) {
+            // The portal's next call may be a logout on the other side of a cut.
+            around_cuts(front_end).await;
+        }
         if let Some((front_end, step)) = self.front_end.get().zip(user.step)
             && let Some(id) = self.session_id(user, &answer)
         {

@@ -14,7 +14,7 @@ use super::intents::Intent;
 use super::messages::{Message, Response};
 use super::routing::Target;
 use super::{LOOK_EVERY, Region};
-use crate::admission::{Answer, Question, Reply, Standing};
+use crate::admission::{Answer, Question, Reply, Standing, around_cuts};
 use crate::request::User;
 
 /// Longest pauses of a gate that has seen another one's intent, in milliseconds.
@@ -115,13 +115,7 @@ impl Region {
     pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
         let (began, peers) = (Instant::now(), front_end.peers());
         // Across a cut, the session in the copy may have ended, and the next one begun.
-        let is_up_to_date = peers.fresh_answer();
-        while peers.with(|gate, now| gate.is_any_overdue(now))
-            && !is_up_to_date()
-            && began.elapsed() < OVERDUE
-        {
-            sleep(LOOK_EVERY).await;
-        }
+        around_cuts(front_end).await;
         let was_cut = self.is_cut();
         let (mut ids, mut came) = peers.with(|gate, now| gate.release(now, key));
         self.admission.has_news.notify_waiters();
