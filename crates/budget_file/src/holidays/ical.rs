@@ -18,11 +18,14 @@ const DATE: &str = "a date such as 20261017";
 /// Most events of whole days that repeat.
 const MAX_REPEATING: usize = 64;
 const NAMES: [&str; 3] = ["X-WR-CALNAME", "NAME", "X-WR-CALDESC"];
-/// Words that tell of a day off wherever they stand, and as the first word of a title.
-const DAY_OFF: &str =
-    "vacances conge conges ferie feries pont fermeture ferme fermee holiday holidays";
+/// Words that tell of days off in a category, in a calendar's name, or at a title's beginning.
+const DAY_OFF: &str = "vacances conge conges ferie feries pont ponts fermeture holiday holidays";
+/// Those that do only at its beginning, and anywhere in it.
 const HOLIDAYS: &str = "automne toussaint noel hiver carnaval printemps paques ascension pentecote \
     ete assomption armistice victoire abolition";
+const CLOSED: &str = "ferie feries fermeture";
+/// Words that may come before that beginning.
+const FILLERS: &str = "zone zones debut des lundi jeudi";
 
 /// Returns the events. `notes` gets what was left out.
 pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, String> {
@@ -80,11 +83,10 @@ impl Component {
     /// Whether an event says that it is a day off. A school's own calendar also has exams and trips.
     fn tells_of_day_off(&self) -> bool {
         let title = name::plain(self.text("SUMMARY"));
-        let mut words = title
-            .split(is_mark)
-            .filter(|it| it.len() > 2 && !it.starts_with("zone"));
-        words.next().is_some_and(|first| has_word(first, HOLIDAYS))
-            || has_word(&title, DAY_OFF)
+        let says_something = |it: &&str| it.len() > 2 && !has_word(it, FILLERS);
+        let first = title.split(is_mark).find(says_something);
+        first.is_some_and(|it| has_word(it, DAY_OFF) || has_word(it, HOLIDAYS))
+            || has_word(&title, CLOSED)
             || has_word(self.text("CATEGORIES"), DAY_OFF)
     }
 

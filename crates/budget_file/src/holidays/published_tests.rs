@@ -270,6 +270,8 @@ fn an_event_that_may_be_school_has_a_note_with_its_title() {
         "Brevet blanc",
         "Marché de Noël",
         "Voyage d’hiver",
+        "Sortie au pont du Gard",
+        "Préparation des vacances",
         "Réunion",
     ] {
         let event = format!("SUMMARY:{title}\nCATEGORIES:Agenda");

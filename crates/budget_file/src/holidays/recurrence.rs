@@ -15,6 +15,9 @@ const YEARS: (i16, i16) = (1, 2);
 const COSTLY: (i16, usize) = (2, 1_000);
 /// Most rules of one event. The standard advises one.
 const MAX_RULES: usize = 4;
+/// The library searches until the year 10000. The calendar repeats every 400 years, so the search
+/// begins this many years and days later, and one in vain ends twenty times sooner.
+const SHIFT: (i16, i64) = (19 * 400, 19 * 146_097);
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// The beginning of an event's first occurrence.
@@ -81,7 +84,8 @@ fn by_rule(
     if until.date() <= start.at.date() || until.year() < year - YEARS.0 {
         return Some(Vec::new());
     }
-    let first = start.at.strftime("%Y%m%dT000000Z");
+    let first = start.at.with().year(start.at.year() + SHIFT.0).build();
+    let first = first.ok()?.strftime("%Y%m%dT000000Z");
     let text = format!("DTSTART:{first}\nRRULE:{}", parts.join(";"));
     let set = text
         .is_ascii()
@@ -94,7 +98,7 @@ fn by_rule(
     is_of_days.then_some(())?;
     let days = (&set)
         .into_iter()
-        .map(|it| it.timestamp() / SECONDS_PER_DAY);
+        .map(|it| it.timestamp() / SECONDS_PER_DAY - SHIFT.1);
     let dates = days.map_while(|day| date_of(day.try_into().ok()?));
     let times = dates.map(|it| it.to_datetime(start.at.time()));
     let mut times = times.filter(|it| !counts_start || *it != start.at);
