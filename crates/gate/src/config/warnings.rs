@@ -23,12 +23,7 @@ impl Config {
         let urls = urls.into_iter().filter_map(|it| Some((it.0, it.1?)));
         let nodes = self.nodes.iter().map(|it| ("nodes", it));
         all.extend(urls.chain(nodes).filter_map(|it| port_warning(it.0, it.1)));
-        if let Some(url) = self.upstream.as_ref().filter(|it| is_at(it, self.listen)) {
-            all.push(format!(
-                "upstream: {url:?} is the gate's own `listen`, so requests go in a circle; name \
-                 the portal's address"
-            ));
-        }
+        all.extend(self.address_warnings());
         if let Some(everyone) = self.trusted_proxies.iter().find(|it| it.prefix_len() == 0) {
             all.push(format!(
                 "trusted_proxies: {everyone} lets any user choose their address; list only your \
@@ -40,6 +35,39 @@ impl Config {
         if needs_fence && !options.fencing {
             all.push("fencing: false leaves `site` and `fence_s` without effect; remove it".into());
         }
+        all
+    }
+
+    /// Names the addresses that are one of the gate's own listeners, and must not be.
+    fn address_warnings(&self) -> Vec<String> {
+        let api = self.session_api.as_ref().map(|it| it.listen);
+        let own = [
+            ("listen", Some(self.listen)),
+            ("admin", Some(self.admin)),
+            ("ext_authz", self.ext_authz),
+            ("session_api.listen", api),
+        ];
+        let own = Vec::from_iter(own.into_iter().filter_map(|it| Some((it.0, it.1?))));
+        let mut all = Vec::new();
+        for (at, &(name, address)) in own.iter().enumerate().filter(|it| it.1.1.port() != 0) {
+            let listeners = own[at + 1..].iter().map(|it| (it.0, it.1.to_string()));
+            let nodes = self.nodes.iter().map(|it| ("nodes", it.clone()));
+            let upstream = self.upstream.clone().map(|it| ("upstream", it));
+            let others = listeners.chain(nodes).chain(upstream);
+            all.extend(
+                others
+                    .filter(|it| is_at(&it.1, address))
+                    .map(|(field, given)| {
+                        format!(
+                            "{field}: {given:?} is the gate's own `{name}`; change one of the ports"
+                        )
+                    }),
+            );
+        }
+        let is_nowhere = |it: &&String| ["0.0.0.0", "::"].contains(&api::resolve::host(it));
+        all.extend(self.advertise.as_ref().filter(is_nowhere).map(|it| {
+            format!("advertise: {it:?} leads no other gate here; name this machine's address")
+        }));
         all
     }
 
@@ -71,12 +99,15 @@ fn port_warning(field: &str, address: &str) -> Option<String> {
         .then(|| format!("{field}: port {port:?} given, but a port is 1 to 65535; correct it"))
 }
 
-/// Whether a URL surely leads to a listener of this machine.
+/// Whether a URL or `host:port` surely leads to a listener of this machine.
 fn is_at(url: &str, listen: SocketAddr) -> bool {
     let Ok(uri) = url.parse::<Uri>() else {
         return false;
     };
-    let is_own = |ip: IpAddr| ip == listen.ip() || ip.is_loopback() && listen.ip().is_unspecified();
+    let is_own = |ip: IpAddr| {
+        ip == listen.ip()
+            || ip.is_loopback() && listen.ip().is_unspecified() && ip.is_ipv4() == listen.is_ipv4()
+    };
     let ip = match api::resolve::host(url) {
         "localhost" => Ok([127, 0, 0, 1].into()),
         host => host.parse(),

@@ -105,8 +105,9 @@ pub fn read(path: &Path) -> Result<(Vec<u8>, State), Failure> {
     let file = path.display();
     let bytes = File::open(path).and_then(|it| text_file::bytes(it, MAX_BACKUP_BYTES as u64));
     let bytes = bytes.map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
-    let state =
-        State::restore(&bytes).map_err(|error| Failure::usage(format!("{file}: {error}")))?;
+    let state = State::restore(&bytes).map_err(|error| {
+        Failure::usage(format!("{file}: {error}")).hint("It is no whole backup: take another copy.")
+    })?;
     Ok((bytes, state))
 }
 

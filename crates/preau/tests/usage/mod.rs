@@ -140,6 +140,8 @@ fn gate_check_warns_of_settings_that_cannot_work() {
             "upstream = 'http://localhost:8080'",
             "the gate's own `listen`",
         ),
+        ("ext_authz = '127.0.0.1:9180'", "the gate's own `admin`"),
+        ("advertise = '0.0.0.0:8080'", "leads no other gate here"),
         ("trusted_proxies = ['0.0.0.0/0']", "any user"),
         ("rules = [{ action = 'bypass', path = '/' }]", "every page"),
         ("fencing = false\nsite = 'rouen'", "without effect"),
