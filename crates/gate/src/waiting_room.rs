@@ -134,7 +134,8 @@ impl WaitingRoom {
         user: &User,
         headers: &HeaderMap,
     ) -> Response {
-        if user.shows_seat() && is_from_balancer(headers) && self.region.is_cut() {
+        let is_unsure = || self.region.is_cut() || self.region.is_cut_from_seat(user);
+        if user.shows_seat() && is_from_balancer(headers) && is_unsure() {
             response.extensions_mut().insert(HangUp::ToOtherGate);
         }
         response

@@ -20,11 +20,12 @@ const MAX_REPEATING: usize = 64;
 const NAMES: [&str; 3] = ["X-WR-CALNAME", "NAME", "X-WR-CALDESC"];
 /// Words that tell of days off in a category, in a calendar's name, or at a title's beginning.
 const DAY_OFF: &str = "vacances conge conges ferie feries pont ponts fermeture holiday holidays";
-/// Those that do only at its beginning, and anywhere in it.
+/// Names of holidays, which count only at a title's beginning.
 const HOLIDAYS: &str = "automne toussaint noel hiver carnaval printemps paques ascension pentecote \
     ete assomption armistice victoire abolition";
+/// Words that count anywhere in a title.
 const CLOSED: &str = "ferie feries fermeture";
-/// Words that may come before that beginning.
+/// Words that may come before a title's beginning.
 const FILLERS: &str = "zone zones debut des lundi jeudi";
 
 /// Returns the events. `notes` gets what was left out.

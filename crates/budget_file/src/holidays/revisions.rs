@@ -38,7 +38,7 @@ pub fn latest(mut calendars: Vec<Calendar>) -> Vec<Calendar> {
 pub struct Overrides<'a> {
     /// By `UID` and former day.
     single: BTreeSet<(&'a str, Day)>,
-    /// Those that apply to all later occurrences too, with their new days.
+    /// The changes that apply to all later occurrences too, with their new days.
     lasting: BTreeMap<(&'a str, Day), Option<Period>>,
     /// The series that are cancelled as a whole.
     cancelled: BTreeSet<&'a str>,

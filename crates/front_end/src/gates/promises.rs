@@ -195,11 +195,8 @@ impl Promises {
         let witnesses = terms.map_or(&[][..], |terms| &terms.witnesses);
         let reachable = witnesses.iter().filter(|&&it| is_reachable(it));
         let is_fresh = |it: &&u32| self.held.get(it) > Some(&(now + PROMISE / 2));
-        let (count, fresh) = (
-            reachable.clone().count(),
-            reachable.filter(is_fresh).count(),
-        );
-        if fresh > 1 && !self.pledged_by.is_empty() {
+        let count = reachable.clone().count();
+        if reachable.filter(is_fresh).count() > 1 && !self.pledged_by.is_empty() {
             self.give_up_pledges();
         }
         Ask {

@@ -26,7 +26,7 @@ use client::FrontEnd;
 use client::peers::Peer;
 use client::queue::ForeignToken;
 use client::tokens::unverified_id;
-use front_end::gates::{Obstacle, StopStep};
+use front_end::gates::{Obstacle, Owner, StopStep};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -131,6 +131,18 @@ impl Region {
         self.is_out_of_service() || self.admission.front_end().is_some_and(is_unheard)
     }
 
+    /// Whether a user's seat may be good on the other side of a cut. Seats that were given without
+    /// a queue don't wait for the copies.
+    pub fn is_cut_from_seat(&self, user: &User) -> bool {
+        let front_end = self.admission.front_end().filter(|_| user.shows_seat());
+        front_end
+            .zip(user.tokens.first())
+            .is_some_and(|(it, seat)| {
+                matches!(it.peers().owner(seat), Some((id, Owner::Lost))
+                if it.peers().with(|gate, _| gate.is_split() && gate.record(id).end.is_none()))
+            })
+    }
+
     /// Waits until the gate turns all users away.
     pub async fn until_out_of_service(&self) {
         self.out_of_service.notified().await;
@@ -170,6 +182,7 @@ impl Region {
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
             _ if reply.answer.is_in() => false,
+            _ if self.is_cut_from_seat(user) => true,
             // The seat may be unknown here only because this gate is cut off.
             _ if user.shows_seat() && reply.answer.state_name() == State::Checking.name() => {
                 self.is_cut()

@@ -135,7 +135,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     serve_until_signal(gate, &mut hangups, &mut signals).await
 }
 
-/// Says that settings have passed their check, and warns of those that can't work.
+/// Says that settings have passed their check, and prints their warnings.
 pub fn confirm(config: &Config, options: &Options) -> Result<(), Failure> {
     let warnings = config.warnings(options);
     warnings.iter().for_each(|it| warn(it));

@@ -472,7 +472,7 @@ fn declared_gate_takes_no_session_from_its_heir_when_the_cut_heals() {
     region.leave(0, 0);
     region.visit(SLOTS..2 * SLOTS, 5);
     let user = (SLOTS..2 * SLOTS).find(|&it| region.is_in(0, it)).unwrap();
-    // As if the user had shown their ticket there during the cut.
+    // The user has shown their ticket there during the cut.
     let (now, token) = (region.net.clock(1), region.tokens[user]);
     let gate = &mut region.net.hosts[1].gate;
     let ticket = ForeignToken {
@@ -486,6 +486,17 @@ fn declared_gate_takes_no_session_from_its_heir_when_the_cut_heals() {
     region.set_cut(1, false);
     region.run(1_000);
     assert!(region.net.hosts[0].gate.queue.is_seated(token.id));
+}
+
+#[test]
+fn gate_tells_a_cut_from_the_death_of_another() {
+    let (mut cut, mut bereaved) = (full(3), full(3));
+    cut.set_cut(0, true);
+    bereaved.net.kill(1);
+    for (mut region, is_split) in [(cut, true), (bereaved, false)] {
+        region.run(4_500);
+        assert_eq!(region.net.hosts[0].gate.is_split(), is_split);
+    }
 }
 
 #[test]
