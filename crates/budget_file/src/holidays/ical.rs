@@ -81,7 +81,7 @@ impl Component {
                 .any(|it| self.text("RRULE").contains(it))
     }
 
-    /// Whether an event says that it is a day off. A school's own calendar also has exams and trips.
+    /// Whether an event says that it is a day off. A school's calendar also has exams.
     fn tells_of_day_off(&self) -> bool {
         let title = name::plain(self.text("SUMMARY"));
         let says_something = |it: &&str| it.len() > 2 && !has_word(it, FILLERS);

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use client::queue::Session;
 use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, UserKey};
-use front_end::gates::{OVERDUE, Owner, PULL_TIMEOUT};
+use front_end::gates::{Owner, PULL_TIMEOUT};
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::intents::Intent;
 use super::messages::{Message, Response};
@@ -123,14 +123,12 @@ impl Region {
             self.call_all(front_end, &Message::Release(key)).await;
         }
         loop {
-            // By then, the call has given up on a gate that is cut off.
-            let places = self.call_in_batch(None, Message::StandingOf { key });
-            let places = timeout(PULL_TIMEOUT + OVERDUE, places).await;
             let mut answered = Vec::new();
-            for (gate, place) in places.unwrap_or_default() {
+            for (gate, place) in self.call_in_batch(None, Message::StandingOf { key }).await {
                 answered.push(gate);
                 if let Response::Standing(place) = place
                     && place != Standing::INTENDED
+                    && !ids.contains(&place.id)
                 {
                     peers.with(|gate, now| gate.log_out(now, place.id));
                     ids.push(place.id);
