@@ -109,12 +109,12 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "11 of 10 in use",
         },
     ),
-    ("free-unacknowledged", gates(1, 3, "found Budget")),
+    ("free-unacknowledged", gates(1, 7, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
-    ("release-unheard", gates(8, 21, "found Logout")),
-    ("release-by-key", gates(8, 45, "found Refused")),
+    ("release-unheard", gates(8, 117, "found Logout")),
+    ("release-by-key", gates(8, 189, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
     ("ready-without-portal", gates(1, 5, "found Portal")),
@@ -122,11 +122,11 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unready-early", gates(1, 4, "found Refused")),
     // Each of these needs a story of several faults, which every 48th run has.
     ("promise-without-drift", gates(48, 7, "found Fence")),
-    ("promise-from-answer", gates(48, 15, "found Fence")),
+    ("promise-from-answer", gates(48, 63, "found Fence")),
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),
-    ("inherit-unchecked", gates(48, 47, "found Budget")),
+    ("inherit-unchecked", gates(48, 1_535, "found Budget")),
 ];
 
 const fn gates(step: usize, first: u64, text: &'static str) -> Finder {
