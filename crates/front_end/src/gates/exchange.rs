@@ -27,9 +27,7 @@ pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
-    let has_more = |it: &Changes| !it.own.is_empty() || it.seats.len() >= MAX_ROWS;
-    let moves_slots = |it: &Changes| !it.ended.is_empty() || !it.users.is_empty();
-    match changes.is_some_and(|it| has_more(it) || moves_slots(it) || it.has_new_seats) {
+    match changes.is_some_and(Changes::is_urgent) {
         true => PAUSE.1,
         false => PAUSE.0,
     }
