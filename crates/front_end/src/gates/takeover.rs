@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quota::{KEPT_BY_CLAIMER, ListedGate};
+use quota::{KEPT_BY_CLAIMER, LeaseId, ListedGate};
 
 use super::messages::{Changes, MAX_ROWS, Seat, Stage};
 use super::peers::{Contact, Peer, SILENT};
@@ -18,12 +18,12 @@ impl Gate {
         (is_own || self.copies.honoured(now, id).is_some()) && !self.queue.is_lapsed(now)
     }
 
-    /// Returns this gate's issuer, and all users whom it would let through.
-    pub fn let_in(&self, now: Duration) -> (u32, Vec<u64>) {
+    /// Returns the lease that this gate takes for its own, and all users whom it would let through.
+    pub fn let_in(&self, now: Duration) -> (Option<LeaseId>, Vec<u64>) {
         let own = self.queue.users.seated_ids();
         let all = own.chain(self.copies.ids_within(0..=u64::MAX));
         let let_in = all.filter(|&id| self.is_let_in(now, id));
-        (self.issuer, let_in.collect())
+        (self.known.as_ref().map(|it| it.0), let_in.collect())
     }
 
     /// Lets in a user who has a seat at another gate. Returns the content of their token.

@@ -13,7 +13,7 @@ use api::v1::cluster_service_client::ClusterServiceClient;
 use api::v1::{self, change::Change};
 use client::{Nodes, Options};
 use node::{Config, Machine, Node};
-use quota::State;
+use quota::{LeaseId, State};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::plan::{IDLE_S, NODE, POOL, Plan, REGION};
@@ -30,8 +30,8 @@ pub struct Cluster {
     machine: SimulatedMachine,
     disk: Disk,
     node: Arc<OnceLock<Node>>,
-    /// The issuers that have had an heir, up to this entry of the log.
-    declared: (BTreeSet<u32>, u64),
+    /// The leases that have had an heir, up to this entry of the log.
+    declared: (BTreeSet<LeaseId>, u64),
 }
 
 impl Cluster {
@@ -110,8 +110,8 @@ impl Cluster {
         );
     }
 
-    /// Whether the cluster has given an issuer's slots to an heir.
-    pub fn has_declared(&mut self, issuer: u32) -> bool {
+    /// Whether the cluster has given a lease's slots to an heir.
+    pub fn has_declared(&mut self, lease: LeaseId) -> bool {
         let (declared, index) = &mut self.declared;
         if let Some(applied) = self
             .node
@@ -124,9 +124,9 @@ impl Cluster {
             let leases = state.leases(POOL, None, None, None, usize::MAX);
             let directory = leases.iter().find_map(|it| state.directory(it.lease));
             let gates = directory.into_iter().flat_map(|it| it.gates);
-            declared.extend(gates.filter(|it| it.heir.is_some()).map(|it| it.issuer));
+            declared.extend(gates.filter(|it| it.heir.is_some()).map(|it| it.lease));
         }
-        declared.contains(&issuer)
+        declared.contains(&lease)
     }
 }
 

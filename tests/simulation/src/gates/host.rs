@@ -156,12 +156,12 @@ impl Host {
     /// Returns whom the gate would let through now.
     pub fn view(&self) -> Option<View> {
         let peers = self.process.gate.get()?.front_end()?.peers();
-        let ((issuer, let_in), unused) = self
+        let ((lease, let_in), unused) = self
             .machine
             .inspect(|| peers.with(|gate, now| (gate.let_in(now), gate.queue.unused(now))))?;
         Some(View {
             gate: self.at,
-            issuer,
+            lease,
             let_in,
             unused: (unused.held, unused.called),
         })

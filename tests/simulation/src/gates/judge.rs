@@ -35,7 +35,7 @@ const FULL_WITHIN_MS: u64 = 200_000;
 /// The sessions that one gate would let through.
 pub struct View {
     pub gate: usize,
-    pub issuer: u32,
+    pub lease: Option<quota::LeaseId>,
     pub let_in: Vec<u64>,
     /// Its slots that are held back, and those of users who were called.
     pub unused: (u64, u64),

@@ -128,13 +128,13 @@ impl Region {
         self.check_fences();
     }
 
-    /// Checks that no gate serves which the cluster has declared stopped. Only one that is cut
-    /// from the cluster can miss that.
+    /// Checks that no gate serves on a lease that has gone to an heir. Only one that is cut from
+    /// the cluster can miss that.
     fn check_fences(&mut self) {
         for (at, host) in self.hosts.iter().enumerate() {
             if self.links.is_cut(machine_of(at), NODE)
                 && let Some(view) = host.view().filter(|it| !it.let_in.is_empty())
-                && self.cluster.has_declared(view.issuer)
+                && view.lease.is_some_and(|it| self.cluster.has_declared(it))
             {
                 lock(&self.judge).find("Fence", format!("declared gate {at} serves"));
             }
