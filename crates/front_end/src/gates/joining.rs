@@ -122,6 +122,7 @@ impl Gate {
         if let Some(fencing) = old.fencing {
             self.use_fence(fencing);
             self.joining.get_or_insert_default().stopped_epochs = stopped_epochs;
+            self.queue.is_joining = true;
         }
     }
 }

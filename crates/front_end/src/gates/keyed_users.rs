@@ -42,13 +42,18 @@ impl Gate {
         twins.retain(|it| self.queue.users.get(it.1).is_some());
         for (_, twin) in twins {
             let mut earned = self.record(twin);
-            // No logout: across a cut, the newest may have ended, and this one may go on.
-            self.queue.leave(now, twin);
-            self.write(now, earned.with_end(End::RanOut), None);
+            self.drop_twin(now, twin);
             (earned.id, earned.end) = (newest, None);
             self.write(now, earned, None);
         }
         Some(())
+    }
+
+    /// Ends a place or an own session, because its user has a better one. That is no logout: behind
+    /// a cut, the better one may have ended, and this one may go on as their only session.
+    pub fn drop_twin(&mut self, now: Duration, id: u64) {
+        self.queue.leave(now, id);
+        self.write(now, self.record(id).with_end(End::RanOut), None);
     }
 
     /// Returns the content of a user's token. `own` is this front-end's issuer.
@@ -130,7 +135,7 @@ impl Gate {
         let is_cut = self.is_any_overdue(now);
         self.queue.records.tell(id, |_| is_cut);
         self.is_urgent |= is_cut;
-        match self.add_user(now, class, Some(id)) {
+        match self.queue.arrive_as(now, class, Some(id)) {
             Arrival::Refused(why) => Err(why),
             Arrival::Seated(_) | Arrival::Waiting(..) => Ok(id),
         }
@@ -140,15 +145,7 @@ impl Gate {
     /// so too, both have the same place. A lone gate saves the memory for that.
     pub fn arrive(&mut self, now: Duration, class: u8, invitation: Option<u64>) -> Arrival {
         let id = invitation.filter(|&id| !self.peers.is_empty() && self.is_unused(id));
-        self.add_user(now, class, id)
-    }
-
-    /// A request that outlasts its gate's epoch goes on elsewhere, and would leave a place behind.
-    fn add_user(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
-        match self.joining {
-            Some(_) => Arrival::Refused(NoEntry::NotReady),
-            None => self.queue.arrive_as(now, class, id),
-        }
+        self.queue.arrive_as(now, class, id)
     }
 
     fn is_unused(&self, id: u64) -> bool {

@@ -12,7 +12,7 @@ use super::messages::{Changes, MAX_ROWS, Pull, Stage};
 use super::promises::PROMISE;
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::records::{End, Record};
-use crate::queue::{Hold, LOGOUT_PAGE_S, Step, UserKey, ms};
+use crate::queue::{Hold, LOGOUT_PAGE_S, Step, ms};
 
 /// The first protocol in which a pull carries polls: that of 0.3.0.
 pub const POLLS: u8 = 1;
@@ -62,7 +62,7 @@ impl Pull {
 }
 
 impl Gate {
-    /// Returns the events that lead to records, unless their recipient is known to need none.
+    /// Returns the events that lead to records. A gate that reads records needs none.
     pub(super) fn events_of(&mut self, now: Duration, to: u32, records: &[Record]) -> Events {
         let mut events = Events::default();
         if self.peer_is(to, |it| it.is_reachable() && it.said.protocol >= RECORDS) {
@@ -184,17 +184,8 @@ impl Gate {
         fence.left = left.take(MAX_FENCE_LOGOUTS).map(|it| it.id).collect();
     }
 
-    /// Whether to answer a question about a user. 0.3.0 dates only this kind of message.
-    pub fn takes_question(
-        &self,
-        now: Duration,
-        sent_ms: Option<u64>,
-        key: Option<UserKey>,
-    ) -> bool {
-        let is_fresh = |sent_ms| {
-            ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT)
-                && !key.is_some_and(|key| self.is_overtaken(now, sent_ms, key))
-        };
-        self.joining.is_none() && sent_ms.is_none_or(is_fresh)
+    /// Whether a question has yet to expire. 0.3.0 has no stamps, and dates only questions.
+    pub(super) fn is_fresh(&self, now: Duration, sent_ms: u64) -> bool {
+        ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT)
     }
 }

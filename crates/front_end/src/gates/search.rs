@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::exchange::PAUSE;
 use super::legacy::RECORDS;
-use super::peers::Contact;
+use super::peers::{Contact, Peer};
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::{UserKey, ms};
 use crate::tokens::Token;
@@ -52,12 +52,18 @@ impl Gate {
         stamp >= oldest && self.stamps.insert(stamp) || mutation::on("release-by-key")
     }
 
-    /// Whether a user has logged out while a question was on its way. It would begin a session.
-    pub(super) fn is_overtaken(&self, now: Duration, sent_ms: u64, key: UserKey) -> bool {
+    /// Whether to answer a question. If its user has logged out meanwhile, it would seat them anew.
+    pub fn takes_question(&self, now: Duration, sent: Option<u64>, key: Option<UserKey>) -> bool {
+        let sent_ms = sent.unwrap_or(ms(now));
         let late = now.saturating_sub(Duration::from_millis(sent_ms));
         let sent_s = self.second(now).saturating_sub(late.as_secs() as u32 + 1);
+        let has_left = late >= PAUSE.0 && key.is_some_and(|it| self.has_left_since(it, sent_s));
+        self.joining.is_none() && self.is_fresh(now, sent_ms) && !has_left
+    }
+
+    pub(super) fn has_left_since(&self, key: UserKey, second: u32) -> bool {
         let mut records = self.queue.records.all.range(key.ids());
-        late >= PAUSE.0 && records.any(|(_, it)| it.is_logged_out() && sent_s <= it.seen_s)
+        records.any(|(_, it)| it.is_logged_out() && second <= it.seen_s)
     }
 
     /// Whether this gate can answer for a user whose own gate is lost.
@@ -77,8 +83,7 @@ impl Gate {
         if self.queue.users.find(id).is_some() {
             return Owner::Here;
         }
-        let is_reachable =
-            |issuer: &u32| self.peers.get(issuer).is_some_and(|it| it.is_reachable());
+        let is_reachable = |&issuer: &u32| self.peer_is(issuer, Peer::is_reachable);
         if let Some(issuer) = self.copies.issuers_of(id).find(is_reachable) {
             return Owner::Gate(issuer);
         }

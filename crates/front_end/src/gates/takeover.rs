@@ -89,11 +89,10 @@ impl Gate {
         }
         let record = self.record(token.id);
         // A portal's logout can't name a session that only the lost gate has known.
-        let mut twins = self.queue.records.all.range(UserKey::of(token.id).ids());
-        let start_s = token.start_s.unwrap_or(NONE);
-        let has_left = twins.any(|(_, it)| it.is_logged_out() && start_s < it.seen_s);
+        let has_left = |it: u32| self.has_left_since(UserKey::of(token.id), it.saturating_add(1));
         let other = record.person.and_then(|it| self.find_by_person(now, it));
-        let has_left = has_left || other.is_some() && !self.is_running(token.issuer);
+        let has_left = token.start_s.is_some_and(has_left)
+            || other.is_some() && !self.is_running(token.issuer);
         match contact {
             Contact::Lost if has_left || record.stay().is_logging_out() => Some(UserState::Gone),
             Contact::Lost if record.end.is_some() => {

@@ -173,7 +173,9 @@ impl Queue {
 
     /// Adds a user with this id, or with a random one.
     pub(crate) fn arrive_as(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
-        let Some(now_s) = self.clock.second(now).filter(|_| !self.is_lapsed(now)) else {
+        // A request that outlasts its gate's epoch goes on elsewhere, and must leave no place here.
+        let is_ready = !self.is_joining && !self.is_lapsed(now);
+        let Some(now_s) = self.clock.second(now).filter(|_| is_ready) else {
             return Arrival::Refused(NoEntry::NotReady);
         };
         if usize::from(class) >= self.users.waiting.len() {

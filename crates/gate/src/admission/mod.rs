@@ -33,6 +33,7 @@ use client::peers::Owner;
 use client::tokens::{Kind, TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer};
 
+use front_end::gates::Gate;
 use front_end::queue::Grace;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -396,9 +397,8 @@ impl Admission {
                 }
                 _ => (Found::Place(answer, token), None),
             };
-            if let Some(token) = given_up {
-                // This fails only if the place is gone already.
-                let _ = front_end.leave(&token);
+            if let Some(id) = given_up.and_then(|it| unverified_id(&it)) {
+                front_end.peers().with(|gate, now| give_way(gate, now, id));
             }
             kept
         } else {
@@ -479,7 +479,7 @@ impl Admission {
             front_end.peers().with(|gate, now| {
                 // No device would take that place's turn. Of two sessions, the gates end one.
                 if let Some(place) = replaced.filter(|&it| it != id && !gate.is_let_in(now, it)) {
-                    gate.leave(now, place);
+                    give_way(gate, now, place);
                 }
                 gate.note_person(now, id, person.number());
             });
@@ -500,6 +500,15 @@ impl Admission {
 fn redemption_id(invitation: u64, user: &User) -> u64 {
     let key = user.person.as_ref().map_or([0; 16], |person| person.key);
     invitation ^ u128::from_be_bytes(key) as u64
+}
+
+/// Ends the second session of a person, or a second place that they have at this gate.
+fn give_way(gate: &mut Gate, now: Duration, id: u64) {
+    if gate.is_let_in(now, id) {
+        gate.log_out(now, id);
+    } else if gate.queue.leave(now, id) {
+        gate.drop_twin(now, id);
+    }
 }
 
 /// Repeats a question while its answer is pending, for at most [`CONFIRM_WITHIN`].

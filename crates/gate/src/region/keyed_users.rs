@@ -41,18 +41,11 @@ impl Region {
         {
             (known, shown) = (front_end.token_by_key(key), shown.filter(|_| id == best.id));
         }
-        let token = match (known, shown) {
-            // The user may have heard of their seat before this gate has.
-            (Some(known), Some(shown))
-                if Kind::of(&known) == Some(Kind::Ticket)
-                    && Kind::of(&shown) == Some(Kind::Seat)
-                    && unverified_id(&known) == front_end.id(&shown).ok() =>
-            {
-                Some(shown)
-            }
-            (known, shown) => known.or(shown),
-        };
-        user.tokens = Vec::from_iter(token);
+        // The user may have heard of their seat before this gate has.
+        let seat = shown.as_ref().filter(|it| Kind::of(it) == Some(Kind::Seat));
+        let is_seated = |id| seat.is_some_and(|it| front_end.id(it) == Ok(id));
+        known.take_if(|it| ticket_id(it).is_some_and(is_seated));
+        user.tokens = Vec::from_iter(known.or(shown));
         if user.tokens.is_empty() {
             return self.ask(user, question).await;
         }
@@ -157,8 +150,11 @@ impl Region {
 /// Returns the id of a ticket whose user may have a second place: its gate is lost, or this one
 /// knows another ticket.
 fn in_doubt(front_end: &FrontEnd, shown: &str, known: &Option<String>) -> Option<u64> {
-    let is_ticket = |token: &str| Kind::of(token) == Some(Kind::Ticket);
-    let (id, owner) = is_ticket(shown).then(|| front_end.peers().owner(shown))??;
-    let is_other = |it: &String| is_ticket(it) && unverified_id(it) != Some(id);
+    let (id, owner) = ticket_id(shown).and_then(|_| front_end.peers().owner(shown))?;
+    let is_other = |it: &String| ticket_id(it).is_some_and(|it| it != id);
     Some(id).filter(|_| known.as_ref().map_or(owner == Owner::Lost, is_other))
+}
+
+fn ticket_id(token: &str) -> Option<u64> {
+    unverified_id(token).filter(|_| Kind::of(token) == Some(Kind::Ticket))
 }

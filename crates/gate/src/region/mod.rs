@@ -258,11 +258,9 @@ impl Region {
     async fn call(&self, front_end: &FrontEnd, to: u32, message: &Message<'_>) -> Option<Response> {
         let peers = front_end.peers();
         let is_it = |it: &Peer| it.issuer == to && it.is_reachable;
-        let find = || peers.list().into_iter().find(is_it);
-        let (peer, transport) = (find()?, self.transport.as_ref()?);
+        let (peer, transport) = (peers.list().into_iter().find(is_it)?, &self.transport);
         let lost = timeout(CALL_TIMEOUT, async {
-            sleep(LOOK_EVERY).await;
-            while find().is_some() {
+            while peers.with(|gate, _| gate.peer_is(to, |it| it.is_reachable())) {
                 sleep(LOOK_EVERY).await;
             }
         });
@@ -275,10 +273,10 @@ impl Region {
             let message = stamp.map_or(Outgoing::Plain(message), |it| {
                 Outgoing::Stamped(it, message)
             });
-            transport.call(peers, &peer, &message).await
+            transport.as_ref()?.call(peers, &peer, &message).await.ok()
         };
         tokio::select! {
-            response = call => response.ok(),
+            response = call => response,
             _ = lost => None,
         }
     }

@@ -147,7 +147,7 @@ impl Region {
             None if peers.with(|it, _| it.is_retiring()) => peers.home(fastrand::u64(..)),
             None => None,
         };
-        // That gate may remember a place of the user's, which has moved on since.
+        // The home gate may remember a place that has moved since.
         home.map_or(Target::Here, |gate| Target::Gate(gate, false))
     }
 
@@ -242,7 +242,9 @@ impl Region {
         // A session may have just ended. Each gate ends its own twins of one that it has heard of.
         places.retain(|it| best.0.waits && it.0.id != best.0.id);
         for (place, _) in places {
-            front_end.peers().with(|it, now| it.log_out(now, place.id));
+            front_end
+                .peers()
+                .with(|it, now| it.drop_twin(now, place.id));
             self.admission.has_news.notify_waiters();
         }
         Some(best)

@@ -465,6 +465,11 @@ fn declared_gate_lets_no_one_in_from_the_instant_at_which_its_lease_ends() {
 
 #[test]
 fn declared_gate_takes_no_session_from_its_heir_when_the_cut_heals() {
+    [false, true].into_iter().for_each(take_over_behind_a_cut);
+}
+
+/// `is_twin` says that the cut gate still has the user's last session, and prefers it.
+fn take_over_behind_a_cut(is_twin: bool) {
     let mut region = full(2);
     region.cut_from_all(1);
     region.run(15_000);
@@ -483,8 +488,9 @@ fn declared_gate_takes_no_session_from_its_heir_when_the_cut_heals() {
         start_s: None,
     };
     assert!(gate.take_over(now, ticket));
+    is_twin.then(|| gate.drop_twin(now, token.id));
     region.set_cut(1, false);
-    region.run(1_000);
+    region.run(3_000);
     assert!(region.net.hosts[0].gate.queue.is_seated(token.id));
 }
 
