@@ -29,10 +29,8 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// The gate's own endpoints accept bodies of at most `body_bytes`.
-    pub fn new(room: &Arc<WaitingRoom>, body_bytes: usize, proxy: Option<Proxy>) -> Self {
-        let (mut router, proxy) = (routes::router(room, body_bytes), proxy.map(Arc::new));
-        let room = Arc::clone(room);
+    pub fn new(room: &Arc<WaitingRoom>, proxy: Option<Arc<Proxy>>) -> Self {
+        let (mut router, room) = (routes::router(room), Arc::clone(room));
         if let Some(proxy) = proxy.clone() {
             let room = Arc::clone(&room);
             let rest = async move |it| pass_on(&room, &proxy, it, &Downstream::default()).await;
@@ -99,14 +97,12 @@ async fn pass_on(
             .map_or("/", |it| it.as_str())
             .as_bytes(),
     };
-    let (mut user, wanted) = room
-        .requests
-        .portal_request(peer(&parts), Some(&target), headers);
-    let credentials = &room.requests.credentials;
+    let (mut user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
     let is_unknown = user.tokens.is_empty() && user.credential.is_none();
-    let _memory;
-    if is_unknown && credentials.may_be_in(headers, &body) {
-        let Some(read) = Box::pin(credentials.in_form(body)).await else {
+    let (reader, _memory);
+    if is_unknown && room.requests.load().credentials.may_be_in(headers, &body) {
+        reader = room.requests.load_full();
+        let Some(read) = Box::pin(reader.credentials.in_form(body)).await else {
             return (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
         };
         (body, user.credential, _memory) = read;

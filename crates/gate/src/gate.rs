@@ -12,7 +12,6 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use crate::address::TrustedProxies;
 use crate::config::{Config, ConfigError, Options, SessionApi};
 use crate::endpoints::Endpoints;
 use crate::health::Health;
@@ -24,14 +23,13 @@ use crate::request::RequestReader;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
 use crate::secrets::Secrets;
-use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, ServerLimits, TlsError, Workers};
+use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, TlsError, Workers};
 use crate::service::Service;
 use crate::session_api::{self, Portals};
+use crate::settings::Settings;
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
 
-/// Time for which the other end of a connection may accept none of an answer, or send none of a body.
-const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Connections that may wait to be accepted. Tokio's 128 would cost a burst seconds of retries.
 const BACKLOG: u32 = 4_096;
 /// Longest time for which a reload waits for the disk.
@@ -82,6 +80,7 @@ pub struct Gate {
     ext_authz: Option<SocketAddr>,
     session_api: Option<SocketAddr>,
     secrets: Arc<Secrets>,
+    settings: Arc<Settings>,
     service: Service,
     /// Answers operators, and watches the portal, until the gate has stopped.
     monitoring: JoinSet<()>,
@@ -159,9 +158,11 @@ impl Gate {
             tasks.spawn_endless("the task for the portal's connections", upstream.sweep());
         }
         let probe = upstream.as_ref().map(Probe::new);
-        let proxy = upstream.map(|upstream| Proxy::new(&room, upstream, health_address.is_none()));
-        let endpoints = Endpoints::new(&room, config.limits.body_bytes, proxy);
-        let limits = server_limits(&config);
+        let watches = health_address.is_none();
+        let proxy = upstream.map(|upstream| Arc::new(Proxy::new(&room, upstream, watches)));
+        let settings = Arc::new(Settings::new(&config, &options, &room, proxy.clone()));
+        let endpoints = Endpoints::new(&room, proxy);
+        let limits = Arc::clone(&settings.server_limits);
         let tls = https.clone().map(Certificate::acceptor);
         let tls = tls.transpose()?;
         tasks.spawn(
@@ -188,12 +189,13 @@ impl Gate {
         let session_api = for_portals.as_ref().map(|(_, address)| *address);
         if let Some((api, (listener, _))) = api.zip(for_portals) {
             let tls = api.https.map(Certificate::acceptor);
-            let (tls, limits) = (tls.transpose()?, server_limits(&config));
+            let (tls, limits) = (tls.transpose()?, Arc::clone(&settings.server_limits));
             let serve = server::serve((listener, tls), limits, api.server, workers, stop.clone());
             tasks.spawn("the server for portals", serve);
         }
         let health = Health {
             config: config.clone(),
+            settings: Arc::clone(&settings),
             secrets: secrets.clone(),
             lease_file: lease_file.clone(),
             node_tls: node_tls.clone(),
@@ -242,6 +244,7 @@ impl Gate {
             ext_authz,
             session_api,
             secrets,
+            settings,
             service,
             monitoring,
             probe,
@@ -303,6 +306,25 @@ impl Gate {
     pub fn reload(&self) {
         self.secrets.look(true);
         self.secrets.errands().wait(RELOAD_WITHIN);
+    }
+
+    /// Reads the settings again, and applies those that need no restart. Returns the keys of the
+    /// others that have changed. `read` runs on a thread that may wait for the disk.
+    ///
+    /// # Errors
+    /// If `read` fails, or a gate could not start with its settings. Nothing has changed then.
+    pub async fn reconfigure(
+        &self,
+        read: impl FnOnce() -> Result<(Config, Options), String> + Send + 'static,
+    ) -> Result<Vec<String>, String> {
+        let settings = Arc::clone(&self.settings);
+        let check = |(config, options): (Config, Options)| {
+            options.validate().map_err(|why| why.to_string())?;
+            Parts::new(&config, &options).map_err(|why| why.to_string())?;
+            Ok((config, options))
+        };
+        let applied = tokio::task::spawn_blocking(move || settings.reload(read().and_then(check)));
+        applied.await.map_err(|why| why.to_string())?
     }
 
     /// Stops the gate after the requests in progress. Other gates of the region take over its
@@ -368,17 +390,6 @@ impl Parts {
             upstream: Upstream::new(config)?,
             health_address: HealthAddress::new(config)?,
         })
-    }
-}
-
-fn server_limits(config: &Config) -> ServerLimits {
-    let limits = &config.limits;
-    ServerLimits {
-        connections: limits.connections,
-        header_bytes: limits.header_bytes,
-        header_timeout: Duration::from_secs(limits.header_s.into()),
-        stall_timeout: STALL_TIMEOUT,
-        trusted_proxies: TrustedProxies::new(config.trusted_proxies.clone()),
     }
 }
 

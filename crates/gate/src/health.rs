@@ -19,6 +19,7 @@ use crate::problems::Level::{self, Urgent, Warning};
 use crate::problems::{codes, problem};
 use crate::readiness::NO_PORTAL;
 use crate::secrets::Secrets;
+use crate::settings::Settings;
 
 /// Interval between two reports, and the timeout of each.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
@@ -31,9 +32,14 @@ const LASTS: Duration = Duration::from_secs(5);
 /// Time before its expiry from which a certificate is a problem. Its alert has the same.
 const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 86_400);
 
+/// Most characters of an error that a problem quotes.
+const MAX_QUOTED_CHARS: usize = 300;
+
 /// The parts of a gate whose health it reports.
 pub struct Health {
+    /// The settings at the start, and those in effect.
     pub config: Config,
+    pub settings: Arc<Settings>,
     pub secrets: Arc<Secrets>,
     pub lease_file: Option<LeaseFile>,
     pub node_tls: Option<tls::Client>,
@@ -116,6 +122,7 @@ impl Health {
         if room.readiness.lacks_portal.load(Relaxed) {
             problems.push(problem(Urgent, "portal_unreachable", NO_PORTAL));
         }
+        problems.extend(self.unapplied());
         let cut = self.last_cut.borrow().clone();
         problems.extend(cut.map(|text| problem(Warning, "was_cut_off", &text)));
         for (level, code, text) in self.conditions() {
@@ -131,6 +138,20 @@ impl Health {
         problems.sort_by_key(|it| !it.urgent);
         problems.truncate(MAX_PROBLEMS);
         problems
+    }
+
+    /// Says why the gate's file is not in effect.
+    fn unapplied(&self) -> Option<GateProblem> {
+        let current = self.settings.current();
+        if let Some(why) = &current.failure {
+            // The cure must outlast the cut to a report's length.
+            let why = String::from_iter(why.lines().next()?.chars().take(MAX_QUOTED_CHARS));
+            let text = format!("its reload has changed nothing: {why}; mend the file, and reload");
+            return Some(problem(Warning, "reload_failed", &text));
+        }
+        let keys = Some(current.pending.join(", ")).filter(|it| !it.is_empty())?;
+        let text = format!("a reload can't apply its new {keys}; restart the gate");
+        Some(problem(Warning, "restart_needed", &text))
     }
 
     fn front_end(&self) -> Option<&FrontEnd> {

@@ -26,6 +26,7 @@
 //! | --- | --- |
 //! | `gate.rs`, `simulated.rs` | start the gate: on sockets, or on a simulated network |
 //! | `service.rs` | the tasks that both have, and how they stop |
+//! | `settings.rs` | applies new settings to a running gate |
 //! | `health.rs`, `cuts.rs` | tell the cluster of the gate's problems |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
@@ -70,6 +71,7 @@ mod secrets;
 mod server;
 mod service;
 mod session_api;
+mod settings;
 #[doc(hidden)]
 pub mod simulated;
 mod tasks;

@@ -34,6 +34,12 @@ impl AddressLimiter {
         }
     }
 
+    /// Applies other rates from now on.
+    pub fn set(&self, rates: &RateLimits) {
+        self.addresses.set(rates.address_per_s, rates.address_burst);
+        self.networks.set(rates.network_per_s, rates.network_burst);
+    }
+
     /// Counts a request from an address. `now` is the time since any fixed moment.
     ///
     /// # Errors
@@ -54,9 +60,9 @@ impl AddressLimiter {
 #[derive(Debug)]
 pub struct RateLimiter {
     /// Time that one request takes up in its bucket, in nanoseconds.
-    interval_ns: u64,
+    interval_ns: AtomicU64,
     /// Size of a bucket, in nanoseconds: the burst times the interval.
-    burst_ns: u64,
+    burst_ns: AtomicU64,
     /// When each bucket is empty again, in nanoseconds. Most gates leave some limiters unused.
     rows: LazyLock<[Box<[AtomicU64]>; ROWS]>,
     /// Random, so that an attacker can't find out which keys share a cell.
@@ -66,13 +72,23 @@ pub struct RateLimiter {
 impl RateLimiter {
     /// Creates a limiter that allows `per_s` requests per second after a burst.
     pub fn new(per_s: u32, burst: u32) -> Self {
-        let interval_ns = 1_000_000_000 / u64::from(per_s.max(1));
+        let (interval_ns, burst_ns) = bucket_ns(per_s, burst);
         let rows = || std::array::from_fn(|_| (0..CELLS).map(|_| AtomicU64::new(0)).collect());
         Self {
-            interval_ns,
-            burst_ns: interval_ns.saturating_mul(burst.max(1).into()),
+            interval_ns: interval_ns.into(),
+            burst_ns: burst_ns.into(),
             rows: LazyLock::new(rows),
             seed: RandomState::new(),
+        }
+    }
+
+    /// Applies another rate from now on. That empties the buckets, which count in the old one.
+    pub fn set(&self, per_s: u32, burst: u32) {
+        let new = bucket_ns(per_s, burst);
+        let interval_ns = self.interval_ns.swap(new.0, Ordering::Relaxed);
+        if (interval_ns, self.burst_ns.swap(new.1, Ordering::Relaxed)) != new {
+            let cells = self.rows.iter().flatten();
+            cells.for_each(|it| it.store(0, Ordering::Relaxed));
         }
     }
 
@@ -105,8 +121,13 @@ impl RateLimiter {
 
     /// Returns how long a request has to wait for room in a bucket that is empty at `empty_ns`.
     fn wait_ns(&self, empty_ns: u64, now_ns: u64) -> u64 {
-        let full = empty_ns.max(now_ns).saturating_add(self.interval_ns);
-        full.saturating_sub(now_ns.saturating_add(self.burst_ns))
+        let room_ns = now_ns.saturating_add(self.burst_ns.load(Ordering::Relaxed));
+        self.after_request(empty_ns, now_ns).saturating_sub(room_ns)
+    }
+
+    fn after_request(&self, empty_ns: u64, now_ns: u64) -> u64 {
+        let interval_ns = self.interval_ns.load(Ordering::Relaxed);
+        empty_ns.max(now_ns).saturating_add(interval_ns)
     }
 
     /// Puts a request into a bucket, and returns 0; or returns how long it has to wait for room.
@@ -117,13 +138,19 @@ impl RateLimiter {
             if wait_ns > 0 {
                 return wait_ns;
             }
-            let full = empty_ns.max(now_ns).saturating_add(self.interval_ns);
+            let full = self.after_request(empty_ns, now_ns);
             match cell.compare_exchange_weak(empty_ns, full, Ordering::Relaxed, Ordering::Relaxed) {
                 Ok(_) => return 0,
                 Err(changed) => empty_ns = changed,
             }
         }
     }
+}
+
+/// Returns the time that one request takes up in a bucket, and the bucket's size.
+fn bucket_ns(per_s: u32, burst: u32) -> (u64, u64) {
+    let interval_ns = 1_000_000_000 / u64::from(per_s.max(1));
+    (interval_ns, interval_ns.saturating_mul(burst.max(1).into()))
 }
 
 fn ns(time: Duration) -> u64 {

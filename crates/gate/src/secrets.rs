@@ -67,7 +67,8 @@ impl Secrets {
         if !std::mem::take(&mut self.lock().is_refresh_due) {
             return;
         }
-        let identity = self.room.requests.identity.as_ref();
+        let reader = self.room.requests.load();
+        let identity = reader.identity.as_ref();
         let identity = identity.and_then(|it| Some(it.refresh().err()?.to_string()));
         let portals = self.portals.as_ref();
         let portals = portals.and_then(|it| Some(it.refresh().err()?.to_string()));

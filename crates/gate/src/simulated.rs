@@ -51,7 +51,7 @@ impl SimulatedGate {
             config.listen,
         );
         let gate = Self {
-            endpoints: Endpoints::new(&room, config.limits.body_bytes, None),
+            endpoints: Endpoints::new(&room, None),
             api: Server::new(&room, &api, Arc::new(Portals::load(&api.portals)?)),
             room: Arc::clone(&room),
             requests: TaskTracker::new(),

@@ -1,9 +1,10 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
+use arc_swap::ArcSwap;
 use axum::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, REFERRER_POLICY, SET_COOKIE,
     VARY, X_CONTENT_TYPE_OPTIONS,
@@ -24,7 +25,7 @@ use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
-    PortalRequest, RequestKind, RequestReader, User, accepted_languages, across_sites,
+    PortalRequest, RequestKind, RequestReader, Target, User, accepted_languages, across_sites,
     has_browser_name, is_from_balancer, is_office, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
@@ -45,9 +46,9 @@ pub struct WaitingRoom {
     /// Latest status of the lease and the queue.
     pub status_cache: Arc<StatusCache>,
     /// The page that users see.
-    pub page: Page,
+    pub page: ArcSwap<Page>,
     /// Reads requests.
-    pub requests: RequestReader,
+    pub requests: ArcSwap<RequestReader>,
     /// Answers to users, for the metrics.
     pub answers: AnswerCounts,
     /// Whether the gate is about to stop.
@@ -73,8 +74,8 @@ impl WaitingRoom {
             region: Arc::new(Region::new(config, Arc::clone(&admission), carrier)),
             admission,
             status_cache,
-            page,
-            requests,
+            page: ArcSwap::from_pointee(page),
+            requests: ArcSwap::from_pointee(requests),
             answers: AnswerCounts::default(),
             readiness: Readiness::default(),
             refused_paths: PathLog::default(),
@@ -84,7 +85,17 @@ impl WaitingRoom {
 
     /// Returns the user who makes a request.
     pub fn user(&self, parts: &request::Parts) -> User {
-        self.requests.user(peer(parts), &parts.headers)
+        self.requests.load().user(peer(parts), &parts.headers)
+    }
+
+    /// Reads a request to the portal: who makes it, and for what.
+    pub fn portal_request(
+        &self,
+        peer: Option<SocketAddr>,
+        target: Option<&Target<'_>>,
+        headers: &HeaderMap,
+    ) -> (User, PortalRequest) {
+        self.requests.load().portal_request(peer, target, headers)
     }
 
     /// Counts and logs an answer, and books the poll that it asks for.
@@ -245,8 +256,9 @@ impl WaitingRoom {
         let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
         let new_login = wanted.new_login().filter(|_| shows_cookie);
         let page = |status: &UserStatus, submission| {
-            let language = self.page.language(None, accepted_languages(headers));
-            let html = self.page.html_after(submission, status, language, path);
+            let page = self.page.load();
+            let language = page.language(None, accepted_languages(headers));
+            let html = page.html_after(submission, status, language, path);
             self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
         };
         let mut response = match (wanted.kind, answer) {
@@ -331,13 +343,14 @@ impl WaitingRoom {
         language: Option<&str>,
         headers: &HeaderMap,
     ) -> Response {
-        let language = self.page.language(language, accepted_languages(headers));
-        let is_logout = self.requests.is_logout(headers, path) && !status.state.is_in();
+        let page = self.page.load();
+        let language = page.language(language, accepted_languages(headers));
+        let is_logout = self.requests.load().is_logout(headers, path) && !status.state.is_in();
         let news = is_logout.then_some(Submission::RefusedLogout);
         self.page_response(
             code,
             status.ask_in_s,
-            self.page.html_after(news, status, language, path),
+            page.html_after(news, status, language, path),
         )
     }
 
@@ -348,9 +361,10 @@ impl WaitingRoom {
         request: Unanswered<'_>,
         headers: &HeaderMap,
     ) -> Response {
-        let language = self.page.language(None, accepted_languages(headers));
+        let page = self.page.load();
+        let language = page.language(None, accepted_languages(headers));
         let idle_s = self.admission.front_end().and_then(|it| it.idle_s());
-        self.page_response(code, None, self.page.outage(request, idle_s, language))
+        self.page_response(code, None, page.outage(request, idle_s, language))
     }
 
     fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {
@@ -365,7 +379,7 @@ impl WaitingRoom {
         ] {
             headers.insert(name, HeaderValue::from_static(value));
         }
-        headers.insert(CONTENT_SECURITY_POLICY, self.page.csp());
+        headers.insert(CONTENT_SECURITY_POLICY, self.page.load().csp());
         set_retry_after(&mut response, ask_in_s);
         no_store(response)
     }
@@ -375,7 +389,7 @@ impl WaitingRoom {
         if user.skip_cookie {
             return None;
         }
-        let cookies = &self.requests.cookies;
+        let cookies = &self.requests.load().cookies;
         let cookie = match answer {
             // Proxies pass on only one cookie. The user's old token is good for the rest.
             _ if user.drops_pass && answer.is_in() => cookies.set_pass("", 0, user.over_https),
@@ -409,7 +423,7 @@ impl WaitingRoom {
     /// Lets the browser delete the user's token.
     pub fn delete_cookie(&self, response: &mut Response, user: &User) {
         // A browser keeps a partitioned cookie apart from an ordinary one, and may have both.
-        let ordinary = self.requests.cookies.delete(user.over_https);
+        let ordinary = self.requests.load().cookies.delete(user.over_https);
         let partitioned = ordinary.clone().filter(|_| user.cookie_crosses_sites);
         for cookie in ordinary
             .into_iter()

@@ -27,11 +27,11 @@ pub struct Hangups(Signal);
 
 impl Hangups {
     /// Reloads the certificates at each signal, and calls `reload`. It never returns.
-    pub async fn reload<T>(&mut self, reload: impl Fn()) -> T {
+    pub async fn reload<T>(&mut self, reload: impl AsyncFn()) -> T {
         while self.0.recv().await.is_some() {
-            tracing::info!("SIGHUP: reloading certificates and keys; settings need a restart");
+            tracing::info!("SIGHUP: reloading");
             tls::reload();
-            reload();
+            reload().await;
         }
         std::future::pending().await
     }

@@ -32,7 +32,8 @@ impl Admission {
     /// Returns the class of a user without a pass or a login: by the address that they open, else the configured one, else the
     /// pool's first one.
     fn usual_class(&self, user: &User) -> String {
-        let class = user.class.as_ref().or(self.default_class.as_ref());
+        let default = self.default_class.load();
+        let class = user.class.as_ref().or(default.as_deref());
         class.cloned().unwrap_or_else(|| self.first_class())
     }
 

@@ -1,5 +1,6 @@
 //! Lets a user hand in work after their session has ended.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use client::tokens::{Kind, unverified_id};
@@ -84,7 +85,7 @@ impl Admission {
         let seat = is_urgent.then(|| self.last_seat(user))??;
         let key = UserKey::of(unverified_id(&seat)?);
         // The guess would refuse a hand-in after the result of an earlier quiz in another tab.
-        let starts_work = match self.has_start_rules {
+        let starts_work = match self.has_start_rules.load(Relaxed) {
             true => wanted.is_start,
             false => begins_work(self.front_end.get()?, key, wanted.step),
         };

@@ -26,9 +26,12 @@ mod status_cache;
 mod statuses;
 mod token_map;
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwapOption;
 use client::peers::Owner;
 use client::tokens::{Kind, TokenError, unverified_id};
 use client::{FrontEnd, QueueAnswer};
@@ -77,7 +80,7 @@ pub struct Admission {
     front_end: OnceLock<FrontEnd>,
     status_cache: Arc<StatusCache>,
     statuses: Statuses,
-    default_class: Option<String>,
+    default_class: ArcSwapOption<String>,
     /// Limits users without a valid token.
     new_users: AddressLimiter,
     /// Limits the polls of each ticket.
@@ -100,7 +103,7 @@ pub struct Admission {
     lender: Lender,
     grace: Grace,
     /// Whether rules name the requests that start a clock, so that the gate needn't guess.
-    has_start_rules: bool,
+    has_start_rules: AtomicBool,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
     /// Whatever the gate knows to be wrong.
@@ -171,14 +174,11 @@ impl Admission {
         let (limits, rates) = (&config.limits, &config.limits.rates);
         let polls = PollSchedule::new(limits.polls_per_s, config.poll_timeout_s);
         let (page_s, work_s) = (options.grace_s, options.work_s);
-        let has = |action| config.rules.iter().any(|rule| rule.action == action);
-        let has_work = has(Action::Start) || has(Action::Work);
-        let overtime_s = page_s.max(if has_work { work_s } else { 0 });
-        Self {
+        let this = Self {
             front_end: OnceLock::new(),
-            statuses: Statuses::new(Arc::clone(&status_cache), polls, overtime_s),
+            statuses: Statuses::new(Arc::clone(&status_cache), polls),
             status_cache,
-            default_class: config.class.clone(),
+            default_class: ArcSwapOption::empty(),
             new_users: AddressLimiter::new(rates),
             tickets: RateLimiter::new(rates.ticket_per_s, rates.ticket_burst),
             pages: RateLimiter::new(1, 1),
@@ -193,13 +193,29 @@ impl Admission {
             devices: devices::Devices::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
-            has_start_rules: has(Action::Start),
+            has_start_rules: AtomicBool::new(false),
             observer: config.observe.then(|| Observer::new(config.trial)),
             problems: Problems::default(),
             has_news: Notify::new(),
             has_pulled: Notify::new(),
             started: Instant::now(),
-        }
+        };
+        this.apply(config);
+        this
+    }
+
+    /// Applies the settings that need no restart.
+    pub fn apply(&self, config: &Config) {
+        let (limits, rates) = (&config.limits, &config.limits.rates);
+        let has = |action| config.rules.iter().any(|rule| rule.action == action);
+        let work_s = self.grace.work_s * u32::from(has(Action::Start) || has(Action::Work));
+        self.statuses
+            .set(limits.polls_per_s, self.grace.page_s.max(work_s));
+        self.has_start_rules.store(has(Action::Start), Relaxed);
+        self.default_class.store(config.class.clone().map(Arc::new));
+        self.new_users.set(rates);
+        self.tickets.set(rates.ticket_per_s, rates.ticket_burst);
+        self.proof_of_work.set(limits.work_above_per_s);
     }
 
     /// Begins to admit users, because the coordinator has granted a lease.

@@ -5,7 +5,7 @@
 //! all polls is reserved for users whose turn is near, because a slot stands idle until the user who was called for it
 //! polls.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use quota::Wait;
@@ -31,7 +31,7 @@ const RATE_LIMITED_S: (u32, u32) = (5, 30);
 /// Decides when users poll again, and books their polls.
 #[derive(Debug)]
 pub struct PollSchedule {
-    polls_per_s: u32,
+    pub polls_per_s: AtomicU32,
     poll_timeout_s: u32,
     all: Bookings,
     near: Bookings,
@@ -77,7 +77,7 @@ impl PollSchedule {
     /// seconds without a poll.
     pub fn new(polls_per_s: u32, poll_timeout_s: u32) -> Self {
         Self {
-            polls_per_s,
+            polls_per_s: polls_per_s.into(),
             poll_timeout_s,
             all: Bookings::default(),
             near: Bookings::default(),
@@ -158,7 +158,7 @@ impl PollSchedule {
 
     /// Returns the time that one poll takes up if this many quarters of the budget are there for it.
     fn interval_ns(&self, quarters: u64) -> u64 {
-        4_000_000_000 / (u64::from(self.polls_per_s.max(1)) * quarters)
+        4_000_000_000 / (u64::from(self.polls_per_s.load(Ordering::Relaxed).max(1)) * quarters)
     }
 }
 

@@ -6,7 +6,7 @@
 //! [`WITHOUT_WORK_PER_S`] in all.
 
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
@@ -28,8 +28,9 @@ const ON_FOR: Duration = Duration::from_secs(60);
 /// Decides who has to work before they get a place.
 #[derive(Debug)]
 pub struct ProofOfWork {
-    /// All newcomers together, if there is a limit from which on they have to work.
-    arrivals: Option<RateLimiter>,
+    /// All newcomers together, and whether there is a limit from which on they have to work.
+    arrivals: RateLimiter,
+    has_limit: AtomicBool,
     /// Until when newcomers have to work, in milliseconds.
     on_until_ms: AtomicU64,
     /// Newcomers who have not worked, by address.
@@ -41,13 +42,22 @@ pub struct ProofOfWork {
 impl ProofOfWork {
     /// Asks for work while more than `above_per_s` newcomers arrive per second; never if it is `None`.
     pub fn new(above_per_s: Option<u32>) -> Self {
-        let arrivals = |per_s: u32| RateLimiter::new(per_s, per_s.saturating_mul(BURST_S));
-        Self {
-            arrivals: above_per_s.map(arrivals),
+        let this = Self {
+            arrivals: RateLimiter::new(1, 1),
+            has_limit: AtomicBool::new(false),
             on_until_ms: AtomicU64::new(0),
             without_work: RateLimiter::new(1, 1),
             all_without_work: RateLimiter::new(WITHOUT_WORK_PER_S, WITHOUT_WORK_PER_S),
-        }
+        };
+        this.set(above_per_s);
+        this
+    }
+
+    /// Applies another limit from now on.
+    pub fn set(&self, above_per_s: Option<u32>) {
+        above_per_s.inspect(|&it| self.arrivals.set(it, it.saturating_mul(BURST_S)));
+        self.has_limit
+            .store(above_per_s.is_some(), Ordering::Relaxed);
     }
 
     /// Counts a newcomer with an invitation, and returns whether they may get a place. `work` is the number that their
@@ -61,9 +71,7 @@ impl ProofOfWork {
         now: Duration,
     ) -> bool {
         let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
-        if let Some(arrivals) = &self.arrivals
-            && arrivals.acquire((), now).is_err()
-        {
+        if self.has_limit.load(Ordering::Relaxed) && self.arrivals.acquire((), now).is_err() {
             let until = now.saturating_add(ON_FOR).as_millis();
             let until = u64::try_from(until).unwrap_or(u64::MAX);
             self.on_until_ms.store(until, Ordering::Relaxed);

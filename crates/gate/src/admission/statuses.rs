@@ -1,6 +1,8 @@
 //! Tells users how they stand and when to poll again.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::QueueAnswer;
@@ -39,20 +41,26 @@ pub struct Statuses {
     /// Books one poll per token and second, however often the user polls.
     bookings: RateLimiter,
     /// Longest time by which a session can outlast the end that its user knows of, in seconds.
-    overtime_s: u32,
+    overtime_s: AtomicU32,
     started: Instant,
 }
 
 impl Statuses {
     /// Creates statuses that follow the lease and the queue.
-    pub fn new(cache: Arc<StatusCache>, polls: PollSchedule, overtime_s: u32) -> Self {
+    pub fn new(cache: Arc<StatusCache>, polls: PollSchedule) -> Self {
         Self {
             cache,
             polls,
             bookings: RateLimiter::new(1, 1),
-            overtime_s,
+            overtime_s: AtomicU32::new(0),
             started: Instant::now(),
         }
+    }
+
+    /// Sets the budget of polls, and the longest time by which a session can outlast its end.
+    pub fn set(&self, polls_per_s: u32, overtime_s: u32) {
+        self.polls.polls_per_s.store(polls_per_s, Relaxed);
+        self.overtime_s.store(overtime_s, Relaxed);
     }
 
     /// Tells a user what the queue has answered. `token` is the one that the user's browser has.
@@ -67,7 +75,7 @@ impl Statuses {
         match answer {
             QueueAnswer::Seated { seat, session } => {
                 let status = self.seated(session);
-                let after_s = self.overtime_s + KEEP_SEAT_S;
+                let after_s = self.overtime_s.load(Relaxed) + KEEP_SEAT_S;
                 let keep_s = status.left_s.map(|left| left.saturating_add(after_s));
                 let keep_s = keep_s.unwrap_or(TOKEN_LIFE_S).min(TOKEN_LIFE_S);
                 Answer::Status(status, change(seat, keep_s))

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwap;
 use axum::body::Body;
 use axum::http::header::{CONNECTION, EXPECT, HeaderValue};
 use axum::http::request::Parts;
@@ -34,6 +35,7 @@ use tokio::time;
 use tokio_util::sync::CancellationToken;
 
 use crate::admission::Basis;
+use crate::config::Config;
 use crate::page::Unanswered;
 use crate::request::{PortalRequest, RequestKind};
 use crate::responses::no_store;
@@ -57,7 +59,7 @@ const BRIEF: Duration = Duration::from_secs(1);
 /// Passes the requests of users who are in on to the portal.
 pub struct Proxy {
     room: Arc<WaitingRoom>,
-    upstream: Upstream,
+    upstream: ArcSwap<Upstream>,
     /// Whether the answers to users show how fast the portal is.
     watches: bool,
     started: Instant,
@@ -72,12 +74,18 @@ impl Proxy {
     pub fn new(room: &Arc<WaitingRoom>, upstream: Upstream, watches: bool) -> Self {
         Self {
             room: Arc::clone(room),
-            upstream,
+            upstream: ArcSwap::from_pointee(upstream),
             watches,
             started: Instant::now(),
             logs_from_s: 0.into(),
             give_up: CancellationToken::new(),
         }
+    }
+
+    /// Applies the settings that need no restart.
+    pub fn apply(&self, config: &Config) {
+        self.upstream
+            .store(self.upstream.load().with(config).into());
     }
 
     /// Returns the portal's answer to a request, or the gate's if the portal has none.
@@ -100,12 +108,13 @@ impl Proxy {
         let is_watched = self.watches && kind == RequestKind::Page;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
         let turn = downstream.turn(&parts, kind).await;
-        let (timer, timeout) = (UpstreamTimer::start(), self.upstream.timeout);
+        let upstream = self.upstream.load();
+        let (timer, timeout) = (UpstreamTimer::start(), upstream.timeout);
         let mut in_progress = InProgress::new(admitted);
 
         let answer = {
             let login = (&downstream.login, Sender { device, id });
-            let mut sent = pin!(self.upstream.send((&mut parts, body), login, &timer));
+            let mut sent = pin!(upstream.send((&mut parts, body), login, &timer));
             let limit = slow_after.map_or(timeout, |limit| limit.min(timeout));
             let mut answer = time::timeout(BRIEF.min(limit), &mut sent).await.ok();
             // A long poll must not keep its turn.

@@ -91,9 +91,19 @@ impl Upstream {
         let host = authority
             .and_then(|it| it.parse().ok())
             .ok_or_else(refuse)?;
-        let (connector, limits) = (connector("upstream", &uri)?, &config.limits);
-        Ok(Some(Self {
-            pool: Arc::new(Pool::new(connector, uri, limits.connections)),
+        let pool = Pool::new(connector("upstream", &uri)?, uri, config.limits.connections);
+        Ok(Some(Self::on(Arc::new(pool), host, config)))
+    }
+
+    /// Returns the same portal and connections, with the limits of other settings.
+    pub fn with(&self, config: &Config) -> Self {
+        Self::on(Arc::clone(&self.pool), self.host.clone(), config)
+    }
+
+    fn on(pool: Arc<Pool>, host: HeaderValue, config: &Config) -> Self {
+        let limits = &config.limits;
+        Self {
+            pool,
             host,
             forwarded_headers: ForwardedHeaders {
                 trusted_proxies: TrustedProxies::new(config.trusted_proxies.clone()),
@@ -106,7 +116,7 @@ impl Upstream {
                 .filter(|&it| it > 0)
                 .unwrap_or(u64::MAX),
             timeout: Duration::from_secs(limits.upstream_s.into()),
-        }))
+        }
     }
 
     /// Returns the task that closes old connections.

@@ -65,7 +65,7 @@ pub struct Region {
     batches: Batches,
     intents: Intents,
     /// Limits the calls that users without a ticket or seat can cause.
-    strangers: AddressLimiter,
+    pub strangers: AddressLimiter,
     is_warm: AtomicBool,
     /// Notified again and again while the gate turns all users away.
     out_of_service: Notify,

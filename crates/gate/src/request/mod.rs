@@ -56,6 +56,8 @@ pub struct RequestReader {
     pub trusted_proxies: TrustedProxies,
     /// Recognizes people by the portal's login.
     pub identity: Option<LimitedIdentity>,
+    /// Largest body that the gate's own endpoints accept.
+    pub body_bytes: usize,
     /// Classes by the address that users open.
     classes: Vec<ClassRule>,
     /// Whether requests come over HTTPS if no header says so.
@@ -82,6 +84,7 @@ impl RequestReader {
             cookies: Cookies::new(config),
             trusted_proxies: TrustedProxies::new(config.trusted_proxies.clone()),
             identity: identity.transpose()?,
+            body_bytes: config.limits.body_bytes,
             classes: config.classes.clone(),
             // A gate that is the portal's own proxy knows it. Any other gate stands behind a proxy, which should send the
             // header.

@@ -22,7 +22,8 @@ pub struct Monitored {
 impl Process for Monitored {
     async fn metrics(&self) -> Metrics {
         let room = &self.room;
-        let identity = room.requests.identity.as_ref();
+        let reader = room.requests.load();
+        let identity = reader.identity.as_ref();
         let observed = room.admission.observer.as_ref().map(Observer::observed);
         let to_nodes = self.tls.as_ref().and_then(tls::Client::certificate_expires);
         let to_users = self.https.iter().filter_map(|https| https.expires());

@@ -46,9 +46,9 @@ async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
 
 /// Answers 204 if the request may pass, else 401.
 pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
-    let (reader, headers) = (&room.requests, &parts.headers);
-    let target = reader.forwarded_target(parts, &ORIGINAL);
-    let (mut user, wanted) = reader.portal_request(peer(parts), target.as_ref(), headers);
+    let headers = &parts.headers;
+    let target = room.requests.load().forwarded_target(parts, &ORIGINAL);
+    let (mut user, wanted) = room.portal_request(peer(parts), target.as_ref(), headers);
     let answer = room
         .decide(EntryPoint::Auth, &mut user, &wanted)
         .await
@@ -101,9 +101,9 @@ async fn read(
     names: &TargetHeaders,
 ) -> Option<(User, PortalRequest, request::Parts)> {
     let (parts, body) = request.into_parts();
-    let (reader, headers) = (&room.requests, &parts.headers);
-    let target = reader.forwarded_target(&parts, names)?;
-    let (user, wanted) = reader.portal_request(peer(&parts), Some(&target), headers);
+    let headers = &parts.headers;
+    let target = room.requests.load().forwarded_target(&parts, names)?;
+    let (user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
     discard_body(headers, body).await;
     Some((user, wanted, parts))
 }

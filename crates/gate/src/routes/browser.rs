@@ -62,7 +62,7 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     let parameters = Parameters::read(&parts, &[]);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
     let mut user = User {
-        class: room.requests.class(&parts.headers, to),
+        class: room.requests.load().class(&parts.headers, to),
         work: parameters.work.clone(),
         ..room.user(&parts)
     };
@@ -123,7 +123,7 @@ struct PollBody {
 async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
     let mut user = User {
-        class: room.requests.class(&parts.headers, parameters.to()),
+        class: room.requests.load().class(&parts.headers, parameters.to()),
         ..room.user(&parts)
     };
     let activity = match parameters.look {
@@ -146,16 +146,17 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         Answer::Invitation(_) => WaitingRoom::joining(),
     };
     let accepted = accepted_languages(&parts.headers);
-    let language = room.page.language(parameters.lang.as_deref(), accepted);
+    let page = room.page.load();
+    let language = page.language(parameters.lang.as_deref(), accepted);
     let body = PollBody {
         state: answer.state_name(),
         ask_in_s: status.ask_in_s,
         left_s: status.left_s,
         idle_left_s: idle.map(|(left_s, _)| left_s),
-        page: room.page.status_text(&status, language),
+        page: page.status_text(&status, language),
         banner: parameters
             .banner
-            .and_then(|_| room.page.banner(status.state, idle, language)),
+            .and_then(|_| page.banner(status.state, idle, language)),
     };
     let mut response = Json(body).into_response();
     room.set_cookie(&mut response, &answer, &user);
@@ -254,7 +255,7 @@ async fn take_pass(
     match room.admission.take_pass(code, &user).await {
         Some((proof, max_age_s)) => {
             let mut response = parameters.see_other(ENTER_PATH, None);
-            let cookies = &room.requests.cookies;
+            let cookies = &room.requests.load().cookies;
             let cookie = cookies.set_pass(&proof, max_age_s, user.over_https);
             if let Some(cookie) = WaitingRoom::for_browser(cookie, &user) {
                 response.headers_mut().append(SET_COOKIE, cookie);

@@ -17,7 +17,7 @@ use tonic::transport::Server;
 use tonic::transport::server::{Connected, TcpConnectInfo, TcpIncoming};
 use tonic::{Request, Response, Status};
 
-use crate::address::{TrustedProxies, truncated};
+use crate::address::truncated;
 use crate::metrics::EntryPoint;
 use crate::request::Target;
 use crate::server::{MAX_CANCELLED, TimedStream};
@@ -60,12 +60,12 @@ pub async fn serve(
     shutdown_timeout: Duration,
     stop: CancellationToken,
 ) {
-    let trusted_proxies = room.requests.trusted_proxies.clone();
+    let gate = Arc::clone(&room);
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let mut has_warned = false;
     let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
     let incoming = incoming.filter_map(move |accepted| match accepted {
-        Ok(stream) => match accept(stream, &trusted_proxies, &permits) {
+        Ok(stream) => match accept(stream, &gate, &permits) {
             Ok(connection) => Some(Ok(connection)),
             Err(why) => {
                 // The client may try again at once, and would fill the log.
@@ -103,11 +103,11 @@ type Connection = TimedStream<TcpStream, OwnedSemaphorePermit>;
 /// Accepts a connection, or says why not.
 fn accept(
     stream: TcpStream,
-    trusted_proxies: &TrustedProxies,
+    room: &WaitingRoom,
     permits: &Arc<Semaphore>,
 ) -> Result<Connection, String> {
     let peer = stream.peer_addr().map_err(|error| error.to_string())?;
-    if !trusted_proxies.contains(peer.ip()) {
+    if !room.requests.load().trusted_proxies.contains(peer.ip()) {
         let from = truncated(peer.ip());
         return Err(format!("{from} is not in trusted_proxies"));
     }
@@ -159,7 +159,7 @@ impl Authorization for ExtAuthz {
             uri: http.path.as_bytes(),
         };
         let peer = peer.map(|ip| (ip, 0).into());
-        let (mut user, wanted) = room.requests.portal_request(peer, Some(&target), &headers);
+        let (mut user, wanted) = room.portal_request(peer, Some(&target), &headers);
         let reply = room.decide(EntryPoint::Envoy, &mut user, &wanted).await;
         let (code, verdict) = if reply.answer.is_in() {
             let mut response = HttpResponse::default();

@@ -16,7 +16,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::StatusCode;
-use axum::middleware::map_request;
+use axum::middleware::map_request_with_state;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 
@@ -27,21 +27,23 @@ use crate::waiting_room::WaitingRoom;
 /// Timeout for a request's whole body. Without it, a client could keep a request open by sending a byte now and then.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns a router for all paths below `/preau`. It accepts bodies of at most `body_bytes`.
-pub fn router(room: &Arc<WaitingRoom>, body_bytes: usize) -> Router {
+/// Returns a router for all paths below `/preau`.
+pub fn router(room: &Arc<WaitingRoom>) -> Router {
     let router = Router::new()
         .merge(browser::router())
         .merge(api::router())
         .merge(peer::router())
         .route("/preau/ready", get(ready));
     router
-        .layer(DefaultBodyLimit::max(body_bytes))
-        .layer(map_request(async |request: Request| {
-            request.map(|body| with_total_timeout(body, BODY_TIMEOUT))
-        }))
+        .layer(map_request_with_state(Arc::clone(room), limit_body))
         // HAProxy sends the whole upload of a user who has to wait.
         .merge(auth::router())
         .with_state(Arc::clone(room))
+}
+
+async fn limit_body(State(room): State<Arc<WaitingRoom>>, mut request: Request) -> Request {
+    DefaultBodyLimit::max(room.requests.load().body_bytes).apply(&mut request);
+    request.map(|body| with_total_timeout(body, BODY_TIMEOUT))
 }
 
 /// The health check for load balancers. Users can reach it, so only `/readyz` gives the reason.
@@ -75,7 +77,7 @@ mod tests {
             .extension(ConnectInfo(peer));
         let request = request.body(slow_body(usize::MAX, Duration::from_secs(1)));
         let began = Instant::now();
-        let router: Router = router(&room, 4 << 10);
+        let router: Router = router(&room);
         let answer = router.oneshot(request.unwrap()).await.unwrap();
         (answer.status().as_u16(), began.elapsed().as_secs())
     }
@@ -100,7 +102,7 @@ mod tests {
     async fn requests_need_no_body() {
         let room = WaitingRoom::for_test(&Config::new("ent", "normandie", Vec::new()));
         let request = Request::post("/preau/leave").body(Body::empty()).unwrap();
-        let answer = router(&room, 4 << 10).oneshot(request).await.unwrap();
+        let answer = router(&room).oneshot(request).await.unwrap();
         assert_eq!(answer.status(), 303);
     }
 }

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::activity::Activity;
@@ -22,7 +24,7 @@ const MAX_BUSY: usize = 1_024;
 /// All open connections.
 #[derive(Debug)]
 pub struct Connections {
-    max: usize,
+    max: AtomicUsize,
     open: Mutex<Open>,
 }
 
@@ -71,8 +73,13 @@ pub struct Permit {
 impl Connections {
     /// Allows at most `max` connections.
     pub fn new(max: usize) -> Arc<Self> {
-        let open = Mutex::default();
+        let (max, open) = (max.into(), Mutex::default());
         Arc::new(Self { max, open })
+    }
+
+    /// Sets another limit.
+    pub fn set_max(&self, max: usize) {
+        self.max.store(max, Relaxed);
     }
 
     /// Returns a permit for a connection from an address. A trusted proxy has none, because it
@@ -85,7 +92,7 @@ impl Connections {
         let (mut open, now_ns) = (self.lock(), activity.now_ns());
         let mut has_closed = false;
         for scope in scopes(address) {
-            let max = self.max.div_ceil(match scope {
+            let max = self.max.load(Relaxed).div_ceil(match scope {
                 Scope::Address(_) => ADDRESS_SHARE,
                 Scope::Network(_) => NETWORK_SHARE,
                 Scope::All => 1,

@@ -20,6 +20,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwap;
 use axum::body::Body;
 use axum::http::Request;
 use axum::response::Response;
@@ -105,17 +106,18 @@ pub trait Handler: Send + Sync + 'static {
     fn give_up(&self) {}
 }
 
-/// Serves until `stop`, and then lets the requests in progress end.
+/// Serves until `stop`, and then lets the requests in progress end. A connection keeps the
+/// limits under which it began.
 pub async fn serve<H: Handler>(
     (listener, tls): (TcpListener, Option<TlsAcceptor>),
-    limits: ServerLimits,
+    limits: Arc<ArcSwap<ServerLimits>>,
     handler: H,
     workers: Workers,
     stop: CancellationToken,
 ) {
-    let connections = Connections::new(limits.connections);
+    let connections = Connections::new(limits.load().connections);
     let (tasks, epoch) = (TaskTracker::new(), Instant::now());
-    let (limits, handler) = (Arc::new(limits), Arc::new(handler));
+    let handler = Arc::new(handler);
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
@@ -126,6 +128,8 @@ pub async fn serve<H: Handler>(
                 continue;
             }
         };
+        let limits = limits.load_full();
+        connections.set_max(limits.connections);
         let address = Some(peer.ip().to_canonical());
         let address = address.filter(|&it| !limits.trusted_proxies.contains(it));
         let activity = Activity::new(epoch, stop.child_token());
@@ -135,7 +139,7 @@ pub async fn serve<H: Handler>(
             continue;
         };
         let connection = Arc::new(Connection {
-            limits: Arc::clone(&limits),
+            limits,
             handler: Arc::clone(&handler),
             peer,
             activity,

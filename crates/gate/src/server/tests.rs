@@ -51,7 +51,7 @@ async fn start_with(
     };
     let served = serve(
         (listener, tls),
-        limits,
+        arc_swap::ArcSwap::from_pointee(limits).into(),
         router,
         Workers::start().unwrap(),
         stop.clone(),

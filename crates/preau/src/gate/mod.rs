@@ -5,6 +5,7 @@ mod names;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use admin::failure::Failure;
 use admin::output::{print_line, warn};
@@ -25,8 +26,8 @@ use crate::signals::{Signals, notify_ready};
 ///
 /// Gates with the same --keys serve each other's users, and one that stops hands its users over. A
 /// gate that is alone or has crashed keeps them if it restarts with its --name and --lease-file.
-/// SIGTERM or Ctrl-C stops it, and SIGHUP reloads certificates and keys. The log goes to stderr.
-#[derive(Debug, clap::Args)]
+/// SIGTERM or Ctrl-C stops it, and SIGHUP reloads its settings and files. The log goes to stderr.
+#[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Configuration file (pool, region and nodes are required):
   pool = \"ent\"
@@ -132,7 +133,9 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let gate = start(config.clone(), options).await?;
     tokio::spawn(names::check(config));
     notify_ready();
-    serve_until_signal(gate, &mut hangups, &mut signals).await
+    let (file, args) = (args.config.as_deref(), args.clone());
+    let read = reader(file, move || args.config());
+    serve_until_signal(gate, read, &mut hangups, &mut signals).await
 }
 
 /// Says that settings have passed their check, and prints their warnings.
@@ -182,6 +185,14 @@ impl Args {
 
 /// Starts a gate, with as many open files as its connections need.
 pub async fn start(mut config: Config, options: Options) -> Result<Gate, Failure> {
+    fit_open_files(&mut config);
+    let gate = Gate::start_with(config, options).await.map_err(failure)?;
+    let (listen, admin) = (gate.listen(), gate.admin());
+    tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
+    Ok(gate)
+}
+
+fn fit_open_files(config: &mut Config) {
     // In eighths. While idle connections close, an eighth more are open. A proxy has as many
     // connections to the portal, and the session API has the same limit.
     let per_connection =
@@ -197,15 +208,44 @@ pub async fn start(mut config: Config, options: Options) -> Result<Gate, Failure
         );
         config.limits.connections = connections;
     }
-    let gate = Gate::start_with(config, options).await.map_err(failure)?;
-    let (listen, admin) = (gate.listen(), gate.admin());
-    tracing::info!(%listen, %admin, ext_authz = ?gate.ext_authz(), "gate is serving");
-    Ok(gate)
+}
+
+/// Reads a gate's settings again.
+pub type Reader = Arc<dyn Fn() -> Result<(Config, Options), Failure> + Send + Sync>;
+
+/// Returns the way to read the settings again; `None` if they came from stdin.
+pub fn reader(
+    file: Option<&str>,
+    read: impl Fn() -> Result<(Config, Options), Failure> + Send + Sync + 'static,
+) -> Option<Reader> {
+    (file != Some("-")).then(|| Arc::new(read) as Reader)
+}
+
+async fn reload(gate: &Gate, read: Option<Reader>) {
+    gate.reload();
+    let Some(read) = read else {
+        return tracing::warn!("settings from stdin need a restart");
+    };
+    let reloaded = gate.reconfigure(move || {
+        let (mut config, options) = read().map_err(|why| why.to_string())?;
+        config.validate().map_err(|why| why.to_string())?;
+        fit_open_files(&mut config);
+        for warning in config.warnings(&options) {
+            tracing::warn!("{warning}");
+        }
+        Ok((config, options))
+    });
+    match reloaded.await.map(|keys| keys.join(", ")) {
+        Ok(keys) if keys.is_empty() => tracing::info!("the new settings apply"),
+        Ok(keys) => tracing::warn!(keys, "the new settings apply, but these need a restart"),
+        Err(why) => tracing::error!(why, "the settings are unusable, and the old ones stay"),
+    }
 }
 
 /// Waits for a signal, then stops the gate.
 pub async fn serve_until_signal(
     gate: Gate,
+    read: Option<Reader>,
     hangups: &mut Hangups,
     signals: &mut Signals,
 ) -> Result<(), Failure> {
@@ -213,7 +253,7 @@ pub async fn serve_until_signal(
         why = gate.stopped() => {
             return Err(Failure::operation(format!("the gate has stopped: {why}")));
         }
-        never = hangups.reload(|| gate.reload()) => never,
+        never = hangups.reload(async || reload(&gate, read.clone()).await) => never,
         signal = signals.next() => signal,
     };
     tracing::info!(signal, "gate is stopping");

@@ -41,13 +41,13 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Protect one portal with one command: a node, a gate and the console in one process.
 ///
 /// The gate admits up to --capacity users to the portal, and shows the others their place in the
-/// queue. Users keep their sessions and places over a restart or a crash.
+/// queue. Users keep their sessions and places over a restart or a crash. SIGHUP reloads --config.
 ///
 /// The first start creates the pool `ent` with the region `ecole`. A session there ends after 20
 /// idle minutes, after 40 minutes while others wait, and after 2 hours. Change that with any
 /// operator's command, such as `preau pool set`. Without --restrict, every account of this machine
 /// can do so, also the one that runs the portal.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Examples:
   preau run --upstream http://127.0.0.1:8000 --capacity 500 --restrict
@@ -110,6 +110,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let admins = args.admins()?;
     if args.check {
         // The directory may be another account's, or in use.
+        if let Some(file) = args.data.as_ref().filter(|it| it.is_file()) {
+            let why = format!("--data: the file {file:?} given, expected a directory");
+            return Err(Failure::usage(why));
+        }
         let port = args.port.unwrap_or(FIRST_PORT);
         config.nodes = vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port)).to_string()];
         Gate::check(&config).map_err(gate_command::failure)?;
@@ -124,6 +128,14 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         config.keys = Some(data.keys()?);
     }
     Gate::check(&config).map_err(gate_command::failure)?;
+    let (own, files) = (args.clone(), (data.lease_file(), config.keys.clone()));
+    let read = gate_command::reader(args.config.as_deref(), move || {
+        let (mut config, options) = own.gate_config()?;
+        config.nodes = vec![address.to_string()];
+        config.lease_file.get_or_insert(files.0.clone());
+        config.keys = config.keys.or(files.1.clone());
+        Ok((config, options))
+    });
     let mut hangups = server::prepare(Log {
         filter: args.log_filter.clone(),
         format: args.log_format,
@@ -148,7 +160,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             _ = signals.next() => return Ok(()),
         };
         notify_ready();
-        gate_command::serve_until_signal(gate, &mut hangups, &mut signals).await
+        gate_command::serve_until_signal(gate, read, &mut hangups, &mut signals).await
     };
     let outcome = tokio::select! {
         outcome = serve => outcome,

@@ -123,7 +123,7 @@ async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     let mut upstream = Upstream::new(&config).unwrap().unwrap();
     upstream.timeout = Duration::from_secs(config.limits.upstream_s.into());
     tokio::spawn(upstream.sweep());
-    let endpoints = Endpoints::new(&room, 4 << 10, Some(Proxy::new(&room, upstream, true)));
+    let endpoints = Endpoints::new(&room, Some(Proxy::new(&room, upstream, true).into()));
     let limits = ServerLimits {
         connections: config.limits.connections,
         header_bytes: 64 << 10,
@@ -142,7 +142,7 @@ async fn start_with(change: impl FnOnce(&mut Config)) -> Setup {
     let workers = Workers::start().unwrap();
     tokio::spawn(server::serve(
         (listener, tls),
-        limits,
+        arc_swap::ArcSwap::from_pointee(limits).into(),
         endpoints,
         workers,
         stop.clone(),
