@@ -17,6 +17,8 @@ pub const SEATED_REFUSED: &str = "seated_refused";
 pub const PLACES_LOST: &str = "places_lost";
 /// Most requests to the portal fail.
 pub const PORTAL_FAILS: &str = "portal_fails";
+/// Many browsers that are sent to the queue get neither a place nor a seat.
+pub const NEWCOMERS_LOST: &str = "newcomers_lost";
 
 /// The ways in which a region's users can be harmed, whatever the cause.
 pub const SYMPTOMS: &[&str] = &[
@@ -25,7 +27,11 @@ pub const SYMPTOMS: &[&str] = &[
     SEATED_REFUSED,
     PLACES_LOST,
     PORTAL_FAILS,
+    NEWCOMERS_LOST,
 ];
+
+/// The gates of a region differ in a setting that they must share.
+pub const SETTINGS_DIFFER: &str = "settings_differ";
 
 /// A holder without a queue has stopped renewing.
 pub const HOLDER_SILENT: &str = "holder_silent";

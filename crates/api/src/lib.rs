@@ -17,6 +17,8 @@ mod option;
 mod pass;
 mod queue;
 #[doc(hidden)]
+pub mod reference;
+#[doc(hidden)]
 pub mod report;
 #[doc(hidden)]
 pub mod resolve;

@@ -70,6 +70,14 @@ impl FrontEnd {
         self.queue.arrive_as(clock::now(), class, invitation)
     }
 
+    /// Like [`FrontEnd::arrive`], for a user whom no report counts.
+    #[doc(hidden)]
+    pub fn arrive_uncounted(&self, class: &str) -> Result<QueueAnswer, NoEntry> {
+        let now = clock::now();
+        self.queue
+            .add(now, class, |gate, it| gate.queue.arrive_uncounted(now, it))
+    }
+
     /// Like [`FrontEnd::arrive`], for a user with a key. A user who is here already keeps their
     /// place.
     ///

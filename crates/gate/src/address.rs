@@ -64,6 +64,14 @@ fn parse(text: &str) -> Option<IpAddr> {
     Some(address.to_canonical())
 }
 
+/// Whether an address is of this machine, or of a private network.
+pub fn is_near(address: IpAddr) -> bool {
+    match address.to_canonical() {
+        IpAddr::V4(it) => it.is_loopback() || it.is_private(),
+        IpAddr::V6(it) => it.is_loopback() || it.is_unique_local(),
+    }
+}
+
 /// Returns what counts as one address: an IPv4 address, or the /56 that an IPv6 subscriber has.
 pub fn subscriber(address: IpAddr) -> IpAddr {
     first_bits(address, 32, 56)

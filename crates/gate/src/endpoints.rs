@@ -3,10 +3,12 @@
 //! A seated user's request skips the router, and stays on the thread of its connection. The gate
 //! reads its cookie, finds the seat in a table, and answers nginx or asks the portal.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
+use axum::extract::ConnectInfo;
 use axum::http::header::SET_COOKIE;
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -16,9 +18,10 @@ use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
-use crate::request::{Target, host, is_from_balancer, peer};
+use crate::request::{RequestKind, Target, host, is_from_balancer, peer};
 use crate::routes::{self, auth};
 use crate::server::{Handler, discard_body};
+use crate::trials::TRIAL;
 use crate::waiting_room::WaitingRoom;
 
 /// Everything that a gate serves at its `listen` address.
@@ -49,7 +52,13 @@ impl Handler for Endpoints {
 
     async fn answer(&self, request: Request<Body>, downstream: &Downstream) -> Response {
         let (room, path) = (&self.room, request.uri().path());
-        match &self.proxy {
+        let mut stamp = None;
+        if room.trials.of(request.headers()).is_some() {
+            let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
+            let (peer, question) = (peer.map(|it| it.0), auth::question_at(path));
+            stamp = Box::pin(room.stamp_trial(peer, request.headers(), question)).await;
+        }
+        let mut response = match &self.proxy {
             _ if path == auth::PATH && request.method() == Method::GET => {
                 let parts = request.into_parts().0;
                 let response = auth::check(room, &parts).await;
@@ -63,7 +72,11 @@ impl Handler for Endpoints {
                 let may_retry = is_from_balancer(request.headers());
                 room.unless_cut(self.router.answer(request, &()).await, may_retry)
             }
+        };
+        if let Some(stamp) = stamp {
+            response.headers_mut().insert(TRIAL, stamp);
         }
+        response
     }
 
     fn give_up(&self) {
@@ -98,6 +111,9 @@ async fn pass_on(
             .as_bytes(),
     };
     let (mut user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
+    if wanted.kind == RequestKind::Page {
+        room.watch_balancer(peer(&parts), headers);
+    }
     let is_unknown = user.tokens.is_empty() && user.credential.is_none();
     let (reader, _memory);
     if is_unknown && room.requests.load().credentials.may_be_in(headers, &body) {

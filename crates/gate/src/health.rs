@@ -7,19 +7,19 @@ use std::time::{Duration, Instant, SystemTime};
 
 use api::health::MAX_PROBLEMS;
 use api::v1::gate_service_client::GateServiceClient;
-use api::v1::{GateProblem, ReportHealthRequest};
+use api::v1::{GateProblem, GateQuestion, ReportHealthRequest};
 use client::{FrontEnd, LeaseFile, Nodes};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::Code;
 
 use crate::config::Config;
-use crate::cuts;
 use crate::problems::Level::{self, Urgent, Warning};
 use crate::problems::{codes, problem};
 use crate::readiness::NO_PORTAL;
 use crate::secrets::Secrets;
 use crate::settings::Settings;
+use crate::{cuts, operators};
 
 /// Interval between two reports, and the timeout of each.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
@@ -57,7 +57,15 @@ impl Health {
         let (mut since, mut logged) = (BTreeMap::new(), BTreeSet::new());
         let mut report = ReportHealthRequest::default();
         (report.pool, report.region) = (self.config.pool.clone(), self.config.region.clone());
-        report.run = fastrand::u64(..);
+        (report.run, report.release) = (fastrand::u64(..), env!("CARGO_PKG_VERSION").into());
+        report.site = self
+            .settings
+            .current()
+            .options
+            .site
+            .clone()
+            .unwrap_or_default();
+        let room = &self.secrets.room;
         loop {
             let name = self.front_end().map(FrontEnd::name);
             report.holder = name
@@ -68,6 +76,8 @@ impl Health {
             (report.held, report.silent) = (unused.held, unused.called + unused.endless);
             let observer = self.secrets.room.admission.observer.as_ref();
             report.observation = observer.map(|it| it.observation());
+            report.newcomers = Some(room.newcomers.report());
+            report.settings = self.settings.current().shared().collect();
             report.problems = self.problems(&mut since);
             for it in report
                 .problems
@@ -77,10 +87,15 @@ impl Health {
                 tracing::warn!(code = it.code, why = it.text, "the gate has a problem");
             }
             logged = codes(&report.problems);
-            let refusal = match &nodes {
+            let (question, refusal) = match &nodes {
                 Some(nodes) => send(nodes, &report).await,
-                None => None,
+                None => (None, None),
             };
+            room.trials.update(None);
+            report.answer = question.map(|it| operators::answer(room, it));
+            if report.answer.is_some() {
+                continue;
+            }
             // An observer may have no role but that of a viewer.
             nodes.take_if(|_| self.config.observe && refusal == Some(Code::PermissionDenied));
             sleep(if refusal.is_some() {
@@ -123,6 +138,8 @@ impl Health {
             problems.push(problem(Urgent, "portal_unreachable", NO_PORTAL));
         }
         problems.extend(self.unapplied());
+        let warning = self.settings.current().warning.clone();
+        problems.extend(warning.map(|it| problem(Warning, "unfit_setting", &it)));
         let cut = self.last_cut.borrow().clone();
         problems.extend(cut.map(|text| problem(Warning, "was_cut_off", &text)));
         for (level, code, text) in self.conditions() {
@@ -238,19 +255,22 @@ impl Health {
     }
 }
 
-/// Sends a report, and returns the code of a refusal. The lease's task logs an outage.
-async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> Option<Code> {
+/// Sends a report, and returns a question or the code of a refusal. The lease's task logs an outage.
+async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> (Option<GateQuestion>, Option<Code>) {
     let send = |channel| async {
         GateServiceClient::new(channel)
             .report_health(report.clone())
             .await
     };
     let sent = nodes.call_patiently(REPORT_EVERY, SLOW_REPORT, send);
-    let code = sent.await.err()?.code();
+    let code = match sent.await {
+        Ok(response) => return (response.into_inner().question, None),
+        Err(status) => status.code(),
+    };
     let refusals = [
         Code::Unimplemented,
         Code::PermissionDenied,
         Code::InvalidArgument,
     ];
-    refusals.contains(&code).then_some(code)
+    (None, refusals.contains(&code).then_some(code))
 }

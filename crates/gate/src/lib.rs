@@ -28,12 +28,14 @@
 //! | `service.rs` | the tasks that both have, and how they stop |
 //! | `settings.rs` | applies new settings to a running gate |
 //! | `health.rs`, `cuts.rs` | tell the cluster of the gate's problems |
+//! | `operators.rs` | answers their questions, which come through the cluster |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
 //! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
 //! | `routes/` | endpoints, by who asks: browsers, apps, proxies, Envoy, operators |
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
-//! | `waiting_room.rs` | what all endpoints share, and the answers to users who aren't in |
+//! | `waiting_room/` | what all endpoints share: answers to users who aren't in, and signs of harm |
+//! | `access_log.rs`, `trials.rs` | the log of decisions; operators' trial visits |
 //! | `responses/`, `page/` | HTTP responses; the waiting page and its texts |
 //! | `region/` | the other gates: copies of their seats, and questions to them |
 //! | `admission/` | who is in, who waits, and when users poll again |
@@ -42,9 +44,10 @@
 //! | `config/` | settings |
 //!
 //! Each of them uses only those below it, and the small files beside them: `address.rs`,
-//! `metrics.rs`, `path_log.rs`, `problems.rs`, `rate_limits.rs`, `readiness.rs`, `return_path.rs`,
-//! `tasks.rs` and `user_status.rs`.
+//! `metrics.rs`, `newcomers.rs`, `path_log.rs`, `problems.rs`, `rate_limits.rs`, `readiness.rs`,
+//! `return_path.rs`, `tasks.rs` and `user_status.rs`.
 
+mod access_log;
 mod address;
 mod admission;
 mod config;
@@ -56,6 +59,8 @@ mod gate;
 mod health;
 mod lease;
 mod metrics;
+mod newcomers;
+mod operators;
 mod page;
 mod path_log;
 mod problems;
@@ -75,6 +80,7 @@ mod settings;
 #[doc(hidden)]
 pub mod simulated;
 mod tasks;
+mod trials;
 mod user_status;
 mod waiting_room;
 
@@ -85,5 +91,7 @@ pub use config::{
 pub use gate::{Gate, StartError};
 pub use metrics::descriptions as metric_descriptions;
 pub use page::{Page, Submission};
+#[doc(hidden)]
+pub use proxy::connector::{Connector, connector};
 pub use routes::api::document;
 pub use user_status::{PassForm, State, UserStatus};

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::address::is_near;
+
 /// Time before the log names the same path again.
 const REPEAT_AFTER: Duration = Duration::from_secs(600);
 /// Most paths in that time. A scanner can so hide others for a while, but not fill the log.
@@ -35,20 +37,17 @@ impl PathLog {
 }
 
 /// Returns a path as operators may read it, if the portal's own server has probably called it. A
-/// full portal also refuses scanners and monitors, and should.
-pub fn path_of_server(path: &str, program: Option<IpAddr>) -> Option<String> {
+/// full portal also refuses scanners and monitors, and should. `sender` is set for a submission:
+/// monitors only read.
+pub fn path_of_server(path: &str, sender: Option<IpAddr>) -> Option<String> {
     let path = path.split('?').next().unwrap_or_default();
-    let is_near = program.is_some_and(|address| match address {
-        IpAddr::V4(it) => it.is_loopback() || it.is_private(),
-        IpAddr::V6(it) => it.is_loopback() || it.is_unique_local(),
-    });
     let lower = path.to_ascii_lowercase();
     let is_login = LOGIN_WORDS.split(' ').any(|word| lower.contains(word));
-    (is_login || is_near && path != "/").then(|| without_secrets(path))
+    (is_login || sender.is_some_and(is_near) && path != "/").then(|| without_secrets(path))
 }
 
 /// Drops the query and path parameters, and masks the segments that look like tokens.
-fn without_secrets(path: &str) -> String {
+pub fn without_secrets(path: &str) -> String {
     let is_secret = |word: &str| {
         let has_digit = word.contains(|c: char| c.is_ascii_digit());
         word.len()

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -37,6 +37,50 @@ pub struct Problems {
     portal_lead: AtomicU32,
     /// Whether those failures are this gate's own, because other gates reach the portal.
     is_own_fault: AtomicBool,
+    /// Pages that meet a `bypass` rule, and those of a balancer that the gate doesn't trust.
+    pub bypasses: Majority,
+    pub untrusted: Majority,
+}
+
+/// Tells whether nearly all pages have some trait, without a lock.
+#[derive(Debug, Default)]
+pub struct Majority(AtomicI32);
+
+impl Majority {
+    /// One page without the trait outweighs this many with it.
+    const WEIGHT: i32 = 20;
+    /// The lead that shows. The credit lets a class meet only its login page for a while.
+    const SHOWS: i32 = 10;
+    const CREDIT: i32 = -10 * Self::WEIGHT;
+
+    /// Counts a page, and returns whether nearly all have had the trait lately.
+    pub fn count(&self, has_it: bool) -> bool {
+        let step = if has_it { 1 } else { -Self::WEIGHT };
+        self.add(step, Self::CREDIT) > Self::SHOWS
+    }
+
+    /// Takes a little of the lead away, so that a monitor alone never gains it.
+    pub fn fade(&self) {
+        if self.0.load(Relaxed) > 0 {
+            self.add(-1, 0);
+        }
+    }
+
+    /// Forgets the pages so far, because the settings have changed.
+    pub fn reset(&self) {
+        self.0.store(0, Relaxed);
+    }
+
+    /// While all is well, this only reads: all threads share the number.
+    fn add(&self, step: i32, least: i32) -> i32 {
+        let next = |it: i32| (it + step).clamp(least, 2 * Self::WEIGHT);
+        let changed = |it| Some(next(it)).filter(|&next| next != it);
+        next(
+            self.0
+                .fetch_update(Relaxed, Relaxed, changed)
+                .unwrap_or_else(|it| it),
+        )
+    }
 }
 
 #[derive(Debug)]
@@ -104,11 +148,27 @@ impl Problems {
         all.insert(code, noted);
     }
 
+    /// Forgets the problems that other settings may have mended.
+    pub fn forget_settings(&self) {
+        self.bypasses.reset();
+        self.untrusted.reset();
+        let mended = [
+            "pages_bypass",
+            "untrusted_proxy",
+            "program_refused",
+            "unknown_class",
+        ];
+        self.lock()
+            .retain(|code, _| !mended.contains(code) && *code != "access_log");
+    }
+
     /// Returns the problems of a gate that has this many users.
     pub fn list(&self, users: u64) -> Vec<GateProblem> {
         let needed = usize::try_from(users / USERS_PER_INCIDENT).unwrap_or(usize::MAX);
         let needed = needed.clamp(INCIDENTS.0, INCIDENTS.1);
         let mut listed = Vec::new();
+        self.bypasses.fade();
+        self.untrusted.fade();
         self.lock().retain(|&code, it| {
             let is_harm = !it.incidents.is_empty();
             it.incidents.retain(|_, at| at.elapsed() < LISTED_FOR);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
 use crate::address::TrustedProxies;
@@ -18,6 +19,21 @@ use crate::waiting_room::WaitingRoom;
 
 /// Time for which the other end may accept none of an answer, or send none of a body.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// If gates differ in one of these, a user's fate depends on which one the balancer picks.
+const SHARED: [&str; 12] = [
+    "cookie",
+    "rules",
+    "class",
+    "classes",
+    "credentials",
+    "identity",
+    "frame_origins",
+    "poll_timeout_s",
+    "grace_s",
+    "work_s",
+    "fencing",
+    "fence_s",
+];
 
 /// The parts of a gate that follow its settings.
 pub struct Settings {
@@ -32,10 +48,29 @@ pub struct Settings {
 pub struct Current {
     pub config: Config,
     pub options: Options,
-    /// Why it has changed nothing.
+    /// The first of the settings that can't work.
+    pub warning: Option<String>,
+    /// Why the reload has changed nothing.
     pub failure: Option<String>,
     /// The keys whose new values need a restart.
     pub pending: Vec<String>,
+}
+
+impl Current {
+    /// Returns a hash of each setting in which the gates of a region must agree.
+    pub fn shared(&self) -> impl Iterator<Item = (String, u64)> {
+        let mut all = by_key(&self.config, &self.options);
+        // The files of keys may have other paths on another machine.
+        if let Some(Value::Object(identity)) = all.get_mut("identity") {
+            identity.retain(|key, _| !["secret", "jwks"].contains(&key.as_str()));
+        }
+        SHARED.into_iter().map(move |key| {
+            let text = all.get(key).map(Value::to_string).unwrap_or_default();
+            let hash = digest(&SHA256, text.as_bytes());
+            let first = hash.as_ref().first_chunk().copied().unwrap_or_default();
+            (key.to_owned(), u64::from_be_bytes(first))
+        })
+    }
 }
 
 impl Settings {
@@ -45,6 +80,7 @@ impl Settings {
         room: &Arc<WaitingRoom>,
         proxy: Option<Arc<Proxy>>,
     ) -> Self {
+        room.open_access_log(options);
         Self {
             room: Arc::clone(room),
             proxy,
@@ -52,6 +88,7 @@ impl Settings {
             state: Mutex::new(Arc::new(Current {
                 config: config.clone(),
                 options: options.clone(),
+                warning: config.warnings(options).into_iter().next(),
                 failure: None,
                 pending: Vec::new(),
             })),
@@ -98,7 +135,10 @@ impl Settings {
             limits: new.limits,
             ..old.config.clone()
         };
-        let options = old.options.clone();
+        let options = Options {
+            access_log: new_options.access_log,
+            ..old.options.clone()
+        };
         let page = Page::new(&config.page, config.poll_timeout_s).map_err(|it| it.to_string())?;
         let reader = RequestReader::new(&config).map_err(|it| it.to_string())?;
 
@@ -107,6 +147,8 @@ impl Settings {
             .store(page.framed_by(&config.frame_origins).into());
         room.requests.store(reader.into());
         room.admission.apply(&config);
+        room.admission.problems.forget_settings();
+        room.open_access_log(&options);
         room.region.strangers.set(&config.limits.rates);
         self.proxy.iter().for_each(|it| it.apply(&config));
         self.server_limits.store(server_limits(&config).into());
@@ -118,6 +160,7 @@ impl Settings {
             .filter(|&it| wanted.get(it) != applied.get(it));
         Ok(Current {
             pending: pending.cloned().collect(),
+            warning: config.warnings(&options).into_iter().next(),
             failure: None,
             config,
             options,

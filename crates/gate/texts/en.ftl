@@ -81,6 +81,7 @@ wait-unknown = We don’t know yet how long you will wait.
 
 opens = Expected to open { $when }.
 resumes = Expected to go on { $when }.
+paris-time = { $when }, Paris time
 at-time = at { $hour }:{ $minute }
 at-day =
     on { $day } { $month ->
@@ -112,6 +113,7 @@ hours =
     }
 hours-minutes = { $hours } h { $minutes } min
 
+reference = If you ask for help, give this reference: { $reference }
 asked = Last updated at { $time }
 failed = No answer right now. There is nothing you need to do: this page keeps trying. If this goes on, check your connection.
 then-turn = When it is your turn, this page will take you to { $service } by itself.

@@ -85,6 +85,7 @@ wait-unknown = Nous ne savons pas encore combien de temps vous attendrez.
 
 opens = Ouverture prévue { $when }.
 resumes = Reprise prévue { $when }.
+paris-time = { $when }, heure de Paris
 at-time = à { $hour } h { $minute }
 at-day =
     le { $day ->
@@ -119,6 +120,7 @@ hours =
     }
 hours-minutes = { $hours } h { $minutes }
 
+reference = Si vous demandez de l’aide, donnez cette référence : { $reference }
 asked = Dernière mise à jour à { $time }
 failed = Pas de réponse pour l’instant. Vous n’avez rien à faire : cette page réessaie toute seule. Si cela dure, vérifiez votre connexion.
 then-turn = Quand ce sera votre tour, cette page vous conduira d’elle-même vers { $service }.

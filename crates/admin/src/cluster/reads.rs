@@ -1,9 +1,13 @@
 //! Reads that several commands make.
 
+use std::time::Duration;
+
 use api::v1;
+use api::v1::gate_question::Kind;
+use tonic::{Code, Response};
 
 use super::connection::Cluster;
-use super::services::{budget, cluster};
+use super::services::{budget, cluster, maintenance};
 use crate::failure::Failure;
 
 /// A read of several pages starts over this many times if the budget changes meanwhile.
@@ -122,6 +126,25 @@ impl Cluster {
             }
             request.page_token = page.next_page_token;
         }
+    }
+
+    /// Puts a question to the gates of the caller's regions, and returns them with their answers.
+    pub async fn ask_gates(&self, kind: Kind) -> Result<Vec<v1::AskedGate>, Failure> {
+        let mut request = v1::AskGatesRequest::default();
+        request.question.get_or_insert_default().kind = Some(kind);
+        let ask = |channel| async move {
+            match maintenance(channel).ask_gates(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                answer => Ok(answer?.map(Some)),
+            }
+        };
+        // The leader waits 5 s for a silent gate.
+        let cluster = self.clone().with_usual_timeout(Duration::from_secs(20));
+        let why = "the leader's release can't ask the gates";
+        let answer = cluster.call(ask).await?;
+        Ok(answer
+            .ok_or_else(|| Failure::operation(why).hint("Upgrade the nodes."))?
+            .gates)
     }
 
     /// Returns what any one node knows of itself and the cluster.

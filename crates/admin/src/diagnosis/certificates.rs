@@ -58,5 +58,6 @@ fn report(code: &str, text: String, caller: Option<String>) -> Report {
         gates: Vec::from_iter(caller),
         text,
         urgent: false,
+        cause: None,
     }
 }

@@ -11,9 +11,11 @@ mod nodes;
 mod observer;
 mod outcome;
 mod problem;
+mod releases;
 pub mod status;
 mod supervisor;
 mod survey;
+mod waiting;
 
 #[doc(hidden)]
 pub use certificates::CALLER_CERTIFICATE;
@@ -21,8 +23,10 @@ pub use findings::{Finding, Severity};
 pub use observer::Observer;
 pub use outcome::{Outcome, Report};
 pub use problem::Problem;
+pub use releases::{GateRelease, Holdback};
 pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};
 pub use survey::Survey;
+pub use waiting::why_waiting;
 
 /// Returns what is wrong in a cluster whose nodes answer, the most urgent first.
 pub fn diagnose(status: &Status) -> Vec<Problem> {

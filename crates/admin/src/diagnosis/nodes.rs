@@ -45,7 +45,8 @@ pub fn members(status: &Status) -> Vec<Problem> {
     for own in &status.nodes {
         if let Some(node) = own.node_id.filter(|_| own.state_differs) {
             found.push(Problem::StateDiffers { node });
-        } else if !own.reachable {
+        // An address that no member has may be that of a node which was replaced.
+        } else if !own.reachable && (own.node_id.is_some() || status.voters == 0) {
             found.push(Problem::NodeDown {
                 node: own.node_id.map_or(own.address.clone(), |id| id.to_string()),
                 left: status.reachable_voters.saturating_sub(status.majority()),

@@ -1,8 +1,8 @@
 //! Whether users get in: the regions' symptoms, and the problems that gates report.
 
 use api::health::{
-    ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NO_ADMISSION, NO_ANSWER, PLACES_LOST,
-    PORTAL_FAILS, SEATED_REFUSED,
+    ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NEWCOMERS_LOST, NO_ADMISSION,
+    NO_ANSWER, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED,
 };
 use api::v1;
 use serde::Serialize;
@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::findings::{Finding, Severity, word};
 use super::observer::Observer;
 use super::problem::Problem;
+use super::releases::GateRelease;
 use crate::cluster::{Cluster, maintenance};
 
 /// Codes of the reports on certificates, which have no region.
@@ -34,6 +35,8 @@ pub struct Outcome {
     pub behind_balancer: Vec<u64>,
     /// Members that answer through a balancer, but don't answer the leader.
     pub cut_off: Vec<u64>,
+    /// The releases of the gates that report.
+    pub releases: Vec<GateRelease>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -48,6 +51,9 @@ pub struct Report {
     pub text: String,
     /// Whether users notice it now.
     pub urgent: bool,
+    /// What holds the users of a symptom back, if the leader knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
 }
 
 impl From<v1::DiagnoseResponse> for Outcome {
@@ -71,6 +77,7 @@ impl From<v1::DiagnoseResponse> for Outcome {
                     gates: Vec::from_iter(gate),
                     text,
                     urgent: it.urgent,
+                    cause: Some(input::echo::message(&it.cause)).filter(|it| !it.is_empty()),
                 }),
             }
         }
@@ -81,6 +88,11 @@ impl From<v1::DiagnoseResponse> for Outcome {
             heard_nodes: response.heard_nodes,
             behind_balancer: Vec::new(),
             cut_off: Vec::new(),
+            releases: response
+                .releases
+                .into_iter()
+                .map(GateRelease::from)
+                .collect(),
             observers: response
                 .observers
                 .into_iter()
@@ -158,6 +170,11 @@ impl Outcome {
 impl Report {
     fn finding(&self) -> Finding {
         const CAUSES: &str = "If no other finding names the cause, read the logs of its gates.";
+        const VISIT: &str = "Find the step that fails: preau doctor --url https://YOUR-PORTAL";
+        let cause = self
+            .cause
+            .as_ref()
+            .map_or(CAUSES.into(), |it| format!("{it}."));
         let (place, text) = (format!("{} ({})", self.region, self.pool), &self.text);
         let symptom =
             |what: &str, action: &str| (format!("In {place}, {what}: {text}."), action.to_owned());
@@ -207,10 +224,11 @@ impl Report {
                 "Check its network and its timeouts. All its sessions end when its lease expires."
                     .into(),
             ),
-            NO_ADMISSION => symptom("users wait, and none is admitted", CAUSES),
-            IDLE_SLOTS => symptom("slots are free or held while users wait", CAUSES),
+            NO_ADMISSION => symptom("users wait, and none is admitted", &cause),
+            IDLE_SLOTS => symptom("slots are free or held while users wait", &cause),
             SEATED_REFUSED => symptom("seated users are refused", CAUSES),
             PLACES_LOST => symptom("users lose their places", CAUSES),
+            NEWCOMERS_LOST => symptom("newcomers get neither a seat nor a place", VISIT),
             PORTAL_FAILS => symptom(
                 "the portal fails",
                 "Call its operators. If it runs, check its address in the gates' settings.",

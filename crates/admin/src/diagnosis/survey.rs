@@ -49,10 +49,12 @@ impl Survey {
     pub async fn take(&mut self) -> Result<Status, Failure> {
         let mut answers = Answers::default();
         self.ask(&mut answers, self.cluster.addresses()).await?;
-        let addresses: BTreeMap<u64, String> = answers
-            .nodes
-            .values()
-            .flat_map(|answer| &answer.status.members)
+        // A node that was removed, or lags, still lists former members.
+        let statuses = answers.nodes.values().map(|answer| &answer.status);
+        let addresses: BTreeMap<u64, String> = statuses
+            .max_by_key(|it| (it.committed_index, it.last_log_index))
+            .into_iter()
+            .flat_map(|status| &status.members)
             .map(|m| (m.node_id, m.address.clone()))
             .collect();
         let not_asked = addresses.iter().filter(|(id, address)| {

@@ -130,9 +130,18 @@ impl SharedQueue {
         class: &str,
         invitation: Option<u64>,
     ) -> Result<QueueAnswer, NoEntry> {
+        self.add(now, class, |gate, it| gate.arrive(now, it, invitation))
+    }
+
+    pub fn add(
+        &self,
+        now: Duration,
+        class: &str,
+        arrive: impl FnOnce(&mut Gate, u8) -> Arrival,
+    ) -> Result<QueueAnswer, NoEntry> {
         let inner = &mut *self.lock();
         let class = inner.rules.class(class).ok_or(NoEntry::NoSuchClass)?;
-        let (user, state) = match inner.gate.arrive(now, class, invitation) {
+        let (user, state) = match arrive(&mut inner.gate, class) {
             Arrival::Refused(why) => return Err(why),
             Arrival::Waiting(user, place) => (user, UserState::Waiting(place)),
             Arrival::Seated(user) => (user, inner.gate.queue.poll(now, user.id)),

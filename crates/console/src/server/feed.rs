@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Observer, Outcome, Problem, Report, Status, Survey, diagnose};
+use admin::diagnosis::{
+    GateRelease, Holdback, Observer, Outcome, Problem, Report, Status, Survey, diagnose,
+};
 use admin::failure::Failure;
 use admin::output::json;
 use admin::week::Week;
@@ -39,6 +41,8 @@ struct Picture<'a> {
     /// Whether the leader has looked for them.
     is_checked: bool,
     observers: &'a [Observer],
+    releases: &'a [GateRelease],
+    holdbacks: Vec<Holdback>,
     #[serde(flatten)]
     status: &'a Status,
     /// Events of the last hours, oldest first.
@@ -130,6 +134,8 @@ impl Feed {
                 reports: &polled.outcome.reports,
                 is_checked: polled.outcome.unheard_gates.is_some(),
                 observers: &polled.outcome.observers,
+                releases: &polled.outcome.releases,
+                holdbacks: Holdback::all(&polled.status),
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 region_names: region_names(),

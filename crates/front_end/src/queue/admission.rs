@@ -208,7 +208,7 @@ impl Queue {
             ..
         } = self.users[at];
         match state {
-            _ if self.users[at].is_loan => {}
+            _ if self.users[at].is_loan || !self.users[at].is_counted => {}
             State::Waiting | State::Admitted | State::Called => {
                 self.reports.tally.count_abandoned(class)
             }

@@ -19,6 +19,7 @@ mod grace;
 mod keyed_users;
 mod limits;
 mod loans;
+mod look_up;
 mod modes;
 mod portal;
 pub(crate) mod readers;
@@ -53,6 +54,7 @@ pub use claims::ForeignToken;
 pub use grace::{Grace, LOGOUT_PAGE_S, Phase, Step};
 pub(crate) use grace::{Hold, Stay};
 pub use keyed_users::UserKey;
+pub use look_up::Whereabouts;
 pub use modes::Modes;
 pub use renewal::Report;
 pub(crate) use resumed_sessions::AtWork;
@@ -173,6 +175,16 @@ impl Queue {
 
     /// Adds a user with this id, or with a random one.
     pub(crate) fn arrive_as(&mut self, now: Duration, class: u8, id: Option<u64>) -> Arrival {
+        self.add(now, class, id, true)
+    }
+
+    /// Adds a user who takes their turn and their slot like any other, but whom no report counts.
+    #[doc(hidden)]
+    pub fn arrive_uncounted(&mut self, now: Duration, class: u8) -> Arrival {
+        self.add(now, class, None, false)
+    }
+
+    fn add(&mut self, now: Duration, class: u8, id: Option<u64>, is_counted: bool) -> Arrival {
         // A request that outlasts its gate's epoch goes on elsewhere, and must leave no place here.
         let is_ready = !self.is_joining && !self.is_lapsed(now);
         let Some(now_s) = self.clock.second(now).filter(|_| is_ready) else {
@@ -190,13 +202,16 @@ impl Queue {
         self.expire_lease(now);
         self.calls.update(self.clock.time(now));
         self.waits.arrivals.advance(now_s);
-        self.waits.arrivals.current += u64::from(!self.modes.is_shut(class));
-        self.reports.tally.count_arrived(class);
+        if is_counted {
+            self.waits.arrivals.current += u64::from(!self.modes.is_shut(class));
+            self.reports.tally.count_arrived(class);
+        }
         let second = self.arrival_second(class, now_s);
         let at = self.users.next();
         let id = id.inspect(|&id| self.users.set_index(id, at));
         let id = id.unwrap_or_else(|| self.random.u64(..) << INDEX_BITS | u64::from(at));
         self.users.insert(Entry::new(id, class, second, now_s));
+        self.users[at].is_counted = is_counted;
         let user = User { id, index: at };
         let first_in_line = self.users.waiting[usize::from(class)].is_empty();
         if self.walks_in(now, class, second) && first_in_line && self.slots.seats.admit(|| now) {

@@ -21,7 +21,7 @@ impl Queue {
         entry.state = State::Seated;
         if entry.start == NONE {
             entry.start = now_s;
-            if !entry.is_loan {
+            if !entry.is_loan && entry.is_counted {
                 self.reports.tally.count_admitted(entry.class);
             }
         }

@@ -46,6 +46,8 @@ pub struct Entry {
     pub is_on_page: bool,
     /// Whether the client may be a monitor, which keeps its cookie only for a few redirects.
     pub is_on_trial: bool,
+    /// Whether reports and forecasts count the user. They leave out an operator's trial visit.
+    pub is_counted: bool,
 }
 
 /// State of an entry.
@@ -93,6 +95,7 @@ impl Entry {
             shortened: false,
             has_missed: false,
             is_loan: false,
+            is_counted: true,
             is_on_page: false,
             is_on_trial: false,
         }

@@ -1,5 +1,6 @@
 //! The decision about a user.
 
+use client::tokens::{Kind, unverified_id};
 use serde::{Deserialize, Serialize};
 
 use crate::request::User;
@@ -51,6 +52,15 @@ impl Answer {
     /// Returns the token that a user has after this answer.
     pub fn token_of<'a>(&'a self, user: &'a User) -> Option<&'a String> {
         self.new_token().or(user.tokens.first())
+    }
+
+    /// Returns the id of the place or session that a user has after this answer.
+    pub fn id_of(&self, user: &User) -> Option<u64> {
+        let has_one = matches!(self, Self::Status(..)) && !self.is_gone();
+        let token = self
+            .token_of(user)
+            .filter(|it| Kind::of(it) != Some(Kind::Invitation));
+        unverified_id(token.filter(|_| has_one)?)
     }
 
     /// Whether the user may use the portal.

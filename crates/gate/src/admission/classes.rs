@@ -67,6 +67,7 @@ impl Admission {
         let class = self.arrival_class(front_end, user);
         match user.key {
             Some(key) => front_end.arrive_by_key(&class, key),
+            None if user.is_trial => front_end.arrive_uncounted(&class),
             None => front_end.arrive_as(&class, invitation),
         }
     }

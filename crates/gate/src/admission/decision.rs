@@ -190,7 +190,7 @@ impl Admission {
             let _ = timeout(CONFIRM_WITHIN, self.log_out_unseen(front_end, user)).await;
         }
         let class = self.arrival_class(front_end, user);
-        let has_room = front_end.may_have_room(&class);
+        let has_room = front_end.may_have_room(&class) && !user.is_trial;
         let may_begin = activity(wanted) == Activity::User;
         // An app can't press the button that joins the queue.
         let is_app = user.credential.is_some() && wanted.kind == RequestKind::Other;

@@ -7,7 +7,6 @@ mod classes;
 mod credentials;
 mod decision;
 mod devices;
-mod harm;
 mod hints;
 mod invitations;
 mod keyed_hash;
@@ -58,6 +57,7 @@ use token_map::TokenMap;
 
 pub use answer::{Answer, TokenChange};
 pub use decision::{Basis, Decision};
+pub use lending::HOLD;
 pub use logouts::around_cuts;
 pub use observer::{Observed, Observer};
 pub use overtime::passes_anywhere;
@@ -476,10 +476,7 @@ impl Admission {
             }
             Err(TokenError::AlreadyUsed) if is_seat => UserStatus::new(State::Over),
             Err(TokenError::AlreadyUsed) => UserStatus::new(State::Lost),
-            Err(error) => {
-                self.note_invalid(token, error);
-                return None;
-            }
+            Err(_) => return None,
         };
         Some(status.into())
     }

@@ -124,11 +124,22 @@ pub struct Options {
     pub work_s: u32,
     /// Time for which a gate that stops goes on serving after its health checks fail, in seconds.
     pub drain_s: u32,
+    /// File that gets a line for each decision about a request to the portal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub access_log: Option<PathBuf>,
 }
 
 impl Options {
     /// Their keys in the gate's file.
-    pub const KEYS: &[&str] = &["fencing", "fence_s", "site", "grace_s", "work_s", "drain_s"];
+    pub const KEYS: &[&str] = &[
+        "fencing",
+        "fence_s",
+        "site",
+        "grace_s",
+        "work_s",
+        "drain_s",
+        "access_log",
+    ];
 
     /// Checks the settings.
     ///
@@ -154,6 +165,7 @@ impl Default for Options {
             work_s: 7_200,
             // By default, HAProxy needs three checks that are 2 s apart.
             drain_s: 7,
+            access_log: None,
         }
     }
 }

@@ -15,7 +15,8 @@ const MAX_LINKS: u64 = 8;
 pub struct PageConfig {
     /// Name of the portal, as it reads within a sentence: `l’ENT`.
     pub service: String,
-    /// Time zone of the times on the page, such as `Europe/Paris`.
+    /// Time zone of the times on the page, such as `Europe/Paris`. If it is empty, users read
+    /// their own local time.
     pub zone: String,
     /// Directory of Fluent files that add languages or replace texts.
     pub texts: Option<PathBuf>,
@@ -41,7 +42,7 @@ impl Default for PageConfig {
     fn default() -> Self {
         Self {
             service: "l’ENT".into(),
-            zone: "Europe/Paris".into(),
+            zone: String::new(),
             texts: None,
             links: Vec::new(),
             logo: None,

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use axum::http::Uri;
 
-use super::{Action, Config, Options, Rule};
+use super::{Action, ClassRule, Config, Options, Rule};
 
 impl Config {
     /// Returns the settings that are valid but can't work as meant, each with its cause and cure.
@@ -31,6 +31,14 @@ impl Config {
             ));
         }
         all.extend((0..self.rules.len()).filter_map(|at| rule_warning(&self.rules, at)));
+        all.extend((0..self.classes.len()).filter_map(|at| self.class_warning(at)));
+        all.extend(self.limit_warnings());
+        let folder = options.access_log.as_ref().and_then(|it| it.parent());
+        all.extend(
+            folder
+                .filter(|it| *it != "" && !it.is_dir())
+                .map(|it| format!("access_log: the directory {it:?} doesn't exist; create it")),
+        );
         let needs_fence = options.site.is_some() || options.fence_s != Options::default().fence_s;
         if needs_fence && !options.fencing {
             all.push("fencing: false leaves `site` and `fence_s` without effect; remove it".into());
@@ -69,6 +77,34 @@ impl Config {
             format!("advertise: {it:?} leads no other gate here; name this machine's address")
         }));
         all
+    }
+
+    fn class_warning(&self, at: usize) -> Option<String> {
+        let (rule, nth) = (&self.classes[at], at + 1);
+        let (host, path) = (rule.host.as_deref(), rule.path.as_deref());
+        let applies = |it: &ClassRule| it.applies(host.unwrap_or(""), path.unwrap_or("/"));
+        let first = self.classes[..at].iter().position(applies)?;
+        (self.classes[first].class != rule.class).then(|| {
+            let first = first + 1;
+            format!(
+                "classes: entry {nth} never applies, because entry {first} comes first; swap them"
+            )
+        })
+    }
+
+    /// Names the limits that one visit passes, and one class of pupils doesn't.
+    fn limit_warnings(&self) -> impl Iterator<Item = String> {
+        let (limits, rates) = (&self.limits, &self.limits.rates);
+        let all = [
+            ("connections", limits.connections as u64, 100),
+            ("polls_per_s", limits.polls_per_s.into(), 10),
+            ("rates.address_burst", rates.address_burst.into(), 100),
+            ("rates.network_burst", rates.network_burst.into(), 100),
+            ("rates.ticket_burst", rates.ticket_burst.into(), 3),
+        ];
+        all.into_iter().filter(|it| it.1 < it.2).map(|(key, given, least)| {
+            format!("limits.{key}: {given} is too low for one class of pupils; give at least {least}")
+        })
     }
 
     fn cookie_warning(&self) -> Option<String> {

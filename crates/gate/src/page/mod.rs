@@ -12,10 +12,11 @@ mod texts;
 
 use std::path::PathBuf;
 
+use api::reference::Reference;
 use askama::Template;
 use axum::http::HeaderValue;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
+use jiff::tz::{TimeZone, TimeZoneDatabase};
 
 use crate::admission::max_pause_s;
 use crate::config::{Link, PageConfig};
@@ -38,6 +39,8 @@ pub const SESSION_JS: &str = include_str!("session.js");
 /// Shortest interval at which the page reloads itself if the browser runs no scripts, in seconds. After each reload,
 /// users have to start reading again.
 const MIN_RELOAD_S: u32 = 10;
+/// Zone of the times on the page until the browser has named its own.
+const FIRST_ZONE: &str = "Europe/Paris";
 
 /// Reason why the settings of the page can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -65,6 +68,8 @@ pub struct Page {
     /// The same as a title.
     heading: String,
     zone: TimeZone,
+    /// Whether the settings name no zone, so that users read their own local time.
+    follows_user: bool,
     links: Vec<Link>,
     logo: Option<String>,
     assets: Assets,
@@ -87,6 +92,10 @@ struct PageTemplate<'a> {
     news: Vec<(&'static str, String)>,
     /// Whether joining the queue may cost the user their work.
     is_unfinished: bool,
+    /// Offset of the times on the page from UTC, in minutes, unless the settings have fixed it.
+    offset_min: Option<i32>,
+    /// The sentence with the reference of the user's place.
+    reference: Option<String>,
     /// Address of the polls.
     ask: String,
     /// Query by which forms pass on a path that is too long for their body; else empty.
@@ -155,13 +164,19 @@ impl Page {
     /// # Errors
     /// If the texts or the time zone can't be used.
     pub fn new(config: &PageConfig, poll_timeout_s: u32) -> Result<Self, PageError> {
-        let zone = TimeZone::get(&config.zone);
+        let follows_user = config.zone.is_empty();
+        let zone = TimeZone::get(if follows_user {
+            FIRST_ZONE
+        } else {
+            &config.zone
+        });
         let logo = config.logo.as_ref().map(|path| {
             let path = path.clone();
             read_logo(&path).map_err(|why| PageError::Logo { path, why })
         });
         Ok(Self {
             zone: zone.map_err(|_| PageError::Zone(config.zone.clone()))?,
+            follows_user,
             texts: Texts::new(config.texts.as_deref())?,
             service: config.service.clone(),
             heading: heading(&config.service),
@@ -198,6 +213,25 @@ impl Page {
         self.translator(language).status(status)
     }
 
+    /// Like [`Page::status_text`], for a browser that may have named its time zone.
+    pub(crate) fn status_text_in(
+        &self,
+        zone: Option<&str>,
+        status: &UserStatus,
+        language: &Language,
+    ) -> StatusText {
+        let zone = zone.filter(|_| self.follows_user);
+        match zone.and_then(|it| TimeZoneDatabase::bundled().get(it).ok()) {
+            Some(zone) if !zone.is_unknown() => Translator {
+                zone: &zone,
+                names_zone: false,
+                ..self.translator(language)
+            }
+            .status(status),
+            _ => self.status_text(status, language),
+        }
+    }
+
     /// Returns the page that shows a user's status. From there, the user goes on to the path `to`.
     pub fn html(&self, status: &UserStatus, language: &Language, to: &str) -> String {
         self.html_after(None, status, language, to)
@@ -206,6 +240,18 @@ impl Page {
     /// Like [`Page::html`], for a user who may have submitted a form.
     pub fn html_after(
         &self,
+        submission: Option<Submission>,
+        status: &UserStatus,
+        language: &Language,
+        to: &str,
+    ) -> String {
+        self.html_for(None, submission, status, language, to)
+    }
+
+    /// Like [`Page::html_after`], for a user whose place may have a reference.
+    pub(crate) fn html_for(
+        &self,
+        reference: Option<Reference>,
         submission: Option<Submission>,
         status: &UserStatus,
         language: &Language,
@@ -225,6 +271,11 @@ impl Page {
             may_mislead.then_some("no-logout"),
         ];
         let template = PageTemplate {
+            offset_min: self
+                .follows_user
+                .then(|| self.zone.to_offset(translator.now).seconds() / 60),
+            reference: reference
+                .map(|it| translator.text("reference", &[("reference", it.to_string().into())])),
             links_js: &self.assets.links_js,
             news: Vec::from_iter(news.into_iter().flatten().map(|id| (id, text(id)))),
             is_unfinished: submission == Some(Submission::Unfinished),
@@ -354,6 +405,7 @@ impl Page {
             service: &self.service,
             poll_timeout_s: self.poll_timeout_s,
             zone: &self.zone,
+            names_zone: self.follows_user,
             now: Timestamp::now(),
         }
     }

@@ -16,6 +16,8 @@
   // Set if this page is the answer to a form. A reload sends the form again.
   var kept = document.getElementById('kept');
   var leaving = false;
+  // The parameter by which the gate shows times in the user's zone.
+  var zone = '';
 
   function data(name) { return root.getAttribute('data-' + name); }
   function text(id) { return document.getElementById(id).textContent; }
@@ -204,7 +206,7 @@
     polling = true;
     clearTimeout(timer);
     var request = new XMLHttpRequest();
-    request.open('GET', data('ask') + (signal && document.hidden ? '&look=1' : ''), true);
+    request.open('GET', data('ask') + zone + (signal && document.hidden ? '&look=1' : ''), true);
     request.setRequestHeader('Accept', 'application/json');
     request.timeout = 20000;
     request.onreadystatechange = function () {
@@ -215,6 +217,13 @@
       if (turn && turn.state && turn.page) answered(turn); else failed(request);
     };
     request.send();
+  }
+
+  function useOwnZone() {
+    if (data('offset') === null) return;
+    zone = '&zone=' + encodeURIComponent(Intl.DateTimeFormat().resolvedOptions().timeZone);
+    var isElsewhere = -new Date().getTimezoneOffset() !== Number(data('offset'));
+    if (isElsewhere && /^(waiting|before|paused)$/.test(data('state'))) later(1);
   }
 
   // Polls as soon as a telephone wakes up.
@@ -229,5 +238,6 @@
   window.addEventListener('online', function () { if (failures > 0) poll(); }, false);
   window.addEventListener('beforeunload', function () { leaving = true; }, false);
   later(Number(data('in')));
+  attempt(useOwnZone);
   offerSignal();
 }());

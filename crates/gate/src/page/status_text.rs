@@ -51,6 +51,8 @@ pub struct Translator<'a> {
     /// Time without a poll after which a user loses their place, in seconds.
     pub poll_timeout_s: u32,
     pub zone: &'a TimeZone,
+    /// Whether the user may live in another zone, and must read that times are those of Paris.
+    pub names_zone: bool,
     pub now: Timestamp,
 }
 
@@ -173,7 +175,10 @@ impl Translator<'_> {
             ("month", FluentValue::from(opens.month())),
         ];
         let is_today = opens.date() == self.zone.to_datetime(self.now).date();
-        let when = self.text(if is_today { "at-time" } else { "at-day" }, &args);
+        let mut when = self.text(if is_today { "at-time" } else { "at-day" }, &args);
+        if self.names_zone {
+            when = self.text("paris-time", &[("when", when.into())]);
+        }
         self.text(id, &[("when", when.into())])
     }
 

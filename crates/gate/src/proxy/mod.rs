@@ -4,7 +4,7 @@ mod activity;
 mod answer_body;
 mod cache_control;
 mod connection;
-mod connector;
+pub mod connector;
 mod downstream;
 mod forwarded_headers;
 mod health_address;
@@ -105,7 +105,7 @@ impl Proxy {
         let session = id.filter(|_| matches!(admitted.basis, Basis::Session));
         // Images and scripts would hide that pages are slow, because they often come from a cache.
         // Forms don't count, because an upload also fails if its user gives up.
-        let is_watched = self.watches && kind == RequestKind::Page;
+        let is_watched = self.watches && kind == RequestKind::Page && !admitted.user.is_trial;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
         let turn = downstream.turn(&parts, kind).await;
         let upstream = self.upstream.load();

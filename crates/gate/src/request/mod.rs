@@ -19,8 +19,10 @@ use axum::http::{HeaderMap, HeaderName, Method};
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use front_end::queue::Step;
 
-pub use browser_headers::{accepted_languages, is_cross_origin, is_office, is_speculation};
-pub use cookies::{Cookies, across_sites};
+pub use browser_headers::{
+    accepted_languages, is_browser, is_cross_origin, is_office, is_speculation,
+};
+pub use cookies::{Cookies, across_sites, cookie_values};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use rules::{Target, plain_path};
 pub use user::User;
@@ -131,6 +133,7 @@ impl RequestReader {
             credential: None,
             key: None,
             step: None,
+            is_trial: false,
             drops_pass: false,
         }
     }
@@ -138,6 +141,12 @@ impl RequestReader {
     /// Returns the class of users who open this path on the host that they name.
     pub fn class(&self, headers: &HeaderMap, path: &str) -> Option<String> {
         self.class_at(host(headers), path)
+    }
+
+    /// Whether a rule or a class depends on the host.
+    pub fn tells_hosts_apart(&self) -> bool {
+        self.rules.iter().any(|it| it.host.is_some())
+            || self.classes.iter().any(|it| it.host.is_some())
     }
 
     fn class_at(&self, host: &str, path: &str) -> Option<String> {
@@ -161,6 +170,8 @@ impl RequestReader {
         let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
         if let Some(rule) = target.rule(&self.rules, user.address) {
             wanted.apply(rule, headers);
+            let at = self.rules.iter().position(|it| std::ptr::eq(it, rule));
+            wanted.rule = at.map(|at| (at + 1, rule.action));
         }
         user.class = self.class_at(target.host, &wanted.path);
         user.skip_cookie |= wanted.is_speculation;

@@ -55,6 +55,9 @@ pub struct PortalRequest {
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
+    /// The number of the rule that applies, from 1, and its own action.
+    #[serde(skip)]
+    pub rule: Option<(usize, Action)>,
     /// Kind of client and request, in metrics.
     #[serde(skip)]
     pub label: &'static str,
@@ -88,6 +91,7 @@ impl PortalRequest {
             step: opens_page.then_some(Step::Page),
             is_login: false,
             is_start: false,
+            rule: None,
             is_browser: Some(is_browser(headers)),
             is_by_user: opens_page && !is_cross_site && may_be_by_user(headers),
             is_speculation,

@@ -41,6 +41,9 @@ pub struct User {
     /// The step of that user, if the portal has named one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
+    /// Whether the request belongs to an operator's trial visit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_trial: bool,
     /// Whether the answer deletes the pass, to which the browser's next user has no right.
     #[serde(skip)]
     pub drops_pass: bool,

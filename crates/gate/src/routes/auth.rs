@@ -14,13 +14,15 @@ use axum::routing::{any, get};
 
 use crate::admission::Answer;
 use crate::metrics::EntryPoint;
-use crate::request::{PortalRequest, TargetHeaders, User, X_FORWARDED_HOST, peer};
+use crate::request::{PortalRequest, Target, TargetHeaders, User, X_FORWARDED_HOST, peer};
 use crate::responses::no_store;
 use crate::server::discard_body;
 use crate::waiting_room::WaitingRoom;
 
 /// Path at which nginx and HAProxy ask.
 pub const PATH: &str = "/preau/auth";
+const WAIT_PATH: &str = "/preau/wait";
+const FORWARD_PATH: &str = "/preau/forward";
 
 static ORIGINAL: TargetHeaders = TargetHeaders {
     method: HeaderName::from_static("x-original-method"),
@@ -36,8 +38,17 @@ static FORWARDED: TargetHeaders = TargetHeaders {
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
         .route(PATH, get(auth))
-        .route("/preau/wait", any(wait))
-        .route("/preau/forward", any(forward))
+        .route(WAIT_PATH, any(wait))
+        .route(FORWARD_PATH, any(forward))
+}
+
+/// Returns the headers in which a proxy describes a request, if it asks about one at this path.
+pub fn question_at(path: &str) -> Option<&'static TargetHeaders> {
+    match path {
+        PATH | WAIT_PATH => Some(&ORIGINAL),
+        FORWARD_PATH => Some(&FORWARDED),
+        _ => None,
+    }
 }
 
 async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
@@ -47,7 +58,7 @@ async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
 /// Answers 204 if the request may pass, else 401.
 pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
     let headers = &parts.headers;
-    let target = room.requests.load().forwarded_target(parts, &ORIGINAL);
+    let target = target(room, parts, &ORIGINAL);
     let (mut user, wanted) = room.portal_request(peer(parts), target.as_ref(), headers);
     let answer = room
         .decide(EntryPoint::Auth, &mut user, &wanted)
@@ -102,10 +113,26 @@ async fn read(
 ) -> Option<(User, PortalRequest, request::Parts)> {
     let (parts, body) = request.into_parts();
     let headers = &parts.headers;
-    let target = room.requests.load().forwarded_target(&parts, names)?;
+    let Some(target) = target(room, &parts, names) else {
+        room.watch_newcomer(&room.user(&parts), headers, Some("bad-request"));
+        return None;
+    };
     let (user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
     discard_body(headers, body).await;
     Some((user, wanted, parts))
+}
+
+fn target<'a>(
+    room: &WaitingRoom,
+    parts: &'a request::Parts,
+    names: &TargetHeaders,
+) -> Option<Target<'a>> {
+    let target = room.requests.load().forwarded_target(parts, names);
+    if target.is_none() && parts.headers.contains_key(&names.uri) {
+        room.untrusted(peer(parts))
+            .inspect(|&it| room.note_untrusted(it));
+    }
+    target
 }
 
 fn missing(header: &HeaderName) -> Response {

@@ -24,6 +24,7 @@ use crate::responses::{
     see_other,
 };
 use crate::return_path::TO_PORTAL;
+use crate::trials::{TRIAL, TRIAL_LIFE};
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::WaitingRoom;
 
@@ -33,6 +34,8 @@ const PASS_PATH: &str = "/preau/pass";
 const BACK_PATH: &str = "/preau/pass/back";
 /// Time within which a browser follows a redirect, in seconds. A later request is from a bookmark.
 const REDIRECT_S: u64 = 10;
+/// Time for which the page of a trial visit shows, in seconds.
+const TRIAL_WAIT_S: u32 = 8;
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
@@ -43,6 +46,7 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route(PASS_PATH, get(take_pass).post(take_pass))
         .route(BACK_PATH, get(take_pass).post(take_pass))
         .route(SESSION_PATH, get(session))
+        .route("/preau/trial", get(begin_trial))
         .route_layer(from_fn(
             async |request: Request, next: Next| match is_speculation(request.headers()) {
                 true => refuse_speculation(),
@@ -71,6 +75,7 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
         .answer;
     room.record(EntryPoint::Page, &answer, &user);
     let page = |status: &UserStatus| {
+        room.watch_arrival(&user, status.state);
         let mut status = status.clone();
         // The user's gate may hear of a new pass before this one, which has to check the code.
         let knows_none = || {
@@ -84,10 +89,25 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
             *form = PassForm::from_name(name);
         }
         let code = StatusCode::SERVICE_UNAVAILABLE;
-        room.page(code, &status, to, language, &parts.headers)
+        room.page(
+            code,
+            (&status, answer.id_of(&user)),
+            to,
+            language,
+            &parts.headers,
+        )
     };
     let mut response = match &answer {
-        answer if answer.is_in() => see_other(to),
+        // Its next poll says that it is in.
+        answer if answer.is_in() && user.is_trial => page(&UserStatus {
+            ahead: Some(0),
+            ask_in_s: Some(TRIAL_WAIT_S),
+            ..UserStatus::new(user_status::State::Waiting)
+        }),
+        Answer::Status(status, _) if answer.is_in() => {
+            room.watch_arrival(&user, status.state);
+            see_other(to)
+        }
         Answer::Status(status, _) => page(status),
         Answer::Invitation(_) if to.starts_with(TO_PORTAL) => see_other(to),
         // The cookie is there, but its token has expired. The response sets a new one.
@@ -145,6 +165,12 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         Answer::Status(status, _) => status.clone(),
         Answer::Invitation(_) => WaitingRoom::joining(),
     };
+    if status.state.is_queued_here() && !user.is_trial {
+        room.newcomers.count_poll();
+    } else if !user.shows_seat() {
+        // A page that keeps a seat's session in view is no request to the portal.
+        room.watch_refusal(&user, &answer);
+    }
     let accepted = accepted_languages(&parts.headers);
     let page = room.page.load();
     let language = page.language(parameters.lang.as_deref(), accepted);
@@ -153,7 +179,7 @@ async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
         ask_in_s: status.ask_in_s,
         left_s: status.left_s,
         idle_left_s: idle.map(|(left_s, _)| left_s),
-        page: page.status_text(&status, language),
+        page: page.status_text_in(parameters.zone.as_deref(), &status, language),
         banner: parameters
             .banner
             .and_then(|_| page.banner(status.state, idle, language)),
@@ -280,6 +306,7 @@ async fn session(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) ->
     let question = Question::Check(Activity::Background);
     let answer = link::ask(&room, to, &mut user, question).await.answer;
     room.record(EntryPoint::Page, &answer, &user);
+    let id = answer.id_of(&user);
     let status = match (answer, parameters.left.as_deref()) {
         (Answer::Status(status, _), _) if status.state.is_queued() => return enter_queue(to),
         (Answer::Status(status, _), _) => status,
@@ -288,7 +315,30 @@ async fn session(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) ->
         (Answer::Invitation(_), _) if to.starts_with(TO_PORTAL) => return see_other(to),
         (Answer::Invitation(_), _) => return see_other("/"),
     };
-    room.page(StatusCode::OK, &status, to, language, &parts.headers)
+    room.page(StatusCode::OK, (&status, id), to, language, &parts.headers)
+}
+
+/// Makes a browser the visitor of a trial, as a newcomer.
+async fn begin_trial(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+    let parameters = Parameters::read(&parts, &[]);
+    let Some(secret) = parameters
+        .key
+        .as_deref()
+        .and_then(|it| room.trials.open(it))
+    else {
+        let why = "Ce lien d’essai n’est plus valable. This trial link is no longer valid.\n\
+                   preau doctor --url URL --link\n";
+        return no_store((StatusCode::FORBIDDEN, why).into_response());
+    };
+    let mut response = see_other(parameters.to());
+    let life_s = TRIAL_LIFE.as_secs();
+    // Without `cookie.domain` and `Secure`: the browser must keep it even if those are wrong.
+    let cookie = format!("{TRIAL}={secret:x}; Path=/; Max-Age={life_s}; HttpOnly; SameSite=Lax");
+    response
+        .headers_mut()
+        .extend(cookie.try_into().ok().map(|it| (SET_COOKIE, it)));
+    room.delete_cookie(&mut response, &room.user(&parts));
+    response
 }
 
 async fn session_js() -> Response {

@@ -21,6 +21,7 @@ use crate::address::truncated;
 use crate::metrics::EntryPoint;
 use crate::request::Target;
 use crate::server::{MAX_CANCELLED, TimedStream};
+use crate::trials::TRIAL;
 use crate::waiting_room::WaitingRoom;
 
 /// The part of Envoy's protocol that the gate uses.
@@ -107,7 +108,8 @@ fn accept(
     permits: &Arc<Semaphore>,
 ) -> Result<Connection, String> {
     let peer = stream.peer_addr().map_err(|error| error.to_string())?;
-    if !room.requests.load().trusted_proxies.contains(peer.ip()) {
+    if let Some(proxy) = room.untrusted(Some(peer)) {
+        room.note_untrusted(proxy);
         let from = truncated(peer.ip());
         return Err(format!("{from} is not in trusted_proxies"));
     }
@@ -178,7 +180,10 @@ impl Authorization for ExtAuthz {
             };
             (OK, Verdict::OkResponse(ok))
         } else {
-            let response = room.turn_away(EntryPoint::Envoy, &reply, &user, &wanted, &headers);
+            let mut response = room.turn_away(EntryPoint::Envoy, &reply, &user, &wanted, &headers);
+            if let Some(stamp) = room.stamp_trial(None, &headers, None).await {
+                response.headers_mut().insert(TRIAL, stamp);
+            }
             let denied = denied_response(response).await;
             (PERMISSION_DENIED, Verdict::DeniedResponse(denied))
         };

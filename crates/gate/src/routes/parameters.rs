@@ -29,6 +29,10 @@ pub struct Parameters {
     pub code: Option<String>,
     /// When the gate set a cookie to see whether the browser keeps it, in seconds since 1970.
     pub tried: Option<String>,
+    /// The browser's time zone, by its IANA name.
+    pub zone: Option<String>,
+    /// The secret of a trial visit.
+    pub key: Option<String>,
 }
 
 impl Parameters {
@@ -53,6 +57,8 @@ impl Parameters {
                 "left" => &mut this.left,
                 "code" => &mut this.code,
                 "tried" => &mut this.tried,
+                "zone" => &mut this.zone,
+                "key" => &mut this.key,
                 _ => continue,
             };
             field.get_or_insert(value.into_owned());

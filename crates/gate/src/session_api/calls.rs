@@ -73,6 +73,10 @@ impl Calls {
         };
         let reply = region.ask_by_key(front_end, key, &mut user, question).await;
         self.room.record(EntryPoint::Portal, &reply.answer, &user);
+        // After "unavailable", the portal asks another gate.
+        if reply.answer.state_name() != State::Unreachable.name() {
+            self.room.watch_refusal(&user, &reply.answer);
+        }
         let state = reply.answer.state_name();
         tracing::debug!(portal = portal.name, state, "a portal asked for a session");
         let status = match &reply.answer {

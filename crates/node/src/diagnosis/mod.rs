@@ -2,8 +2,10 @@
 //!
 //! None of this is replicated: gates repeat their reports, so a new leader has them within seconds.
 
+mod causes;
 mod flow;
 mod holders;
+mod questions;
 #[cfg(test)]
 mod tests;
 
@@ -11,14 +13,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::health::SYMPTOMS;
-use api::v1::{RegionFinding, ReportHealthRequest};
+use api::health::{IDLE_SLOTS, NEWCOMERS_LOST, NO_ADMISSION, SETTINGS_DIFFER, SYMPTOMS};
+use api::v1::{GateRelease, RegionFinding, ReportHealthRequest};
 use quota::{Forecast, Mode, RegionHealth, State};
 use tokio::time::{Instant, sleep};
 
 use crate::raft::Replica;
 use flow::{Flow, Sample};
 use holders::Holders;
+use questions::Questions;
 
 pub(crate) use holders::silent_holders;
 
@@ -39,6 +42,7 @@ type Place = (String, String);
 pub(crate) struct Diagnosis {
     regions: Mutex<BTreeMap<Place, Region>>,
     pub holders: Holders,
+    pub questions: Questions,
 }
 
 #[derive(Debug, Default)]
@@ -47,12 +51,20 @@ struct Region {
     reports: Vec<(Instant, ReportHealthRequest)>,
     /// Set while users wait.
     flow: Option<Flow>,
+    /// What holds them back, as far as the leader knows.
+    holdup: Option<String>,
 }
 
 impl Region {
     fn report_of(&self, holder: &str) -> Option<&ReportHealthRequest> {
         let mut reports = self.reports.iter().map(|it| &it.1);
         reports.rfind(|it| it.holder == holder)
+    }
+
+    /// Returns the newest report of each name. The gate may have restarted with other settings.
+    fn newest(&self) -> Vec<&ReportHealthRequest> {
+        let newest = BTreeMap::from_iter(self.reports.iter().map(|(_, it)| (&it.holder, it)));
+        newest.into_values().collect()
     }
 }
 
@@ -78,11 +90,23 @@ impl Diagnosis {
                 (it.pool, it.region) = place.clone();
                 it.gate = if is_symptom { "" } else { gate }.into();
                 (it.code, it.text, it.urgent) = (code.into(), text.into(), urgent || is_symptom);
+                if [NO_ADMISSION, IDLE_SLOTS].contains(&code) {
+                    it.cause = region.holdup.clone().unwrap_or_default();
+                }
                 let which = (place.clone(), it.gate.clone(), it.code.clone());
                 found.insert((!is_symptom, !it.urgent, which), it);
             };
             for (code, text) in region.flow.iter().flat_map(Flow::symptoms) {
                 add("", code, &text, true);
+            }
+            let newest = region.newest();
+            if let Some(text) = causes::lost_newcomers(&newest) {
+                add("", NEWCOMERS_LOST, &text, true);
+            }
+            if let Some((gates, text)) = causes::differing_settings(&newest) {
+                gates
+                    .iter()
+                    .for_each(|it| add(it, SETTINGS_DIFFER, &text, false));
             }
             // In a fixed order, so that a symptom's text stays that of one gate.
             let mut reports = Vec::from_iter(region.reports.iter().map(|it| &it.1));
@@ -98,19 +122,27 @@ impl Diagnosis {
 
     /// Returns the reports of the gates that only observe.
     pub fn observers(&self) -> Vec<ReportHealthRequest> {
-        let mut found = Vec::new();
-        for region in self.lock().values() {
-            // The newest report of a name counts: the gate may have restarted, to enforce.
-            let newest = BTreeMap::from_iter(region.reports.iter().map(|(_, it)| (&it.holder, it)));
-            found.extend(
-                newest
-                    .into_values()
-                    .filter(|it| it.observation.is_some())
-                    .cloned(),
-            );
-        }
+        let regions = self.lock();
+        let newest = regions.values().flat_map(Region::newest);
+        let mut found = Vec::from_iter(newest.filter(|it| it.observation.is_some()).cloned());
         found.iter_mut().for_each(|it| it.problems.clear());
         found
+    }
+
+    /// Returns the release of each gate that reports.
+    pub fn releases(&self) -> Vec<GateRelease> {
+        let of = |report: &ReportHealthRequest| {
+            let mut it = GateRelease::default();
+            (it.pool, it.region) = (report.pool.clone(), report.region.clone());
+            (it.gate, it.release) = (report.holder.clone(), report.release.clone());
+            it.site.clone_from(&report.site);
+            it
+        };
+        self.lock()
+            .values()
+            .flat_map(Region::newest)
+            .map(of)
+            .collect()
     }
 
     /// Counts the front-ends with a queue that have sent no report.
@@ -142,7 +174,7 @@ impl Diagnosis {
     fn add_samples(
         &self,
         now: Instant,
-        samples: BTreeMap<Place, Sample>,
+        samples: BTreeMap<Place, (Sample, u32)>,
         health: Vec<RegionHealth>,
     ) {
         let mut regions = self.lock();
@@ -152,11 +184,12 @@ impl Diagnosis {
             region.flow.is_some() || !region.reports.is_empty()
         });
         for health in health {
-            let place = (health.pool, health.region);
-            let Some(mut sample) = samples.get(&place).copied() else {
+            let place = (health.pool.clone(), health.region.clone());
+            let Some((mut sample, now_s)) = samples.get(&place).copied() else {
                 continue;
             };
             let region = regions.entry(place).or_default();
+            region.holdup = causes::holdup(&health, |it| region.report_of(it), now_s);
             for gate in health.gates {
                 let (held, silent) = match region.report_of(&gate.holder) {
                     // Its users may have left long ago.
@@ -177,8 +210,9 @@ impl Diagnosis {
 }
 
 /// Returns the figures of the regions in which users wait, unless a pause or closing explains that.
-fn samples(state: &State) -> BTreeMap<Place, Sample> {
-    let mut samples = BTreeMap::new();
+/// Each has its second of cluster time.
+fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
+    let (mut samples, now_s) = (BTreeMap::new(), (state.now_ms() / 1_000) as u32);
     for pool in state.pools() {
         let free = pool.capacity.saturating_sub(pool.held + pool.reserved);
         let queues = state.queues(&pool.name, &Forecast::default());
@@ -191,7 +225,7 @@ fn samples(state: &State) -> BTreeMap<Place, Sample> {
                     used: queue.in_use,
                     silent: 0,
                 };
-                samples.insert((pool.name.clone(), region.name), sample);
+                samples.insert((pool.name.clone(), region.name), (sample, now_s));
             }
         }
     }

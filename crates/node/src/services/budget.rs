@@ -107,7 +107,7 @@ impl BudgetService for Budget {
                 request,
                 false,
                 |context, state, caller, message| {
-                    let reader = context.audit_reader(state, caller)?;
+                    let reader = context.operator(state, caller, "read the audit trail")?;
                     list_audit(state, message, reader)
                 },
                 |channel, request| async { Client::new(channel).list_audit(request).await },

@@ -68,8 +68,10 @@ impl GateService for Gates {
     ) -> Result<Response<v1::ReportHealthResponse>, Status> {
         let here = |context: Context, caller, report| async move {
             context.check_health_report(&caller, &report).await?;
+            let mut response = v1::ReportHealthResponse::default();
+            response.question = context.diagnosis.questions.exchange(&report);
             context.diagnosis.take_report(Instant::now(), report);
-            Ok(v1::ReportHealthResponse::default())
+            Ok(response)
         };
         let there = |channel, request| async { Client::new(channel).report_health(request).await };
         self.0.at_leader(request, here, there).await
@@ -99,7 +101,7 @@ impl Context {
             let expected = format!("a region of pool {pool:?}");
             return Err(refuse("region", format!("{region:?}"), expected));
         }
-        check_problems(&report.problems)
+        check_lengths(report)
     }
 
     /// A gate that inherits has seen the version, even if this node lags behind.
@@ -147,19 +149,36 @@ impl Context {
     }
 }
 
-fn check_problems(problems: &[v1::GateProblem]) -> Result<(), Status> {
+fn check_lengths(report: &v1::ReportHealthRequest) -> Result<(), Status> {
     let at_most = |field, count: usize, most| match count <= most {
         true => Ok(()),
         false => Err(refuse(field, count, format!("a length of at most {most}"))),
     };
-    at_most("problems", problems.len(), MAX_PROBLEMS)?;
-    for v1::GateProblem { code, text, .. } in problems {
-        at_most("problems.text", text.len(), MAX_TEXT_BYTES)?;
-        at_most("problems.code", code.len(), MAX_CODE_BYTES)?;
-        if code.is_empty() || !code.bytes().all(|it| matches!(it, b'a'..=b'z' | b'_')) {
-            let expected = "lower-case letters and _";
-            return Err(refuse("problems.code", format!("{code:?}"), expected));
+    let check_code = |field, code: &String| {
+        at_most(field, code.len(), MAX_CODE_BYTES)?;
+        match !code.is_empty() && code.bytes().all(|it| matches!(it, b'a'..=b'z' | b'_')) {
+            true => Ok(()),
+            false => Err(refuse(
+                field,
+                format!("{code:?}"),
+                "lower-case letters and _",
+            )),
         }
+    };
+    at_most("problems", report.problems.len(), MAX_PROBLEMS)?;
+    for v1::GateProblem { code, text, .. } in &report.problems {
+        at_most("problems.text", text.len(), MAX_TEXT_BYTES)?;
+        check_code("problems.code", code)?;
+    }
+    at_most("release", report.release.len(), MAX_TEXT_BYTES)?;
+    at_most("site", report.site.len(), MAX_TEXT_BYTES)?;
+    let dead_ends = report
+        .newcomers
+        .iter()
+        .map(|it| ("newcomers.dead_ends", &it.dead_ends));
+    for (field, map) in dead_ends.chain([("settings", &report.settings)]) {
+        at_most(field, map.len(), MAX_PROBLEMS)?;
+        map.keys().try_for_each(|it| check_code(field, it))?;
     }
     Ok(())
 }

@@ -70,9 +70,35 @@ impl MaintenanceService for Maintenance {
             response.findings.truncate(MAX_LISTED);
             response.observers = context.diagnosis.observers();
             response.observers.truncate(MAX_LISTED);
+            response.releases = context.diagnosis.releases();
+            response.releases.truncate(MAX_LISTED);
             Ok(response)
         };
         let there = |channel, request| async { Client::new(channel).diagnose(request).await };
+        self.0.at_leader(request, here, there).await
+    }
+
+    async fn ask_gates(
+        &self,
+        request: Request<v1::AskGatesRequest>,
+    ) -> Result<Response<v1::AskGatesResponse>, Status> {
+        let here = |context: Context, caller, message: v1::AskGatesRequest| async move {
+            context.barrier().await?;
+            let gates = context.read(&caller, |state| {
+                let entry = context.operator(state, &caller, "ask the gates")?;
+                let mut regions = state.health(state.now_ms());
+                regions.retain(|it| entry.is_none_or(|own| own.has(&it.pool, Some(&it.region))));
+                Ok(regions.iter().flat_map(to_ask).collect())
+            })?;
+            let question = message.question.filter(|it| it.kind.is_some());
+            let question =
+                question.ok_or_else(|| refuse("question", "none", "a trial or a reference"))?;
+            let mut response = v1::AskGatesResponse::default();
+            response.gates = context.diagnosis.questions.ask(question, gates).await;
+            response.gates.truncate(MAX_LISTED);
+            Ok(response)
+        };
+        let there = |channel, request| async { Client::new(channel).ask_gates(request).await };
         self.0.at_leader(request, here, there).await
     }
 
@@ -155,6 +181,15 @@ impl MaintenanceService for Maintenance {
         let stored = call.run(relocate).await?;
         Ok(Response::new(v1::MoveMembersResponse { stored }))
     }
+}
+
+fn to_ask(health: &RegionHealth) -> impl Iterator<Item = v1::AskedGate> {
+    health.gates.iter().map(|gate| {
+        let mut it = v1::AskedGate::default();
+        (it.pool, it.region) = (health.pool.clone(), health.region.clone());
+        it.gate.clone_from(&gate.holder);
+        it
+    })
 }
 
 /// Sends a command through the log, unless one has just gone that way.

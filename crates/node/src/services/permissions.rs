@@ -70,15 +70,15 @@ impl Context {
         }
     }
 
-    /// Returns the entry of the access list that limits which audit records a caller sees, or `None` if the caller sees
-    /// all of them.
+    /// Returns the entry of the access list that limits an operator to some regions, if there is one.
     ///
     /// # Errors
     /// If the caller is neither an operator nor an admin.
-    pub fn audit_reader<'a>(
+    pub fn operator<'a>(
         &self,
         state: &'a State,
         caller: &Caller,
+        action: &str,
     ) -> Result<Option<&'a AccessEntry>, Refusal> {
         match self.permissions.standing(state, caller)? {
             Standing::Anyone | Standing::FirstAdmin => Ok(None),
@@ -86,7 +86,7 @@ impl Context {
                 Role::Operator | Role::Admin => Ok(Some(entry)),
                 Role::Viewer | Role::FrontEnd => Err(Refusal::NotAllowed {
                     caller: entry.name.clone(),
-                    action: "read the audit trail".into(),
+                    action: action.into(),
                     who: "an operator or admin".into(),
                 }),
             },

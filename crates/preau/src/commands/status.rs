@@ -1,7 +1,11 @@
 //! `preau status`: the state of every node, pool and region.
 
+use std::collections::BTreeMap;
+
 use admin::cluster;
-use admin::diagnosis::{Finding, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose};
+use admin::diagnosis::{
+    Finding, GateRelease, Holdback, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose,
+};
 use admin::failure::Failure;
 use admin::output::overrides::overrides_text;
 use admin::output::pool_tables::{pools_table, regions_table};
@@ -9,7 +13,7 @@ use admin::output::pools::Pool;
 use admin::output::{Output, bytes, table, thousands};
 use serde::Serialize;
 
-/// Show the state of every node, pool and region.
+/// Show the state of every node, gate, pool and region.
 ///
 /// It works without a majority of the nodes too. Pools and regions are then as one node last knew them, and marked as
 /// possibly out of date.
@@ -41,12 +45,15 @@ struct Diagnosed {
     /// The symptoms and the gates' problems among them, with their codes.
     reports: Vec<Report>,
     observers: Vec<Observer>,
+    releases: Vec<GateRelease>,
+    /// The nodes that hold the cluster version back.
+    holdbacks: Vec<Holdback>,
 }
 
 impl Diagnosed {
     fn text(&self) -> String {
         let observers = self.observers.iter().map(|it| format!("\n\n{}", it.text()));
-        text(&self.status, &self.findings) + &String::from_iter(observers)
+        text(self) + &String::from_iter(observers)
     }
 }
 
@@ -59,6 +66,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         findings: outcome.findings(diagnose(&status)),
         reports: outcome.reports,
         observers: outcome.observers,
+        releases: outcome.releases,
+        holdbacks: Holdback::all(&status),
         status,
     };
     output.show(&diagnosed, Diagnosed::text)
@@ -105,7 +114,39 @@ fn headline(status: &Status) -> String {
     }
 }
 
-fn text(status: &Status, findings: &[Finding]) -> String {
+/// Lists the gates, in one row for each region, site and release.
+fn gates_text(status: &Status, releases: &[GateRelease]) -> Option<String> {
+    let mut rows = BTreeMap::<_, Vec<&str>>::new();
+    for it in releases {
+        let site = it.site.as_deref().unwrap_or_default();
+        rows.entry([&*it.pool, &it.region, site, &it.release])
+            .or_default()
+            .push(&it.gate);
+    }
+    for it in &status.gates {
+        if !releases
+            .iter()
+            .any(|own| own.gate == it.holder && own.pool == it.pool)
+        {
+            rows.entry([&*it.pool, &it.region, "", "no report"])
+                .or_default()
+                .push(&it.holder);
+        }
+    }
+    let mut gates = table(&["POOL", "REGION", "SITE", "VERSION", "GATES"]);
+    for (row, names) in &rows {
+        gates.add_row(
+            row.iter()
+                .copied()
+                .chain([&*names.join(", ")])
+                .map(str::to_owned),
+        );
+    }
+    (!rows.is_empty()).then(|| gates.trim_fmt())
+}
+
+fn text(all: &Diagnosed) -> String {
+    let (status, findings) = (&all.status, &all.findings);
     let mut nodes = table(&[
         ">NODE",
         "ADDRESS",
@@ -126,6 +167,11 @@ fn text(status: &Status, findings: &[Finding]) -> String {
     if let Some(version) = status.cluster_version {
         text += &format!("\n\ncluster version {version}");
     }
+    if !all.holdbacks.is_empty() {
+        let reasons = Vec::from_iter(all.holdbacks.iter().map(Holdback::text));
+        text += &format!(", held back because {}", reasons.join(", and "));
+    }
+    text.extend(gates_text(status, &all.releases).map(|it| format!("\n\n{it}")));
     for finding in findings {
         text += &format!("\n\n{}", finding.text());
     }

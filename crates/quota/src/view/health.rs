@@ -53,6 +53,8 @@ pub struct GateView {
     pub in_use: u64,
     /// Users who wait; 0 once the report is stale.
     pub waiting: u64,
+    /// The arrival second before which it has reported every user; `None` once the report is stale.
+    pub complete_before_s: Option<u32>,
 }
 
 /// A lease that holds slots until it expires.
@@ -132,6 +134,7 @@ impl RegionHealth {
                     slots: lease.slots,
                     in_use: queue.in_use,
                     waiting: queue.users(),
+                    complete_before_s: queue.complete_before_s,
                 });
             }
             // A holder without a queue may renew as seldom as it likes.

@@ -13,7 +13,7 @@ export const LEVELS = {
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
-  portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
+  newcomers_lost: 'bad', portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
   observing: 'note', stopped: 'note', over_capacity: 'note', fine: 'fine',
@@ -96,7 +96,7 @@ function announce(text, kinds) {
   say(get('news'), text);
 }
 
-export function showGates(gates) {
+export function showGates(gates, releases) {
   const table = get('gates');
   if (!table.tHead) table.append(create('thead', {}, create('tr')), create('tbody'));
   get('gateways').hidden = !gates.length;
@@ -110,12 +110,15 @@ export function showGates(gates) {
     const figures = [gate.in_use, gate.waiting].map((count) => t.f.number(count));
     set(row, 'class', gate.silent ? 'bad' : null);
     set(row, 'title', gate.pool);
-    [gate.holder, named(gate.region), state, ...figures]
+    const own = releases.find((it) => it.gate === gate.holder && it.pool === gate.pool);
+    [gate.holder, named(gate.region), state, ...figures, own?.release ?? '']
       .forEach((value, at) => say(row.cells[at], value));
   });
 }
 
-export function showNodes(nodes) {
+export function showNodes({ nodes, cluster_version, holdbacks }) {
+  const reasons = holdbacks.map(t.holdback);
+  say(get('version'), cluster_version ? t.clusterVersion(cluster_version, reasons) : '');
   const table = get('nodes');
   if (!table.tHead) table.append(create('thead', {}, create('tr')), create('tbody'));
   say(get('servers-title'), t.servers);

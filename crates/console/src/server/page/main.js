@@ -73,13 +73,13 @@ function show() {
   if (isLost) showProblems([{ kind: 'lost' }], stale);
   else showProblems(problems, picture.stale ? stale : '', pool?.name);
   set(document.body, 'class', isLost || picture.stale ? 'stale' : null);
-  showNodes(picture.nodes);
+  showNodes(picture);
   const labels = pools().map((it) => (isDemoPortal(it.name) ? DEMO_PORTAL.name : wholeName(it)));
   // The headline says it if a lone portal's only node or gate fails.
   const few = isAlone ? 1 : 0;
   const gates = picture.gates.filter((it) => !demo || it.pool === pool?.name);
-  showGates(gates.length > few ? gates : []);
-  get('servers').hidden = picture.nodes.length <= few;
+  showGates(gates.length > few ? gates : [], picture.releases);
+  get('servers').hidden = picture.nodes.length <= few && !picture.holdbacks.length;
   // The demo's headline is about the country, even on the page of its portal.
   setOnePortal(isAlone || isDemoPortal(pool?.name));
   get('country').hidden = !pool || isAlone;

@@ -2,6 +2,7 @@
 //!
 //! - `machine`: this machine's clock, and its node: settings, certificates, disk and open files
 //! - `nodes`: every node of the cluster, as this machine sees it
+//! - `trial`: a user's whole way through the real proxy
 //! - `bundle`: the report for a colleague
 
 mod bundle;
@@ -9,6 +10,7 @@ mod machine;
 mod nodes;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 use std::path::PathBuf;
 
@@ -17,6 +19,7 @@ use admin::diagnosis::{Finding, Severity};
 use admin::failure::Failure;
 use admin::output::Output;
 use admin::toml_file;
+use axum::http::Uri;
 use serde::Serialize;
 
 use crate::serve::config;
@@ -30,6 +33,9 @@ use crate::service;
 /// With --config, it also checks the node on this
 /// machine: its settings and certificates, its limit of open files, and how long its disk takes to
 /// sync. It changes no setting.
+///
+/// With --url, it makes a trial visit through your balancer and proxy: it waits although there is
+/// room, polls, enters and leaves, until it has met every gate. That needs an operator's role.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 The exit code is 0 if all is well, and 1 if something is wrong.
@@ -37,11 +43,19 @@ The exit code is 0 if all is well, and 1 if something is wrong.
 Examples:
   preau doctor
   sudo preau doctor --config /etc/preau/node.toml
+  preau doctor --url https://ent.example
+  preau doctor --url https://ent.example --link
   preau doctor --bundle report.json")]
 pub struct Args {
     /// Configuration file of the node on this machine. Without --nodes, the command asks only this node.
     #[arg(short, long, value_name = "FILE")]
     config: Option<String>,
+    /// Address of the portal, as users open it.
+    #[arg(long, value_name = "URL", value_parser = trial::parse_url)]
+    url: Option<Uri>,
+    /// Also print a link that makes your own browser wait, for the next 15 minutes.
+    #[arg(long, requires = "url")]
+    link: bool,
     /// Also write a report for a colleague who helps you. It has the status, the settings and the last changes, but no keys and
     /// no names of people.
     #[arg(long, value_name = "FILE")]
@@ -58,6 +72,12 @@ struct Report {
     checked: Vec<String>,
     /// Checks that were not possible, and why.
     not_checked: Vec<String>,
+    /// Why users wait in regions that work as they should.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waiting: Vec<String>,
+    /// The link to a trial visit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link: Option<String>,
     /// Whether the report lacks proof that the cluster commits and that gates report.
     #[serde(skip)]
     is_incomplete: bool,
@@ -94,6 +114,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(cluster) => nodes::check(cluster, &mut report).await,
         None => None,
     };
+    let mut link = None;
+    if let Some((cluster, url)) = cluster.as_ref().zip(args.url.as_ref()) {
+        link = trial::check(cluster, url, &mut report)
+            .await
+            .filter(|_| args.link);
+    }
     report.findings.sort_by_key(|finding| finding.severity);
     if let Some(path) = &args.bundle {
         let changes = match &cluster {
@@ -103,6 +129,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let settings = args.config.as_deref().map(bundle::settings).transpose();
         bundle::write(path, &report, status, settings.unwrap_or(None), changes)?;
     }
+    // After the bundle, which has no secrets.
+    report.link = link;
     output.show(&report, Report::text)?;
     match report.findings.len() {
         0 => Ok(()),
@@ -141,6 +169,15 @@ impl Report {
     }
 
     fn text(&self) -> String {
+        let link = self
+            .link
+            .iter()
+            .map(|it| format!("To see it yourself, open: {it}"));
+        let notes = self.waiting.iter().cloned().chain(link);
+        self.verdict() + &String::from_iter(notes.map(|it| format!("\n{it}")))
+    }
+
+    fn verdict(&self) -> String {
         if self.findings.is_empty() {
             let verdict = match self.is_incomplete {
                 true => "No problem found",

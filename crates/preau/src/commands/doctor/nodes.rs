@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Status, Survey, diagnose};
+use admin::diagnosis::{Status, Survey, diagnose, why_waiting};
 use admin::output::counted;
 use admin::output::pools::Pool;
 use api::status::Reason;
 
 use super::Report;
+
+/// Slots reach a region within less, in seconds.
+const LONG_WAIT_S: u64 = 2;
 
 /// Checks every node that one of them knows. Returns what they say, if one answers.
 pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
@@ -29,7 +32,31 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
     let outcome = survey.outcome(&status).await;
     report.findings.extend(outcome.findings(diagnose(&status)));
     let pools = status.budget.iter().flat_map(|budget| &budget.pools);
-    report.not_checked.extend(unwatched_portals(pools));
+    report.not_checked.extend(unwatched_portals(pools.clone()));
+    for pool in pools.filter(|_| !status.stale) {
+        for region in pool
+            .regions
+            .iter()
+            .filter(|it| it.longest_wait_s() >= LONG_WAIT_S)
+        {
+            let (name, why) = (&region.name, why_waiting(pool, region, None));
+            let users = counted(region.queued(), "user");
+            report.waiting.push(format!(
+                "Waiting in {name} ({}): {users}, because {why}.",
+                pool.name
+            ));
+        }
+    }
+    for node in status
+        .nodes
+        .iter()
+        .filter(|it| it.node_id.is_none() && status.voters > 0)
+    {
+        let what = "doesn't answer, and no member has that address; correct --nodes";
+        report
+            .not_checked
+            .push(format!("{} (it {what})", node.address));
+    }
     let answering = status.nodes.iter().filter(|node| node.reachable).count();
     report.checked.push(counted(answering as u64, "node"));
     if status.commits == Some(true) {

@@ -87,6 +87,9 @@ export const texts = (f) => {
     idle_slots: symptom('slots are unused while people wait'),
     seated_refused: symptom('people who were in are turned away'),
     places_lost: symptom('people lose their place in the queue'),
+    newcomers_lost: symptom(
+      'newcomers get no place in the queue', 'preau doctor --url finds the step that fails.',
+    ),
     portal_fails: symptom('the portal fails', 'Call its operators.'),
     no_answer: ofHolders(
       'no answer reaches', 'Check its network. Its sessions end with its lease.',
@@ -155,7 +158,13 @@ export const texts = (f) => {
     ],
     command: 'Command:',
     gates: (all, shown) => (shown < all ? `Gates (${shown} of ${f.number(all)})` : 'Gates'),
-    gateColumns: ['Gate', 'Region', 'State', 'Sessions', 'Waiting'],
+    gateColumns: ['Gate', 'Region', 'State', 'Sessions', 'Waiting', 'Version'],
+    clusterVersion: (version, reasons) => `Cluster version ${version}${
+      reasons.length ? `, held back because ${reasons.join(', and ')}` : ''}.`,
+    holdback: ({ node, release, is_by_setting }) => {
+      if (!release) return `node ${node} does not answer`;
+      return `node ${node} ${is_by_setting ? 'has set max_cluster_version' : `runs ${release}`}`;
+    },
     reports: 'reports',
     silent: (seconds) => `silent for ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool}: ${title}`,

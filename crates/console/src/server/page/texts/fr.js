@@ -123,6 +123,9 @@ export const texts = (f) => {
     idle_slots: symptom('des places restent vides malgré l’attente'),
     seated_refused: symptom('des personnes déjà entrées sont refusées'),
     places_lost: symptom('des personnes perdent leur tour'),
+    newcomers_lost: symptom(
+      'des personnes n’entrent pas dans la file', 'preau doctor --url trouve l’étape en cause.',
+    ),
     portal_fails: symptom('le portail est en panne', 'Appelez ses exploitants.'),
     no_answer: ofHolders(
       'aucune réponse ne parvient à', 'Vérifiez son réseau. Ses sessions finissent avec son bail.',
@@ -207,7 +210,13 @@ export const texts = (f) => {
     command: 'Commande :',
     gates: (all, shown) =>
       `Salles d’attente${shown < all ? ` (${shown} sur ${f.number(all)})` : ''}`,
-    gateColumns: ['Nom', 'Région', 'État', 'Sessions', 'En attente'],
+    gateColumns: ['Nom', 'Région', 'État', 'Sessions', 'En attente', 'Version'],
+    clusterVersion: (version, reasons) => `Version du cluster : ${version}${
+      reasons.length ? `, retenue parce que ${reasons.join(', et que ')}` : ''}.`,
+    holdback: ({ node, release, is_by_setting }) => {
+      if (!release) return `le nœud ${node} ne répond pas`;
+      return `le nœud ${node} ${is_by_setting ? 'a fixé max_cluster_version' : `est en ${release}`}`;
+    },
     reports: 'répond',
     silent: (seconds) => `muette depuis ${f.real(seconds)}`,
     inPool: (pool, title) => `${pool} : ${title}`,

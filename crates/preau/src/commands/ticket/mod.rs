@@ -1,4 +1,6 @@
-//! `preau ticket`: what a ticket or seat says.
+//! `preau ticket`: what a ticket or seat says, and how its user stands.
+
+mod find;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +15,7 @@ use client::keys::KeyFile;
 use client::tokens::{Scope, Token};
 use serde::Serialize;
 
-/// Verify tickets and seats, the tokens that users carry.
+/// Look up a waiting user, or verify the ticket or seat that they carry.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -22,6 +24,7 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    Find(find::Args),
     Show(Show),
 }
 
@@ -78,7 +81,13 @@ struct Content {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let Command::Show(args) = &args.command;
+    match &args.command {
+        Command::Find(args) => find::run(args, output).await,
+        Command::Show(args) => show(args, output).await,
+    }
+}
+
+async fn show(args: &Show, output: Output) -> Result<(), Failure> {
     let keys = KeyFile::open(&args.keys).map_err(|why| Failure::usage(why.to_string()))?;
     let (now_s, classes) = match args.now {
         Some(now_s) => (now_s, Vec::new()),

@@ -1,24 +1,30 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
+mod stamp;
+mod watch;
+
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
-use arc_swap::ArcSwap;
+use api::reference::Reference;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use axum::http::header::{
     CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, REFERRER_POLICY, SET_COOKIE,
     VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
-use client::tokens::INVITATION_LIFE_S;
+use client::tokens::{INVITATION_LIFE_S, TOKEN_LIFE_S};
 
+use crate::access_log::AccessLog;
 use crate::address::truncated;
 use crate::admission::{
     Admission, Answer, Basis, Decision, Question, Reply, StatusCache, TokenChange,
 };
 use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
+use crate::newcomers::Newcomers;
 use crate::page::{Page, Submission, Unanswered};
 use crate::path_log::{PathLog, path_of_server};
 use crate::problems::Level::Warning;
@@ -30,7 +36,9 @@ use crate::request::{
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::server::HangUp;
+use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
+use watch::dead_end;
 
 /// Everything that the endpoints share.
 #[derive(Debug)]
@@ -53,6 +61,9 @@ pub struct WaitingRoom {
     pub answers: AnswerCounts,
     /// Whether the gate is about to stop.
     pub readiness: Readiness,
+    pub newcomers: Newcomers,
+    pub trials: Trials,
+    access_log: ArcSwapOption<AccessLog>,
     refused_paths: PathLog,
     started: Instant,
 }
@@ -78,14 +89,26 @@ impl WaitingRoom {
             requests: ArcSwap::from_pointee(requests),
             answers: AnswerCounts::default(),
             readiness: Readiness::default(),
+            newcomers: Newcomers::default(),
+            trials: Trials::default(),
+            access_log: ArcSwapOption::empty(),
             refused_paths: PathLog::default(),
             started: Instant::now(),
         })
     }
 
+    /// Opens the access log anew, as after its file was rotated.
+    pub fn open_access_log(&self, options: &Options) {
+        let open = |path: &_| Arc::new(AccessLog::open(path, &self.admission));
+        self.access_log
+            .store(options.access_log.as_deref().map(open));
+    }
+
     /// Returns the user who makes a request.
     pub fn user(&self, parts: &request::Parts) -> User {
-        self.requests.load().user(peer(parts), &parts.headers)
+        let mut user = self.requests.load().user(peer(parts), &parts.headers);
+        self.trials.mark(&mut user, &parts.headers);
+        user
     }
 
     /// Reads a request to the portal: who makes it, and for what.
@@ -95,7 +118,9 @@ impl WaitingRoom {
         target: Option<&Target<'_>>,
         headers: &HeaderMap,
     ) -> (User, PortalRequest) {
-        self.requests.load().portal_request(peer, target, headers)
+        let (mut user, wanted) = self.requests.load().portal_request(peer, target, headers);
+        self.trials.mark(&mut user, headers);
+        (user, wanted)
     }
 
     /// Counts and logs an answer, and books the poll that it asks for.
@@ -162,6 +187,7 @@ impl WaitingRoom {
         if self.admission.pass_seated(user, wanted) {
             let reply = Reply::from(Decision::pass(Basis::Session));
             self.record(entry, &reply.answer, user);
+            self.note_decision(entry, user, wanted, &reply);
             return reply;
         }
         // Boxed, so that the requests of seated users don't carry its large state.
@@ -172,10 +198,18 @@ impl WaitingRoom {
                 self.admission.remember_seated(user, &reply.answer);
             }
         }
+        self.note_decision(entry, user, wanted, &reply);
         if entry != EntryPoint::Proxy {
             reply.basis.detach();
         }
         reply
+    }
+
+    fn note_decision(&self, entry: EntryPoint, user: &User, wanted: &PortalRequest, reply: &Reply) {
+        self.watch_page(wanted, reply);
+        if let Some(log) = &*self.access_log.load() {
+            log.add(entry, user, wanted, reply);
+        }
     }
 
     async fn ask(&self, entry: EntryPoint, user: &mut User, wanted: &PortalRequest) -> Reply {
@@ -211,8 +245,10 @@ impl WaitingRoom {
     }
 
     fn record_as(&self, entry: EntryPoint, state: &'static str, answer: &Answer, user: &User) {
-        self.answers.count(entry, state);
-        self.admission.note_refusal(user, answer);
+        if !user.is_trial {
+            self.answers.count(entry, state);
+            self.watch_answer(user, answer);
+        }
         // A proxy that reads only the status doesn't tell the user when to poll.
         if entry != EntryPoint::Auth {
             self.admission.book_next_poll(answer, user);
@@ -250,7 +286,10 @@ impl WaitingRoom {
         }
         let is_program = wanted.is_program() || !has_browser_name(headers);
         if is_program && user.tokens.is_empty() && user.credential.is_none() && !answer.is_in() {
-            self.log_refused(path, user.address.filter(|_| wanted.is_program()));
+            let sender = user
+                .address
+                .filter(|_| wanted.is_program() && wanted.is_submission);
+            self.log_refused(path, sender);
         }
         // If the browser has hidden its cookie, it would do so after a new login too.
         let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
@@ -258,7 +297,8 @@ impl WaitingRoom {
         let page = |status: &UserStatus, submission| {
             let page = self.page.load();
             let language = page.language(None, accepted_languages(headers));
-            let html = page.html_after(submission, status, language, path);
+            let reference = answer.id_of(user).map(Reference::of);
+            let html = page.html_for(reference, submission, status, language, path);
             self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
         };
         let mut response = match (wanted.kind, answer) {
@@ -304,11 +344,25 @@ impl WaitingRoom {
         if wanted.kind == RequestKind::Page || !matches!(answer, Answer::Invitation(_)) {
             self.set_cookie(&mut response, answer, user);
         }
-        self.unless_unsure(response, user, headers)
+        let response = self.unless_unsure(response, user, headers);
+        // After a hang-up, another gate answers.
+        if response.extensions().get::<HangUp>().is_none() {
+            self.watch_refusal(user, answer);
+        }
+        match answer {
+            _ if wanted.kind != RequestKind::Page => {}
+            Answer::Invitation(_) => self.watch_newcomer(user, headers, None),
+            Answer::Status(status, _) => {
+                if let Some(end) = dead_end(status.state).filter(|_| !user.shows_seat()) {
+                    self.watch_newcomer(user, headers, Some(end));
+                }
+            }
+        }
+        response
     }
 
-    fn log_refused(&self, path: &str, program: Option<IpAddr>) {
-        if let Some(path) = path_of_server(path, program) {
+    fn log_refused(&self, path: &str, sender: Option<IpAddr>) {
+        if let Some(path) = path_of_server(path, sender) {
             let text = format!(
                 "a program without cookies is refused at {path}; if a server of yours calls this \
                  path, give it a bypass rule"
@@ -334,11 +388,11 @@ impl WaitingRoom {
         }
     }
 
-    /// Returns the page that shows a status. From there, the user goes on to `path`.
+    /// Returns the page that shows the status of the place with an id. It leads on to `path`.
     pub fn page(
         &self,
         code: StatusCode,
-        status: &UserStatus,
+        (status, id): (&UserStatus, Option<u64>),
         path: &str,
         language: Option<&str>,
         headers: &HeaderMap,
@@ -350,7 +404,7 @@ impl WaitingRoom {
         self.page_response(
             code,
             status.ask_in_s,
-            page.html_after(news, status, language, path),
+            page.html_for(id.map(Reference::of), news, status, language, path),
         )
     }
 
@@ -399,6 +453,10 @@ impl WaitingRoom {
             }
             Answer::Status(_, TokenChange::Replace { token, max_age_s }) => {
                 cookies.set(token, *max_age_s, user.over_https)
+            }
+            // A trial checks at each step that a new cookie would arrive.
+            Answer::Status(_, TokenChange::Keep) if user.is_trial => {
+                cookies.set(user.tokens.first()?, TOKEN_LIFE_S, user.over_https)
             }
             Answer::Invitation(Some(_)) | Answer::Status(_, TokenChange::Keep) => None,
         };

@@ -1,0 +1,39 @@
+//! Tells an operator how a user stands. Unlike a poll, that changes nothing.
+
+use super::Queue;
+use super::slab::{NONE, State};
+
+/// A user who waits or is in. Times are seconds of cluster time.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Whereabouts {
+    pub class: u8,
+    pub arrived_s: u32,
+    pub seen_s: u32,
+    /// Set while they are in.
+    pub start_s: Option<u32>,
+    /// Whether a slot waits for them.
+    pub is_called: bool,
+    /// Waiting users of their class who came to this front-end in an earlier second.
+    pub ahead: u64,
+}
+
+impl Queue {
+    /// Returns the first user whose id passes a test. It looks at every user.
+    #[doc(hidden)]
+    pub fn look_up(&self, is_wanted: impl Fn(u64) -> bool) -> Option<Whereabouts> {
+        let mut users = self.users.indices().map(|at| &self.users[at]);
+        let user = users.find(|it| is_wanted(it.id))?;
+        let seconds = self.users.waiting.get(usize::from(user.class))?.seconds();
+        let earlier = seconds.take_while(|it| it.0 < user.second);
+        Some(Whereabouts {
+            class: user.class,
+            arrived_s: user.second,
+            seen_s: user.seen,
+            start_s: Some(user.start).filter(|&it| it != NONE && user.state == State::Seated),
+            is_called: matches!(user.state, State::Admitted | State::Called),
+            ahead: earlier.map(|it| u64::from(it.1)).sum(),
+        })
+    }
+}

@@ -1,0 +1,117 @@
+//! `preau doctor --url`: a trial visit, which goes a waiting user's whole way.
+//!
+//! - `visit`: the steps, and the likely cause if one fails
+//! - `browser`: its requests
+//! - `jar`: a browser's rules for cookies
+
+mod browser;
+mod jar;
+mod visit;
+
+use admin::cluster::Cluster;
+use admin::output::counted;
+use api::v1::gate_question::Kind;
+use axum::http::Uri;
+
+use super::Report;
+use visit::{Fault, Visitor};
+
+/// Most requests for the first page, and most whole visits, for each gate. A balancer that picks
+/// at random then misses one of three gates in fewer than one of a million trials.
+const TRIES_PER_GATE: (usize, usize) = (16, 5);
+
+pub fn parse_url(text: &str) -> Result<Uri, &'static str> {
+    let is_web = |it: &Uri| {
+        matches!(it.scheme_str(), Some("http" | "https"))
+            && it
+                .authority()
+                .is_some_and(|it| !it.as_str().contains('@') && !it.host().is_empty())
+    };
+    let url = text.trim().parse().ok().filter(is_web);
+    url.ok_or("expected the address that users open, such as https://ent.example")
+}
+
+/// Makes the visits, and returns the link for a browser unless no trial could start.
+pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<String> {
+    let Ok(secret) = getrandom::u64() else {
+        report.skipped("the trial visit (this machine has no random numbers)");
+        return None;
+    };
+    let gates = match cluster.ask_gates(Kind::Trial(secret)).await {
+        Ok(gates) => gates,
+        Err(why) => {
+            let (why, hint) = why.problem_and_hint();
+            let cure = hint.unwrap_or("Mend the cluster first, and call it as an operator.");
+            report.error(format!("No trial visit can start: {why}"), cure);
+            return None;
+        }
+    };
+    if gates.iter().all(|it| it.answer.is_none()) {
+        report.error(
+            "No trial visit can start, because no gate of your regions answers.",
+            "Start the gates. They must not `observe`, and must be newer than release 0.3.0.",
+        );
+        return None;
+    }
+    let mut visitor = Visitor::new(url.clone(), secret);
+    let ended = visit_all(&mut visitor, &gates).await;
+    let own = gates
+        .iter()
+        .filter(|it| visitor.may_be_at(&it.pool, &it.region));
+    let (deaf, own): (Vec<_>, Vec<_>) = own.partition(|it| it.answer.is_none());
+    let names = |gates: &[&api::v1::AskedGate]| {
+        Vec::from_iter(gates.iter().take(8).map(|it| format!("{:?}", it.gate))).join(", ")
+    };
+    if !deaf.is_empty() {
+        let names = names(&deaf);
+        report.skipped(&format!(
+            "a trial visit at {names} (silent, or of 0.3.0 or older)"
+        ));
+    }
+    match ended {
+        Err(Fault { step, what, cure }) => {
+            let problem = format!("The trial visit fails at the step \"{step}\": {what}.");
+            report.error(input::echo::message(&problem), input::echo::message(&cure));
+        }
+        Ok(()) => {
+            let (met, missed): (Vec<_>, Vec<_>) =
+                own.iter().partition(|it| visitor.has_met(&it.gate));
+            let through = counted(met.len() as u64, "gate");
+            report
+                .checked
+                .push(format!("a trial visit through {through}"));
+            if !missed.is_empty() {
+                let names = names(&missed);
+                report.skipped(&format!(
+                    "a trial visit at {names} (the balancer sent it to others)"
+                ));
+            }
+            if let Some(state) = &visitor.kept_out {
+                report.skipped(&format!(
+                    "whether the visit enters (its state stayed {state:?})"
+                ));
+            }
+        }
+    }
+    Some(visitor.link())
+}
+
+async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Result<(), Fault> {
+    visitor.visit().await?;
+    let gates = gates
+        .iter()
+        .filter(|it| it.answer.is_some() && visitor.may_be_at(&it.pool, &it.region));
+    let gates = Vec::from_iter(gates.map(|it| &it.gate));
+    for _ in 0..TRIES_PER_GATE.0 * gates.len() {
+        if gates.iter().any(|it| !visitor.turned_away_by.contains(*it)) {
+            visitor.open_portal().await?;
+        }
+    }
+    for _ in 0..TRIES_PER_GATE.1 * gates.len() {
+        if gates.iter().any(|it| !visitor.served_by.contains(*it)) {
+            visitor.visit().await?;
+        }
+    }
+    visitor.send_form().await?;
+    visitor.wait_for_slot().await
+}

@@ -1,0 +1,424 @@
+//! The steps of a trial visit. Each judges what a user would get, and names the likely cause.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use axum::http::{StatusCode, Uri};
+use client::tokens::Kind;
+use cookie::Cookie;
+use tokio::time::sleep;
+
+use super::browser::{Answer, Browser, Fetch, origin};
+use super::jar::Jar;
+
+const ENTER: &str = "/preau/enter?";
+const POLL: &str = "/preau/turn";
+const MAX_REDIRECTS: usize = 5;
+/// Time for which the visit waits for its turn. A nearly full region takes about 2 s.
+const PATIENCE: Duration = Duration::from_secs(12);
+const POLL_EVERY: Duration = Duration::from_millis(600);
+
+const ROUTE: &str =
+    "Let the proxy pass every path below /preau/ to the gates, as its shipped file does.";
+const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on, and check that it reaches \
+                           every gate. With Envoy, check `trusted_proxies` too.";
+const PASS_COOKIES: &str = "Let the proxy pass Cookie and Set-Cookie, and send the same \
+                            X-Forwarded-Proto everywhere. Give all gates the same `keys` and `cookie`.";
+
+/// A step that has failed, what has happened in it, and what to do.
+#[derive(Debug)]
+pub struct Fault {
+    pub step: &'static str,
+    pub what: String,
+    pub cure: String,
+}
+
+pub struct Visitor {
+    url: Uri,
+    browser: Browser,
+    step: &'static str,
+    /// The pool and region of the gates that it has met.
+    place: Option<(String, String)>,
+    /// The gates that have answered for the portal's address, and those that have for their own.
+    pub turned_away_by: BTreeSet<String>,
+    pub served_by: BTreeSet<String>,
+    nonces: BTreeSet<String>,
+    /// Whether a proxy asks the gates about requests.
+    is_proxied: bool,
+    /// The last state of a visit that has not got its turn.
+    pub kept_out: Option<String>,
+}
+
+impl Visitor {
+    pub fn new(url: Uri, secret: u64) -> Self {
+        Self {
+            url,
+            browser: Browser::new(secret),
+            step: "",
+            place: None,
+            turned_away_by: BTreeSet::new(),
+            served_by: BTreeSet::new(),
+            nonces: BTreeSet::new(),
+            is_proxied: false,
+            kept_out: None,
+        }
+    }
+
+    pub fn may_be_at(&self, pool: &str, region: &str) -> bool {
+        self.place
+            .as_ref()
+            .is_none_or(|it| it.0 == pool && it.1 == region)
+    }
+
+    pub fn has_met(&self, gate: &str) -> bool {
+        self.turned_away_by.contains(gate) && self.served_by.contains(gate)
+    }
+
+    /// Returns the link that makes a browser the trial's visitor.
+    pub fn link(&self) -> String {
+        let to = String::from_iter(form_urlencoded::byte_serialize(self.path().as_bytes()));
+        format!(
+            "{}/preau/trial?key={:x}&to={to}",
+            origin(&self.url),
+            self.browser.secret
+        )
+    }
+
+    /// Goes the whole way once. It leaves also after a fault, so that no slot stays taken.
+    pub async fn visit(&mut self) -> Result<(), Fault> {
+        let enter = self.open_portal().await?;
+        let ended = self.queue_and_enter(&enter).await;
+        ended.and(self.leave().await)
+    }
+
+    /// Opens the portal as a newcomer, and returns the address of the waiting page.
+    pub async fn open_portal(&mut self) -> Result<Uri, Fault> {
+        (self.step, self.browser.jar) = ("open the portal", Jar::default());
+        let mut answer = self.send(Fetch::Page, &self.url.clone()).await?;
+        // A proxy may first send users to HTTPS.
+        for _ in 0..MAX_REDIRECTS {
+            let next = answer.location().filter(|_| answer.stamp.is_empty());
+            let next = next
+                .and_then(|it| self.resolve(it))
+                .filter(|it| *it != self.url);
+            let Some(next) = next.filter(|it| it.scheme() != self.url.scheme()) else {
+                break;
+            };
+            self.url = next;
+            answer = self.send(Fetch::Page, &self.url.clone()).await?;
+        }
+        let next = answer
+            .location()
+            .filter(|it| it.contains(ENTER) && !answer.stamp.is_empty());
+        let Some(next) = next else {
+            return Err(self.not_turned_away(&answer).await);
+        };
+        let Some(enter) = self
+            .resolve(next)
+            .filter(|it| origin(it) == origin(&self.url))
+        else {
+            let what = format!("it is sent to {next}, which is on another host, port or scheme");
+            return Err(self.fault(what, "Let the proxy leave the gate's Location as it is."));
+        };
+        self.turned_away_by
+            .extend(answer.stamp.get("gate").cloned());
+        self.keep_cookie(&answer)?;
+        Ok(enter)
+    }
+
+    async fn not_turned_away(&self, answer: &Answer) -> Fault {
+        let (url, status) = (&self.url, answer.status);
+        let target = answer
+            .location()
+            .map_or(String::new(), |it| format!(" to {it}"));
+        let is_refusal =
+            status.is_server_error() || [400, 401, 403, 429].contains(&status.as_u16());
+        let what = format!("{url} answers {status}{target}, and doesn't send it to the queue");
+        let poll = async {
+            self.browser
+                .send(Fetch::Poll, &self.resolve(POLL)?)
+                .await
+                .ok()
+        };
+        let cure = match (
+            is_refusal,
+            poll.await.is_some_and(|it| !it.stamp.is_empty()),
+        ) {
+            (true, _) if !answer.stamp.is_empty() => "Check the gate's `limits`, and its /readyz.",
+            (true, _) => PASS_ANSWER,
+            (false, true) => {
+                "Users get past the gate. Look for a `bypass` rule that covers this address, and \
+                 check that the proxy asks the gate about it, with the user's cookies."
+            }
+            (false, false) => {
+                "Users get past the gate. Check that the balancer and the proxy go through it, \
+                 with the user's cookies, and that it serves a region of yours."
+            }
+        };
+        self.fault(what, cure)
+    }
+
+    async fn queue_and_enter(&mut self, enter: &Uri) -> Result<(), Fault> {
+        let began = Instant::now();
+        self.step = "get the waiting page";
+        let mut state = self.get_page(enter).await?;
+        // A visit can't do a browser's proof of work, and gets its place a moment later.
+        while state == "working" && began.elapsed() < PATIENCE {
+            sleep(2 * POLL_EVERY).await;
+            state = self.get_page(enter).await?;
+        }
+        self.step = "poll";
+        while ["waiting", "called", "checking", "before", "paused"].contains(&&*state) {
+            state = self.poll().await?;
+            let is_open = !["before", "paused", "seated"].contains(&&*state);
+            if !is_open || self.kept_out.is_some() || began.elapsed() >= PATIENCE {
+                break;
+            }
+            sleep(POLL_EVERY).await;
+        }
+        let cure = match &*state {
+            "seated" | "ending" => return self.enter_portal().await,
+            "waiting" | "before" | "paused" | "no-entry" | "working" => {
+                self.kept_out = Some(state);
+                return Ok(());
+            }
+            "too-many" => "Raise the gate's `limits.rates`.",
+            "checking" | "unreachable" => "Check that the gates reach each other and the nodes.",
+            _ => PASS_COOKIES,
+        };
+        Err(self.fault(format!("its state is {state:?}"), cure))
+    }
+
+    /// Returns the state that the waiting page shows.
+    async fn get_page(&mut self, enter: &Uri) -> Result<String, Fault> {
+        let answer = self.ask_gate(Fetch::Page, enter).await?;
+        let attribute = |name| answer.body.split_once(name)?.1.split('"').next();
+        if answer.location().is_some() {
+            return Err(self.fault("the gate doesn't get its cookie back", PASS_COOKIES));
+        }
+        let Some(state) = attribute("data-state=\"") else {
+            return Err(self.fault("the gate's page has been replaced", PASS_ANSWER));
+        };
+        if answer.all("content-security-policy").any(blocks_script) {
+            let what = "a Content-Security-Policy keeps the page's script from polling";
+            return Err(self.fault(what, "Let the proxy add no policy to the gate's answers."));
+        }
+        let to = attribute("data-to=\"").and_then(|it| it.split('?').next());
+        if let Some(to) = to.filter(|it| *it != self.url.path() && !it.contains('&')) {
+            let what = format!("the page leads on to {to}, and not to {}", self.url.path());
+            return Err(self.fault(what, "Let the proxy send the path as the user wrote it."));
+        }
+        if state == "waiting" {
+            self.keep_cookie(&answer)?;
+        }
+        self.keep_cookies(&answer)?;
+        Ok(state.into())
+    }
+
+    async fn poll(&mut self) -> Result<String, Fault> {
+        let answer = self.ask_gate(Fetch::Poll, &self.own(POLL)?).await?;
+        self.keep_cookies(&answer)?;
+        let body = serde_json::from_str::<serde_json::Value>(&answer.body).unwrap_or_default();
+        let state = body["state"].as_str().map(str::to_owned);
+        state.ok_or_else(|| self.fault("the gate's answer has been replaced", PASS_ANSWER))
+    }
+
+    async fn enter_portal(&mut self) -> Result<(), Fault> {
+        self.step = "reach the portal";
+        let answer = self.send(Fetch::Page, &self.url.clone()).await?;
+        let status = answer.status;
+        let is_repeat =
+            status == StatusCode::TEMPORARY_REDIRECT && answer.stamp.contains_key("asked");
+        if is_repeat || answer.location().is_some_and(|it| it.contains(ENTER)) {
+            return Err(self.fault("it has a seat, and is turned away again", PASS_COOKIES));
+        }
+        if status.is_server_error() {
+            let cure =
+                "Start the portal, or correct its address: `upstream`, or in the proxy's file.";
+            return Err(self.fault(format!("{} answers {status}", self.url), cure));
+        }
+        self.keep_cookie(&answer)?;
+        let caching = String::from_iter(answer.all("cache-control")).to_ascii_lowercase();
+        let has = |words: &[&str]| words.iter().any(|it| caching.contains(it));
+        if has(&["public", "max-age"]) && !has(&["private", "no-store", "no-cache"]) {
+            let cure =
+                "Let the proxy mark an answer with a seat as private, as its shipped file does.";
+            return Err(self.fault("a cache may give its seat to other users", cure));
+        }
+        Ok(())
+    }
+
+    async fn leave(&mut self) -> Result<(), Fault> {
+        self.step = "leave";
+        let answer = self
+            .ask_gate(Fetch::Form, &self.own("/preau/leave")?)
+            .await?;
+        match answer.location() {
+            Some(next) if next.contains("left=") => Ok(()),
+            Some(_) => Err(self.fault(
+                "the gate can't confirm that",
+                "Check that the gates reach each other.",
+            )),
+            None => {
+                let what = format!("the gate answers {}", answer.status);
+                Err(self.fault(what, "Let the proxy pass the user's Host on."))
+            }
+        }
+    }
+
+    /// Sends an empty form without a seat. The gate must keep it, and the portal never gets it.
+    pub async fn send_form(&mut self) -> Result<(), Fault> {
+        (self.step, self.browser.jar) = ("send a form while it waits", Jar::default());
+        let answer = self.send(Fetch::Form, &self.url.clone()).await?;
+        if answer.body.contains("id=\"kept\"") {
+            return Ok(());
+        }
+        let what = format!(
+            "it gets {}, and not the page that keeps the form",
+            answer.status
+        );
+        Err(self.fault(
+            what,
+            "Let the proxy tell the gate the method, and check the gate's `rules`.",
+        ))
+    }
+
+    /// Has the gate hold two requests, as it does while a slot is on its way.
+    pub async fn wait_for_slot(&mut self) -> Result<(), Fault> {
+        self.step = "wait 4 s for a slot";
+        let (page, poll) = (self.url.clone(), self.own(POLL)?);
+        let held = |url| self.browser.send(Fetch::HeldPage, url);
+        let answers = tokio::join!(held(&page), held(&poll));
+        for (url, answer) in [(&page, answers.0), (&poll, answers.1)] {
+            let what = match answer {
+                Ok(answer) if !answer.stamp.is_empty() => continue,
+                Ok(answer) => format!("the proxy gives up on {url}, and answers {}", answer.status),
+                Err(why) => format!("the proxy gives up on {url}: {why}"),
+            };
+            return Err(self.fault(what, "Let the proxy wait at least 5 s for the gate."));
+        }
+        Ok(())
+    }
+
+    /// Requests a path below `/preau/`, which only a gate can answer.
+    async fn ask_gate(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
+        let answer = self.send(fetch, url).await?;
+        let Some(gate) = answer
+            .stamp
+            .get("gate")
+            .filter(|_| !answer.stamp.contains_key("asked"))
+        else {
+            let what = format!(
+                "{} answers {}, and that is not the gate's page",
+                url.path(),
+                answer.status
+            );
+            return Err(self.fault(
+                what,
+                format!("{ROUTE} It must pass cookies and the gate's answers on."),
+            ));
+        };
+        if self.is_proxied && !answer.stamp.contains_key("forwarded") {
+            let what = "the gate takes all users for one address, and will limit their rate";
+            return Err(self.fault(
+                what,
+                "Let the proxy send X-Forwarded-For below /preau/ too.",
+            ));
+        }
+        self.served_by.insert(gate.clone());
+        Ok(answer)
+    }
+
+    /// Makes a request, and fails on what the gate says of it.
+    async fn send(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
+        let answer = self.browser.send(fetch, url).await.map_err(|why| {
+            let cure = "Check the address, and the proxy's certificate. SSL_CERT_FILE names a private authority.";
+            self.fault(format!("{}{} gives no answer: {why}", origin(url), url.path()), cure)
+        })?;
+        let said = |key| answer.stamp.get(key).cloned();
+        if let Some((fault, gate)) = said("fault").zip(said("gate")) {
+            let (what, cure) = fault.rsplit_once("; ").unwrap_or((&fault, "read its log"));
+            return Err(self.fault(what, format!("For gate {gate:?}, {cure}.")));
+        }
+        if said("nonce").is_some_and(|it| !self.nonces.insert(it)) {
+            let cure = "Let the proxy or the CDN obey Cache-Control: no-store.";
+            return Err(self.fault("a cache repeats an earlier answer of the gate", cure));
+        }
+        self.is_proxied |= said("asked").is_some();
+        self.place = self.place.take().or(said("pool").zip(said("region")));
+        Ok(answer)
+    }
+
+    /// Like [`Visitor::keep_cookies`], for an answer that must have the gate's cookie.
+    fn keep_cookie(&mut self, answer: &Answer) -> Result<(), Fault> {
+        if self.keep_cookies(answer)? {
+            return Ok(());
+        }
+        let cure =
+            "Let the proxy add the gate's Set-Cookie to its answer, as its shipped file does.";
+        Err(self.fault("the gate's cookie doesn't arrive", cure))
+    }
+
+    /// Stores the cookies of an answer, and returns whether the gate's is among them.
+    fn keep_cookies(&mut self, answer: &Answer) -> Result<bool, Fault> {
+        let mut has_token = false;
+        for cookie in answer
+            .all("set-cookie")
+            .filter_map(|it| Cookie::parse(it).ok())
+        {
+            let is_token = Kind::of(cookie.value()).is_some();
+            has_token |= is_token;
+            if let (Err((why, cure)), true) = (self.browser.jar.store(&cookie, &self.url), is_token)
+            {
+                let gate = answer
+                    .stamp
+                    .get("gate")
+                    .map_or("the gate".into(), |it| format!("gate {it:?}"));
+                return Err(self.fault(
+                    format!("browsers drop the cookie of {gate}, because {why}"),
+                    cure,
+                ));
+            }
+        }
+        Ok(has_token)
+    }
+
+    fn path(&self) -> &str {
+        self.url.path_and_query().map_or("/", |it| it.as_str())
+    }
+
+    fn own(&self, path: &str) -> Result<Uri, Fault> {
+        self.resolve(path)
+            .ok_or_else(|| self.fault("the address is invalid", "Correct --url."))
+    }
+
+    /// Returns the target of a redirect, unless it is on another host.
+    fn resolve(&self, target: &str) -> Option<Uri> {
+        let start = if target.starts_with('/') {
+            origin(&self.url)
+        } else {
+            String::new()
+        };
+        let url = super::parse_url(&format!("{start}{target}")).ok()?;
+        (url.host() == self.url.host()).then_some(url)
+    }
+
+    fn fault(&self, what: impl Into<String>, cure: impl Into<String>) -> Fault {
+        Fault {
+            step: self.step,
+            what: what.into(),
+            cure: cure.into(),
+        }
+    }
+}
+
+/// Whether a policy forbids a script in the page. The gate's own names that script by its hash.
+fn blocks_script(policy: &str) -> bool {
+    let directive = |name| {
+        policy
+            .split(';')
+            .find(|it| it.trim_start().starts_with(name))
+    };
+    let scripts = directive("script-src").or_else(|| directive("default-src"));
+    scripts.is_some_and(|it| !it.contains("'sha256-") && !it.contains("'unsafe-inline'"))
+}
