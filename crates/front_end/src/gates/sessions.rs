@@ -38,12 +38,14 @@ impl Gate {
         if after.gist() != before.gist() {
             self.queue.unsettled.note(id);
         }
+        // A user who still waits for a new slot here takes the hold along into the seat.
+        let at = self.queue.users.find(id);
+        at.inspect(|&at| self.queue.set_stay(at, after.stay()));
         if after.is_logged_out() {
             self.copies.remove(id);
             self.queue.leave(now, id);
         } else if let Some(at) = self.queue.find_seated(id) {
             self.queue.set_seen(at, after.seen_s.min(self.second(now)));
-            self.queue.set_stay(at, after.stay());
         } else if after.end.is_some() {
             self.queue.hand_over(id);
         } else if after.seen_s > before.seen_s.max(self.second(now).saturating_sub(2)) {

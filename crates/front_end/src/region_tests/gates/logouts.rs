@@ -212,3 +212,17 @@ fn release_needs_the_answer_of_each_gate_within_reach() {
     assert!(!lacks(&region, &[second], came));
     assert!(lacks(&region, &[second], None));
 }
+
+#[test]
+fn logout_that_begins_while_its_user_waits_for_a_new_slot_ends_the_session_on_it() {
+    let mut region = full_of(&[true; 3], None);
+    let (issuer, token) = (region.gate_of(0), region.tokens[0]);
+    let at = (issuer + 1) % 3;
+    let now = region.net.clock(at);
+    let gate = &mut region.net.hosts[at].gate;
+    let (seat, _) = gate.honour(now, token.id, false).unwrap();
+    assert!(gate.take_over(now, seat) && !gate.queue.is_seated(token.id));
+    gate.take_step(now, token.id, Step::Logout);
+    let user = gate.queue.users.get(token.id).unwrap();
+    assert!(gate.queue.limits.stay(user).is_logging_out());
+}
