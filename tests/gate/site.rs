@@ -25,7 +25,7 @@ pub const IDENTITY_HEADER: &str = "x-preau-identity";
 pub const IDENTITY_SECRET: &str = "a secret that the login and the gates share";
 
 /// The book's limit for a gate to stop.
-const STOPS_WITHIN: Duration = Duration::from_secs(32);
+const STOPS_WITHIN: Duration = Duration::from_secs(42);
 
 /// Returns the end of the links from which a gate calls. It has another one as a [`server`], since
 /// a firewall can block the connections to a machine and spare those from it.

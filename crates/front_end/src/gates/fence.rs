@@ -106,6 +106,7 @@ impl Gate {
         let mut witnesses = Vec::from_iter(self.peers().filter(|&(issuer, it)| {
             it.reports == Reports::Timely
                 && it.fence.is_some()
+                && !matches!(it.said.stage, Stage::SeekingHeir | Stage::Retiring)
                 && self.promises.has_promised(issuer)
         }));
         let is_elsewhere = |it: &(u32, &Peer)| site.is_none() || it.1.said.site != *site;
@@ -121,9 +122,8 @@ impl Gate {
         let mut fence = Fence::default();
         (fence.witnesses, fence.needed, fence.vouches) = (terms.witnesses, terms.needed, vouches);
         (fence.unreached, fence.is_joining) = (self.unreached(now), self.joining.is_some());
-        fence
-            .stopped_epochs
-            .extend(self.joining.iter().flat_map(|it| &it.stopped_epochs));
+        let epochs = self.joining.iter().flat_map(|it| &it.stopped_epochs);
+        fence.stopped_epochs.extend(epochs);
         let stranded = self.stranded(now);
         self.add_left(&mut fence, &stranded);
         fence.records = self.relay(now, stranded);

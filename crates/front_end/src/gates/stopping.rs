@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Gate;
 use super::messages::Stage;
 use super::peers::Peer;
+use super::promises::PROMISE;
 use crate::queue::ForeignToken;
 use crate::queue::slab::State;
 
@@ -45,7 +46,13 @@ impl Gate {
         // lease's status notices an outage only after seconds.
         let is_alone = self.peers().next().is_none();
         let may_move = !has_lease_file || !is_alone && self.confirm_since(since);
-        if (self.is_inheriting() || !may_move && !is_alone) && is_connected && !is_late {
+        // A witness that has gone vouches for ever, so a gate that counts on this one must first
+        // have dropped it, or have been declared stopped.
+        let counts_on = |it: &Peer| it.fence.iter().any(|it| it.witnesses.contains(&self.issuer));
+        let is_needed = |(_, it): (u32, &Peer)| it.said.stage == Stage::Serving && counts_on(it);
+        let is_busy = self.is_inheriting() || self.seeks_heir() && self.peers().any(is_needed);
+        let is_early = now < since + STEP_WITHIN + PROMISE * is_busy.into();
+        if (is_busy || !may_move && !is_alone) && is_connected && is_early {
             return StopStep::Wait;
         }
         // An heir must have been running after this stop began. If all gates stop together, the
@@ -58,13 +65,11 @@ impl Gate {
         if may_move && !has_heir && is_open && !is_late {
             return StopStep::Wait;
         }
-        if !may_move || !has_heir {
-            return match has_lease_file {
-                true => StopStep::KeepLease,
-                false => StopStep::Return,
-            };
+        match (may_move && has_heir, has_lease_file) {
+            (false, true) => return StopStep::KeepLease,
+            (false, false) => return StopStep::Return,
+            (true, _) => self.stopping = Some(now),
         }
-        self.stopping = Some(now);
         let mut by_gate = BTreeMap::<_, Vec<_>>::new();
         for user in self.retire() {
             if let Some(home) = self.home(user.id) {

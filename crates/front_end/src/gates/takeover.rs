@@ -158,10 +158,9 @@ impl Gate {
     /// Turns a slot that waits for a user from before the restart into one in use.
     pub(super) fn take_awaited(&mut self) -> bool {
         let is_taken = self.queue.resumed.take_slot();
-        self.queue.slots.seats.add(is_taken.into());
-        self.queue
-            .slots
-            .open_if_cut_off(self.queue.resumed.awaited());
+        let slots = &mut self.queue.slots;
+        slots.seats.add(is_taken.into());
+        slots.open_if_cut_off(self.queue.resumed.awaited());
         is_taken
     }
 
@@ -257,9 +256,8 @@ impl Gate {
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
         self.queue.resume_work(saved.at_work);
-        self.promises = saved
-            .promises
-            .resumed(now, lease_end.is_some(), self.promises.extra_s);
+        let extra_s = self.promises.extra_s;
+        self.promises = saved.promises.resumed(now, lease_end.is_some(), extra_s);
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();
         let Some((lease, directory)) = saved.known else {

@@ -26,7 +26,7 @@ use client::FrontEnd;
 use client::peers::Peer;
 use client::queue::ForeignToken;
 use client::tokens::unverified_id;
-use front_end::gates::{Obstacle, Owner, StopStep};
+use front_end::gates::{Gate, Obstacle, Owner, StopStep};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -135,12 +135,11 @@ impl Region {
     /// a queue don't wait for the copies.
     pub fn is_cut_from_seat(&self, user: &User) -> bool {
         let front_end = self.admission.front_end().filter(|_| user.shows_seat());
-        front_end
-            .zip(user.tokens.first())
-            .is_some_and(|(it, seat)| {
-                matches!(it.peers().owner(seat), Some((id, Owner::Lost))
+        front_end.is_some_and(|it| {
+            matches!(user.tokens.first().and_then(|seat| it.peers().owner(seat)),
+                Some((id, Owner::Lost))
                 if it.peers().with(|gate, _| gate.is_split() && gate.record(id).end.is_none()))
-            })
+        })
     }
 
     /// Waits until the gate turns all users away.
@@ -221,10 +220,8 @@ impl Region {
     pub async fn stop(&self, front_end: &FrontEnd, has_lease_file: bool) -> bool {
         loop {
             let is_connected = front_end.status().lease.connected;
-            match front_end
-                .peers()
-                .with(|gate, now| gate.stop(now, has_lease_file, is_connected))
-            {
+            let step = |gate: &mut Gate, now| gate.stop(now, has_lease_file, is_connected);
+            match front_end.peers().with(step) {
                 StopStep::Wait => sleep(LOOK_EVERY).await,
                 StopStep::PassOn(by_gate) => self.pass_on_users(front_end, &by_gate).await,
                 StopStep::Return => {

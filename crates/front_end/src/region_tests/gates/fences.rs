@@ -363,6 +363,27 @@ fn promise_of_a_witness_that_has_stopped_still_counts() {
 }
 
 #[test]
+fn gate_that_dies_while_another_one_stops_is_declared_stopped() {
+    for (count, died_ms) in [3, 4].into_iter().flat_map(|it| [(it, 0), (it, 3_000)]) {
+        for dies_after_ms in [0, 100, 500, 1_000, 2_000, 4_000] {
+            let mut region = full(count);
+            if died_ms > 0 {
+                region.net.kill(1);
+                region.run(died_ms + dies_after_ms);
+            }
+            region.net.stop(0);
+            if died_ms == 0 {
+                region.run(dies_after_ms);
+                region.net.kill(1);
+            }
+            region.visit(0..SLOTS, 20);
+            assert_eq!(region.serving().len(), count - 2);
+            region.check_refills_within(5);
+        }
+    }
+}
+
+#[test]
 fn promise_of_a_gate_that_is_no_witness_any_more_does_not_count() {
     let mut region = full(3);
     region.net.hosts[1].reaches_cluster = false;
