@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwap;
 use axum::http::HeaderMap;
 
+use crate::config::Action;
 use crate::request::identity::Person;
 use crate::request::{User, cookie_values};
 
@@ -19,6 +20,10 @@ pub const TRIAL: &str = "preau-trial";
 pub const TRIAL_LIFE: Duration = Duration::from_secs(15 * 60);
 /// Most trials at a time. A further one ends the oldest.
 const MAX_TRIALS: usize = 16;
+const SHARED_SEAT: &str = "a new browser already has a credential, so users share one seat; \
+                           name only secrets in `credentials`";
+const NO_SESSION: &str = "its page meets a `background` rule, so users begin no session; give \
+                          that rule a longer path";
 
 /// The open trials, the newest first.
 #[derive(Debug, Default)]
@@ -70,10 +75,17 @@ impl Trials {
     }
 
     /// Marks the user of a request that belongs to a trial.
-    pub fn mark(&self, user: &mut User, headers: &HeaderMap) {
+    pub fn mark(&self, user: &mut User, headers: &HeaderMap, action: Option<Action>) {
         let Some(secret) = self.of(headers) else {
             return;
         };
+        // The visit passes these, but only because it is made to wait.
+        let fault = match action {
+            _ if user.credential.is_some() => Some(SHARED_SEAT),
+            Some(Action::Background) => Some(NO_SESSION),
+            _ => None,
+        };
+        self.keep_fault(secret, fault.map(Into::into));
         let person = Person {
             key: (u128::from(secret) << 64 | u128::from(secret)).to_be_bytes(),
             ..Person::default()

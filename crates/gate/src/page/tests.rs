@@ -83,6 +83,30 @@ fn every_page_is_complete_small_and_needs_no_other_file() {
 }
 
 #[test]
+fn user_reads_their_own_time_unless_the_zone_is_set() {
+    let mut status = UserStatus::new(State::Before);
+    status.opens_unix_s = Some(
+        "2021-04-06T05:30:00Z"
+            .parse::<Timestamp>()
+            .unwrap()
+            .as_second(),
+    );
+    let local = Page::new(&PageConfig::default(), 120).unwrap();
+    for (page, zone, wanted) in [
+        (&local, Some("Indian/Reunion"), "9 h 30"),
+        (&local, Some("../etc/passwd"), "7 h 30, heure de Paris"),
+        (&local, None, "7 h 30, heure de Paris"),
+        (&page(), Some("Indian/Reunion"), "7 h 30"),
+    ] {
+        let text = page.status_text_in(zone, &status, page.language(None, ""));
+        let text = serde_json::to_string(&text).unwrap();
+        let text = text.replace(['\u{a0}', '\u{202f}'], " ");
+        assert!(text.contains(wanted), "{text}");
+        assert_eq!(text.contains("Paris"), wanted.contains("Paris"));
+    }
+}
+
+#[test]
 fn every_built_in_text_is_used() {
     let page = page();
     texts::USED.with_borrow_mut(BTreeSet::clear);
@@ -115,6 +139,10 @@ fn every_built_in_text_is_used() {
     }
     for state in State::ALL {
         page.banner(state, Some((60, true)), language);
+    }
+    let local = Page::new(&PageConfig::default(), 120).unwrap();
+    for (_, status) in statuses::statuses() {
+        local.html_for(Some(Reference::of(1)), None, &status, language, TO);
     }
     let mut used = texts::USED.with_borrow(Clone::clone);
     used.insert("language-name".to_owned());

@@ -107,7 +107,7 @@ impl WaitingRoom {
     /// Returns the user who makes a request.
     pub fn user(&self, parts: &request::Parts) -> User {
         let mut user = self.requests.load().user(peer(parts), &parts.headers);
-        self.trials.mark(&mut user, &parts.headers);
+        self.trials.mark(&mut user, &parts.headers, None);
         user
     }
 
@@ -119,7 +119,7 @@ impl WaitingRoom {
         headers: &HeaderMap,
     ) -> (User, PortalRequest) {
         let (mut user, wanted) = self.requests.load().portal_request(peer, target, headers);
-        self.trials.mark(&mut user, headers);
+        self.trials.mark(&mut user, headers, wanted.action);
         (user, wanted)
     }
 

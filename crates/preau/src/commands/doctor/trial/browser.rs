@@ -57,6 +57,9 @@ impl Answer {
     }
 }
 
+/// A proxy that announces a body and doesn't send it fails only with a form that has one.
+const FORM: &str = "preau-trial=1";
+
 pub struct Browser {
     pub secret: u64,
     pub jar: Jar,
@@ -126,12 +129,14 @@ impl Browser {
             .header("accept-language", "fr")
             .header("cookie", cookies.join("; "))
             .header(TRIAL, format!("{} {wish}", url.host().unwrap_or_default()));
+        let mut body = Body::empty();
         if fetch == Fetch::Form {
+            body = FORM.into();
             request = request
                 .method(Method::POST)
                 .header("origin", origin(url))
                 .header("content-type", "application/x-www-form-urlencoded")
-                .header("content-length", 0);
+                .header("content-length", FORM.len());
         }
         // Browsers send these only over HTTPS.
         if url.scheme_str() == Some("https") {
@@ -140,7 +145,7 @@ impl Browser {
                 .header("sec-fetch-mode", mode)
                 .header("sec-fetch-dest", dest);
         }
-        request.body(Body::empty())
+        request.body(body)
     }
 }
 

@@ -18,7 +18,7 @@ use visit::{Fault, Visitor};
 
 /// Most requests for the first page, and most whole visits, for each gate. A balancer that picks
 /// at random then misses one of three gates in fewer than one of a million trials.
-const TRIES_PER_GATE: (usize, usize) = (16, 5);
+const TRIES_PER_GATE: (usize, usize) = (16, 8);
 
 pub fn parse_url(text: &str) -> Result<Uri, &'static str> {
     let is_web = |it: &Uri| {
@@ -49,7 +49,7 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
     if gates.iter().all(|it| it.answer.is_none()) {
         report.error(
             "No trial visit can start, because no gate of your regions answers.",
-            "Start the gates. They must not `observe`, and must be newer than release 0.3.0.",
+            "Read the gates' logs. They must not `observe`, and must be newer than 0.3.0.",
         );
         return None;
     }
@@ -104,11 +104,13 @@ async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Resul
     let gates = Vec::from_iter(gates.map(|it| &it.gate));
     for _ in 0..TRIES_PER_GATE.0 * gates.len() {
         if gates.iter().any(|it| !visitor.turned_away_by.contains(*it)) {
+            visitor.break_step().await?;
             visitor.open_portal().await?;
         }
     }
     for _ in 0..TRIES_PER_GATE.1 * gates.len() {
-        if gates.iter().any(|it| !visitor.served_by.contains(*it)) {
+        if !visitor.turned_away_by.is_subset(&visitor.served_by) {
+            visitor.break_step().await?;
             visitor.visit().await?;
         }
     }

@@ -126,13 +126,23 @@ impl Visitor {
         Ok(enter)
     }
 
+    /// Polls or doesn't, at random. Otherwise a balancer that takes the gates in turn could give
+    /// each step of every visit to the same gate.
+    pub async fn break_step(&mut self) -> Result<(), Fault> {
+        self.step = "poll";
+        if getrandom::u32().is_ok_and(|it| it % 2 == 0) {
+            self.ask_gate(Fetch::Poll, &self.own(POLL)?).await?;
+        }
+        Ok(())
+    }
+
     async fn not_turned_away(&self, answer: &Answer) -> Fault {
         let (url, status) = (&self.url, answer.status);
         let target = answer
             .location()
             .map_or(String::new(), |it| format!(" to {it}"));
         let is_refusal =
-            status.is_server_error() || [400, 401, 403, 429].contains(&status.as_u16());
+            status.is_server_error() || [400, 401, 403, 404, 429].contains(&status.as_u16());
         let what = format!("{url} answers {status}{target}, and doesn't send it to the queue");
         let poll = async {
             self.browser
@@ -206,7 +216,10 @@ impl Visitor {
         let to = attribute("data-to=\"").and_then(|it| it.split('?').next());
         if let Some(to) = to.filter(|it| *it != self.url.path() && !it.contains('&')) {
             let what = format!("the page leads on to {to}, and not to {}", self.url.path());
-            return Err(self.fault(what, "Let the proxy send the path as the user wrote it."));
+            return Err(self.fault(
+                what,
+                "Let the proxy send the path as the user wrote it, and check `login` rules.",
+            ));
         }
         if state == "waiting" {
             self.keep_cookie(&answer)?;
@@ -232,9 +245,10 @@ impl Visitor {
         if is_repeat || answer.location().is_some_and(|it| it.contains(ENTER)) {
             return Err(self.fault("it has a seat, and is turned away again", PASS_COOKIES));
         }
-        if status.is_server_error() {
+        // A portal may ask for a login with these two.
+        if status.as_u16() >= 400 && ![401, 403].contains(&status.as_u16()) {
             let cure =
-                "Start the portal, or correct its address: `upstream`, or in the proxy's file.";
+                "Check --url and the portal, and its address in `upstream` or the proxy's file.";
             return Err(self.fault(format!("{} answers {status}", self.url), cure));
         }
         self.keep_cookie(&answer)?;
@@ -266,7 +280,7 @@ impl Visitor {
         }
     }
 
-    /// Sends an empty form without a seat. The gate must keep it, and the portal never gets it.
+    /// Sends a small form without a seat. The gate must keep it, and the portal never gets it.
     pub async fn send_form(&mut self) -> Result<(), Fault> {
         (self.step, self.browser.jar) = ("send a form while it waits", Jar::default());
         let answer = self.send(Fetch::Form, &self.url.clone()).await?;
@@ -279,7 +293,7 @@ impl Visitor {
         );
         Err(self.fault(
             what,
-            "Let the proxy tell the gate the method, and check the gate's `rules`.",
+            "Let the proxy ask the gate with the method and without Content-Length. Check `rules`.",
         ))
     }
 
@@ -368,6 +382,10 @@ impl Visitor {
         {
             let is_token = Kind::of(cookie.value()).is_some();
             has_token |= is_token;
+            if is_token && cookie.path() != Some("/") {
+                let cure = "Let the proxy pass the gate's Set-Cookie on unchanged.";
+                return Err(self.fault("the gate's cookie has lost its Path=/", cure));
+            }
             if let (Err((why, cure)), true) = (self.browser.jar.store(&cookie, &self.url), is_token)
             {
                 let gate = answer
