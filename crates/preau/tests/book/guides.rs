@@ -25,6 +25,7 @@ const GUIDES: &[&str] = &[
     "how-to/budget",
     "how-to/hours",
     "how-to/waiting-room",
+    "how-to/trial",
     "how-to/logins",
     "how-to/connect",
     "how-to/passes",
