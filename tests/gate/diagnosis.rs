@@ -169,13 +169,13 @@ impl Judge {
 }
 
 /// Returns the codes of the symptoms, and of the gates' problems.
-fn codes(site: &Site) -> Vec<String> {
+pub fn codes(site: &Site) -> Vec<String> {
     let status = site.cluster.try_json(&["status"]).unwrap();
     let reports = status["reports"].as_array().unwrap().iter();
     Vec::from_iter(reports.map(|it| it["code"].as_str().unwrap().into()))
 }
 
-async fn wait_for_codes(site: &Site, wanted: &[&str]) {
+pub async fn wait_for_codes(site: &Site, wanted: &[&str]) {
     eventually(&format!("{wanted:?}"), || async {
         let found = codes(site);
         (found == wanted).then_some(()).ok_or(format!("{found:?}"))

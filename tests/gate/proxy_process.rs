@@ -98,10 +98,34 @@ impl Proxy {
         Self::Nginx.launch(binary, site, true).await
     }
 
-    async fn launch(self, binary: &Path, site: &Site, has_tls: bool) -> ProxyProcess {
+    /// Starts nginx after a change to its file. Returns `None` if nginx refuses that file.
+    pub async fn start_nginx_with(
+        binary: &Path,
+        site: &Site,
+        change: impl FnOnce(String) -> String,
+    ) -> Option<ProxyProcess> {
+        let (mut command, [port, _]) = Self::Nginx.prepare(binary, site, false);
+        let file = site.cluster.file("Nginx/preau.conf");
+        std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
+        run(Command::new(binary).args(command.get_args()).arg("-t")).ok()?;
+        let process = Process::start(&mut command, &site.cluster.file("Nginx.log"));
+        let running = ProxyProcess {
+            port,
+            tls_port: None,
+            _process: process.unwrap().with_workers(),
+        };
+        eventually("nginx", || async {
+            std::net::TcpStream::connect(("127.0.0.1", port)).map_err(|it| it.to_string())
+        })
+        .await;
+        Some(running)
+    }
+
+    /// Writes the proxy's files, and returns its command and its two ports.
+    fn prepare(self, binary: &Path, site: &Site, has_tls: bool) -> (Command, [u16; 2]) {
         let dir = site.cluster.file(&format!("{self:?}"));
         std::fs::create_dir(&dir).unwrap();
-        let ports @ [port, second] = [free_port(), free_port()];
+        let ports @ [port, _] = [free_port(), free_port()];
         // Copies a configuration file with a few changes, and `begin` before it.
         let copy = |file: &str, begin: &str, changes: &[(&str, &str)]| {
             let text = std::fs::read_to_string(deploy().join(file)).unwrap();
@@ -199,7 +223,13 @@ impl Proxy {
                 command.args(["-D", "FOREGROUND", "-f"]).arg(file);
             }
         }
-        let process = Process::start(command.current_dir(&dir), &dir.with_extension("log"));
+        command.current_dir(&dir);
+        (command, ports)
+    }
+
+    async fn launch(self, binary: &Path, site: &Site, has_tls: bool) -> ProxyProcess {
+        let (mut command, [port, second]) = self.prepare(binary, site, has_tls);
+        let process = Process::start(&mut command, &site.cluster.file(&format!("{self:?}.log")));
         let running = ProxyProcess {
             port,
             tls_port: has_tls.then_some(second),

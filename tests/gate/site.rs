@@ -370,7 +370,7 @@ impl Site {
         .await;
     }
 
-    fn gate_file(&self, nth: usize, what: &str) -> PathBuf {
+    pub fn gate_file(&self, nth: usize, what: &str) -> PathBuf {
         self.cluster.file(&format!("gate-{nth}.{what}"))
     }
 }

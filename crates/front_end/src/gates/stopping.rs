@@ -48,7 +48,11 @@ impl Gate {
         let may_move = !has_lease_file || !is_alone && self.confirm_since(since);
         // A witness that has gone vouches for ever, so a gate that counts on this one must first
         // have dropped it, or have been declared stopped.
-        let counts_on = |it: &Peer| it.fence.iter().any(|it| it.witnesses.contains(&self.issuer));
+        let counts_on = |it: &Peer| {
+            it.fence
+                .iter()
+                .any(|it| it.witnesses.contains(&self.issuer))
+        };
         let is_needed = |(_, it): (u32, &Peer)| it.said.stage == Stage::Serving && counts_on(it);
         let is_busy = self.is_inheriting() || self.seeks_heir() && self.peers().any(is_needed);
         let is_early = now < since + STEP_WITHIN + PROMISE * is_busy.into();

@@ -136,3 +136,44 @@ pub fn holdup<'a>(
 fn names<'a>(gates: impl Iterator<Item = &'a String>) -> String {
     Vec::from_iter(gates.take(8).map(|it| format!("{it:?}"))).join(", ")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn gate(name: &str, [requests, devices, placed]: [u64; 3]) -> ReportHealthRequest {
+        let (mut report, mut it) = (ReportHealthRequest::default(), Newcomers::default());
+        (it.requests, it.devices, it.placed) = (requests, devices, placed);
+        (report.holder, report.newcomers) = (name.into(), Some(it));
+        report
+    }
+
+    #[test]
+    fn newcomers_are_lost_if_no_gate_of_the_region_gives_them_a_place() {
+        let lost = |a, b| lost_newcomers(&[&gate("a", a), &gate("b", b)]);
+        assert_eq!(lost([100, 100, 0], [0, 0, 100]), None);
+        assert_eq!(lost([900, 3, 1], [900, 3, 0]), None);
+        assert_eq!(lost([4, 4, 0], [0; 3]), None);
+        let text = lost([100, 100, 50], [0; 3]).unwrap();
+        assert!(text.starts_with("50 of 100") && text.ends_with("(\"a\")"));
+        assert!(lost([u64::MAX, u64::MAX, 0], [u64::MAX; 3]).is_none());
+        let old = ReportHealthRequest::default();
+        assert_eq!(lost_newcomers(&[&gate("a", [100, 100, 0]), &old]), None);
+    }
+
+    #[test]
+    fn gate_whose_setting_differs_from_most_of_its_release_is_named() {
+        let with = |name, release: &str, hash| {
+            let mut report = gate(name, [0; 3]);
+            report.settings.insert("cookie".into(), hash);
+            report.release = release.into();
+            report
+        };
+        let [a, b, c] = [with("a", "1", 7), with("b", "1", 7), with("c", "1", 8)];
+        let odd = |all: &[_]| differing_settings(all).map(|it| it.0.concat());
+        assert_eq!(odd(&[&a, &b, &c]).unwrap(), "c");
+        assert_eq!(odd(&[&a, &c]).unwrap(), "ac");
+        let newer = with("d", "2", 9);
+        assert_eq!(odd(&[&a, &b, &newer]), None);
+    }
+}

@@ -105,6 +105,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let seen = v1::CheckCertificatesRequest::default();
     let owned = v1::ListOwnedLeasesRequest::default();
     let diagnose = v1::DiagnoseRequest::default();
+    let ask = v1::AskGatesRequest::default();
     let inspect = v1::InspectRequest { pool: "ent".into(), ..Default::default() };
     let stale = v1::InspectRequest { stale: true, ..inspect.clone() };
     let capacity = Change::SetCapacity(v1::SetCapacity { pool: "ent".into(), capacity: 100 });
@@ -154,6 +155,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Repair.check_certificates(seen), "MaintenanceService/CheckCertificates", "-xxxxx-"),
         row!(Repair.list_owned_leases(owned), "MaintenanceService/ListOwnedLeases", "-----x-"),
         row!(Repair.diagnose(diagnose), "MaintenanceService/Diagnose", "-xxxxx-"),
+        row!(Repair.ask_gates(ask), "MaintenanceService/AskGates", "---xxx-"),
         row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),
         row!(Repair.move_members(no_move), "MaintenanceService/MoveMembers", "-----x-"),
         row!(Gossip.exchange(v1::ExchangeRequest::default()), "GossipService/Exchange", "------x"),

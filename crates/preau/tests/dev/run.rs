@@ -103,6 +103,33 @@ async fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
 }
 
 #[tokio::test]
+#[ignore = "long: the visit waits for its turn"]
+async fn trial_visit_passes_and_a_reload_changes_the_page() {
+    let (home, upstream) = (tempfile::tempdir().unwrap(), portal());
+    let file = home.path().join("gate.toml");
+    std::fs::write(&file, "").unwrap();
+    let school = School::anywhere(
+        home.path(),
+        &upstream,
+        &["--config", file.to_str().unwrap()],
+    );
+    let gate = school.started["listen"].as_str().unwrap();
+    let report = school
+        .run(&format!("doctor --url http://{gate} --output json"))
+        .out;
+    assert!(report.contains("a trial visit through 1 gate"), "{report}");
+    assert!(!report.contains("whether the visit enters"), "{report}");
+
+    std::fs::write(&file, "page.service = 'Pronote'").unwrap();
+    school.process.signal(rustix::process::Signal::HUP).unwrap();
+    until("the page has the new name", async || {
+        let page = get(&format!("http://{gate}/preau/session"), BROWSER).await;
+        String::from_utf8_lossy(&page.unwrap().body).contains("Pronote")
+    })
+    .await;
+}
+
+#[tokio::test]
 #[ignore = "long: waits while the process is down"]
 async fn waits_show_while_the_gate_is_ahead_of_a_node_that_was_down() {
     let (home, upstream) = (tempfile::tempdir().unwrap(), portal());

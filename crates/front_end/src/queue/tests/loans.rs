@@ -35,6 +35,20 @@ fn loans_take_half_of_the_free_slots_and_count_only_once_their_token_is_shown() 
 }
 
 #[test]
+fn trial_visit_takes_a_slot_and_is_in_no_count() {
+    let mut queue = queue(Settings::default(), &grant(10, 0, &[]));
+    let visit = expect_waiting(queue.arrive_uncounted(at(10), 0));
+    let mut counts = queue.report(at(12)).queue.counts;
+    queue.granted(at(12), LATE, &open(12, 1));
+    assert!(matches!(queue.poll(at(12), visit.id), UserState::Seated(_)));
+    assert_eq!(queue.in_use(), 1);
+    queue.leave(at(20), visit.id);
+    counts.extend(queue.report(at(21)).queue.counts);
+    let is_empty = |it: &_| *it == Default::default();
+    assert!(counts.iter().all(is_empty), "{counts:?}");
+}
+
+#[test]
 fn loan_overtakes_no_one_and_learns_that_the_region_is_full() {
     let mut queue = queue(Settings::default(), &grant(10, 0, &[]));
     let first = expect_waiting(queue.arrive(at(10), 0));
