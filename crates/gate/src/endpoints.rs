@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::ConnectInfo;
 use axum::http::header::SET_COOKIE;
 use axum::http::{Method, Request, StatusCode};
@@ -53,7 +53,12 @@ impl Handler for Endpoints {
     async fn answer(&self, request: Request<Body>, downstream: &Downstream) -> Response {
         let (room, path) = (&self.room, request.uri().path());
         let mut stamp = None;
-        if room.trials.of(request.headers()).is_some() {
+        if let Some(secret) = room.trials.of(request.headers()) {
+            // The next question on this connection is then taken for the body.
+            let has_body = path == auth::PATH && !request.body().is_end_stream();
+            let fault = "the proxy announces a body when it asks the gate; clear Content-Length";
+            room.trials
+                .keep_fault(secret, has_body.then(|| fault.into()));
             let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
             let (peer, question) = (peer.map(|it| it.0), auth::question_at(path));
             stamp = Box::pin(room.stamp_trial(peer, request.headers(), question)).await;

@@ -255,7 +255,7 @@ impl Health {
     }
 }
 
-/// Sends a report, and returns a question or the code of a refusal. The lease's task logs an outage.
+/// Sends a report, and returns a question or a refusal's code. The lease's task logs an outage.
 async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> (Option<GateQuestion>, Option<Code>) {
     let send = |channel| async {
         GateServiceClient::new(channel)

@@ -34,7 +34,7 @@
 //! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
 //! | `routes/` | endpoints, by who asks: browsers, apps, proxies, Envoy, operators |
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
-//! | `waiting_room/` | what all endpoints share: answers to users who aren't in, and signs of harm |
+//! | `waiting_room/` | what endpoints share: answers to users who aren't in, and signs of harm |
 //! | `access_log.rs`, `trials.rs` | the log of decisions; operators' trial visits |
 //! | `responses/`, `page/` | HTTP responses; the waiting page and its texts |
 //! | `region/` | the other gates: copies of their seats, and questions to them |

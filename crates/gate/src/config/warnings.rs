@@ -102,9 +102,13 @@ impl Config {
             ("rates.network_burst", rates.network_burst.into(), 100),
             ("rates.ticket_burst", rates.ticket_burst.into(), 3),
         ];
-        all.into_iter().filter(|it| it.1 < it.2).map(|(key, given, least)| {
-            format!("limits.{key}: {given} is too low for one class of pupils; give at least {least}")
-        })
+        all.into_iter()
+            .filter(|it| it.1 < it.2)
+            .map(|(key, given, least)| {
+                format!(
+                    "limits.{key}: {given} is too low for a class of pupils; give {least} or more"
+                )
+            })
     }
 
     fn cookie_warning(&self) -> Option<String> {

@@ -124,7 +124,8 @@ pub fn holdup<'a>(
     }
     for it in health.stuck.iter().chain(&health.quiet) {
         let (name, slots, free_in_s) = (&it.holder, it.slots, it.free_in_ms / 1_000);
-        found.push((slots, format!("A lease of {name:?} that isn't renewed holds {slots} slots for another {free_in_s} s")));
+        let text = format!("A lease of {name:?} that isn't renewed holds {slots} slots");
+        found.push((slots, format!("{text} for another {free_in_s} s")));
     }
     let worst = found
         .into_iter()

@@ -70,7 +70,7 @@ impl Context {
         }
     }
 
-    /// Returns the entry of the access list that limits an operator to some regions, if there is one.
+    /// Returns the entry of the access list that limits an operator to some regions, if any.
     ///
     /// # Errors
     /// If the caller is neither an operator nor an admin.

@@ -61,7 +61,9 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         why = node.stopped() => {
             return Err(Failure::operation(format!("node {node_id} has stopped: {why}")));
         }
-        never = hangups.reload(async || tracing::info!("a node reloads only its certificates")) => return never,
+        never = hangups.reload(async || {
+            tracing::info!("a node reloads only its certificates");
+        }) => return never,
         signal = signals.next() => tracing::info!(node_id, signal, "node is stopping"),
     }
     tokio::select! {

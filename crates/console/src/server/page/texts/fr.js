@@ -215,7 +215,8 @@ export const texts = (f) => {
       reasons.length ? `, retenue parce que ${reasons.join(', et que ')}` : ''}.`,
     holdback: ({ node, release, is_by_setting }) => {
       if (!release) return `le nœud ${node} ne répond pas`;
-      return `le nœud ${node} ${is_by_setting ? 'a fixé max_cluster_version' : `est en ${release}`}`;
+      const why = is_by_setting ? 'a fixé max_cluster_version' : `est en ${release}`;
+      return `le nœud ${node} ${why}`;
     },
     reports: 'répond',
     silent: (seconds) => `muette depuis ${f.real(seconds)}`,

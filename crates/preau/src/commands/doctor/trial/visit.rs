@@ -23,7 +23,8 @@ const ROUTE: &str =
 const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on, and check that it reaches \
                            every gate. With Envoy, check `trusted_proxies` too.";
 const PASS_COOKIES: &str = "Let the proxy pass Cookie and Set-Cookie, and send the same \
-                            X-Forwarded-Proto everywhere. Give all gates the same `keys` and `cookie`.";
+                            X-Forwarded-Proto everywhere. Give all gates the same `keys` and \
+                            `cookie`.";
 
 /// A step that has failed, what has happened in it, and what to do.
 #[derive(Debug)]
@@ -346,8 +347,12 @@ impl Visitor {
     /// Makes a request, and fails on what the gate says of it.
     async fn send(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
         let answer = self.browser.send(fetch, url).await.map_err(|why| {
-            let cure = "Check the address, and the proxy's certificate. SSL_CERT_FILE names a private authority.";
-            self.fault(format!("{}{} gives no answer: {why}", origin(url), url.path()), cure)
+            let cure = "Check the address, and the proxy's certificate. SSL_CERT_FILE names a \
+                        private authority.";
+            self.fault(
+                format!("{}{} gives no answer: {why}", origin(url), url.path()),
+                cure,
+            )
         })?;
         let said = |key| answer.stamp.get(key).cloned();
         if let Some((fault, gate)) = said("fault").zip(said("gate")) {
