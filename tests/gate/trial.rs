@@ -92,6 +92,35 @@ async fn trial_needs_an_operator_and_overtakes_no_one() {
     assert_eq!(site.portal.requests().sessions.len(), 3);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: makes two trials"]
+async fn trial_names_a_server_that_goes_around_the_gate_and_a_lost_script() {
+    let Some(nginx) = Proxy::Nginx.find_or_skip().await else {
+        return;
+    };
+    for (from, to, words) in [
+        (
+            "fail_timeout=2s;",
+            "weight=19; server PORTAL;",
+            "5 of 100 requests",
+        ),
+        (
+            "location ^~",
+            "location ~ \\.js$ { return 404; } location",
+            "session.js",
+        ),
+    ] {
+        let site = Site::start(100, 1).await;
+        let to = to.replace("PORTAL", &format!("127.0.0.1:{}", site.portal.port));
+        // With a zone, nginx's workers take turns together.
+        let zone = |file: String| file.replacen("keepalive 64;", "zone z 1m; keepalive 64;", 1);
+        let change = |file: String| zone(file.replacen(from, &to, 1));
+        let proxy = Proxy::start_nginx_with(&nginx, &site, change).await;
+        let found = trial(&site, proxy.as_ref().unwrap().port, "/").unwrap_err();
+        assert!(found.contains(words), "{found}");
+    }
+}
+
 /// A portal whose five slots are taken, behind nginx.
 async fn full_site(
     settings: &str,
@@ -128,7 +157,7 @@ async fn come(port: u16) -> User {
 #[ignore = "long: waits for reports"]
 async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
     let same = ("server", "server");
-    let unrouted = ("location /preau/ {", "location /preau/ { return 404;");
+    let unrouted = ("^~ /preau/ {", "^~ /preau/ { return 404;");
     let bypass = "rules = [{ action = 'bypass', host = '127.0.0.1' }]";
     let cases = [
         (
@@ -137,6 +166,7 @@ async fn plain_doctor_names_what_a_gate_can_know_of_a_mistake() {
             "`trusted_proxies`",
         ),
         ("", unrouted, "never arrived there"),
+        ("", ("error_page 401", "# "), "never arrived there"),
         ("cookie.domain = 'other.example'", same, "blocks cookies"),
         (bypass, same, "nearly all pages bypass it"),
     ];

@@ -109,7 +109,7 @@ impl Translator<'_> {
                 None if state == State::Seated => self.text("left-free", &[]),
                 _ => String::new(),
             },
-            asked: self.text("asked", &[("time", time.into())]),
+            asked: self.text("asked", &[("time", self.with_zone(time).into())]),
             tab: match &counted {
                 Some(args) => self.text("tab-place", args),
                 None => self.text("tab", &[("title", title.as_str().into())]),
@@ -175,11 +175,16 @@ impl Translator<'_> {
             ("month", FluentValue::from(opens.month())),
         ];
         let is_today = opens.date() == self.zone.to_datetime(self.now).date();
-        let mut when = self.text(if is_today { "at-time" } else { "at-day" }, &args);
-        if self.names_zone {
-            when = self.text("paris-time", &[("when", when.into())]);
+        let when = self.text(if is_today { "at-time" } else { "at-day" }, &args);
+        self.text(id, &[("when", self.with_zone(when).into())])
+    }
+
+    /// Names the zone of a time, unless it is known to be the user's or the portal's.
+    fn with_zone(&self, when: String) -> String {
+        match self.names_zone {
+            true => self.text("paris-time", &[("when", when.into())]),
+            false => when,
         }
-        self.text(id, &[("when", when.into())])
     }
 
     /// Returns a duration, rounded down.

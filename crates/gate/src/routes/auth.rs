@@ -68,6 +68,9 @@ pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
         return let_through(room, StatusCode::NO_CONTENT, &answer, &user);
     }
     room.record(EntryPoint::Auth, &answer, &user);
+    if target.is_some() {
+        room.watch_turned_away(EntryPoint::Auth, (&user, &wanted), &answer, headers);
+    }
     room.unless_unsure(
         no_store(StatusCode::UNAUTHORIZED.into_response()),
         &user,

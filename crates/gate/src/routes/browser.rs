@@ -88,6 +88,9 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
         if let (Some(form), Some(name)) = (&mut status.pass_form, &parameters.code) {
             *form = PassForm::from_name(name);
         }
+        if user.is_trial {
+            status.ask_in_s = Some(TRIAL_WAIT_S);
+        }
         let code = StatusCode::SERVICE_UNAVAILABLE;
         room.page(
             code,
@@ -101,7 +104,6 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
         // Its next poll says that it is in.
         answer if answer.is_in() && user.is_trial => page(&UserStatus {
             ahead: Some(0),
-            ask_in_s: Some(TRIAL_WAIT_S),
             ..UserStatus::new(user_status::State::Waiting)
         }),
         Answer::Status(status, _) if answer.is_in() => {

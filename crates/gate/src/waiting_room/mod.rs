@@ -38,7 +38,6 @@ use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_af
 use crate::server::HangUp;
 use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
-use watch::dead_end;
 
 /// Everything that the endpoints share.
 #[derive(Debug)]
@@ -349,15 +348,7 @@ impl WaitingRoom {
         if response.extensions().get::<HangUp>().is_none() {
             self.watch_refusal(user, answer);
         }
-        match answer {
-            _ if wanted.kind != RequestKind::Page => {}
-            Answer::Invitation(_) => self.watch_newcomer(user, headers, None),
-            Answer::Status(status, _) => {
-                if let Some(end) = dead_end(status.state).filter(|_| !user.shows_seat()) {
-                    self.watch_newcomer(user, headers, Some(end));
-                }
-            }
-        }
+        self.watch_turned_away(entry, (user, wanted), answer, headers);
         response
     }
 

@@ -10,6 +10,7 @@ use quota::Mode;
 use super::WaitingRoom;
 use crate::address::is_near;
 use crate::admission::{Answer, Basis, Reply};
+use crate::metrics::EntryPoint;
 use crate::problems::Level::{Urgent, Warning};
 use crate::request::{PortalRequest, RequestKind, User, is_browser, is_from_balancer};
 use crate::user_status::State;
@@ -106,6 +107,28 @@ impl WaitingRoom {
         self.admission.problems.note_harm(symptom, incident, text);
     }
 
+    /// Counts a page that doesn't pass. If a proxy asks twice, the first question counts, because a
+    /// wrong set-up may never ask the second.
+    pub(crate) fn watch_turned_away(
+        &self,
+        entry: EntryPoint,
+        (user, wanted): (&User, &PortalRequest),
+        answer: &Answer,
+        headers: &HeaderMap,
+    ) {
+        match answer {
+            _ if wanted.kind != RequestKind::Page || user.is_trial => {}
+            _ if entry == EntryPoint::Wait && answer.is_in() => self.newcomers.count_placed(),
+            _ if entry == EntryPoint::Wait => {}
+            Answer::Invitation(_) => self.watch_newcomer(user, headers, None),
+            Answer::Status(status, _) => {
+                if let Some(end) = dead_end(status.state).filter(|_| !user.shows_seat()) {
+                    self.watch_newcomer(user, headers, Some(end));
+                }
+            }
+        }
+    }
+
     /// Counts a browser that is sent to the queue, or gets an answer that leads it no further.
     pub(crate) fn watch_newcomer(
         &self,
@@ -136,7 +159,7 @@ impl WaitingRoom {
 }
 
 /// Returns the name of a state that gives a newcomer no place, although the portal is open.
-pub fn dead_end(state: State) -> Option<&'static str> {
+fn dead_end(state: State) -> Option<&'static str> {
     let is_dead_end = [
         State::NoCookies,
         State::TooMany,

@@ -37,6 +37,12 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
         report.skipped("the trial visit (this machine has no random numbers)");
         return None;
     };
+    let authorities = std::env::var_os("SSL_CERT_FILE").map(std::path::PathBuf::from);
+    if let Some(file) = authorities.filter(|it| url.scheme_str() == Some("https") && !it.exists()) {
+        let problem = format!("No trial visit can start: SSL_CERT_FILE {file:?} doesn't exist.");
+        report.error(problem, "Name the PEM file of the portal's authority.");
+        return None;
+    }
     let gates = match cluster.ask_gates(Kind::Trial(secret)).await {
         Ok(gates) => gates,
         Err(why) => {
@@ -97,6 +103,7 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
 }
 
 async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Result<(), Fault> {
+    visitor.check_balancer().await?;
     visitor.visit().await?;
     let gates = gates
         .iter()
@@ -114,6 +121,7 @@ async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Resul
             visitor.visit().await?;
         }
     }
+    visitor.get_script().await?;
     visitor.send_form().await?;
     visitor.wait_for_slot().await
 }

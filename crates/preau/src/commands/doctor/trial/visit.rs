@@ -13,6 +13,8 @@ use super::jar::Jar;
 
 const ENTER: &str = "/preau/enter?";
 const POLL: &str = "/preau/turn";
+/// Polls that look for a way around the gates. They find one server among 20 that take turns.
+const PROBES: u32 = 100;
 const MAX_REDIRECTS: usize = 5;
 /// Time for which the visit waits for its turn. A nearly full region takes about 2 s.
 const PATIENCE: Duration = Duration::from_secs(12);
@@ -85,6 +87,43 @@ impl Visitor {
         )
     }
 
+    /// Polls many times, and fails if only some of the polls reach a gate.
+    pub async fn check_balancer(&mut self) -> Result<(), Fault> {
+        self.step = "pass the balancer";
+        let (url, mut around) = (self.own(POLL)?, 0);
+        for _ in 0..PROBES {
+            // The next step says more of that.
+            let Ok(answer) = self.browser.send(Fetch::Poll, &url).await else {
+                return Ok(());
+            };
+            around += u32::from(answer.stamp.is_empty());
+        }
+        if around == 0 || around == PROBES {
+            return Ok(());
+        }
+        let cure = "One of the balancer's servers goes around the gates, fails, or is a gate that \
+                    doesn't answer the cluster. Try each with --url.";
+        Err(self.fault(format!("{around} of {PROBES} requests reach no gate"), cure))
+    }
+
+    /// Fetches the script for the portal's pages. The query keeps a cache from answering.
+    pub async fn get_script(&mut self) -> Result<(), Fault> {
+        self.step = "get session.js";
+        let url = self.own(&format!(
+            "/preau/session.js?{:x}",
+            self.browser.secret >> 48
+        ))?;
+        let answer = self.browser.send(Fetch::Poll, &url).await;
+        let is_script = |it: &Answer| it.all("content-type").any(|it| it.contains("javascript"));
+        match answer.is_ok_and(|it| it.status == StatusCode::OK && is_script(&it)) {
+            true => Ok(()),
+            false => Err(self.fault(
+                "it doesn't arrive, so typing isn't counted as activity",
+                format!("{ROUTE} A rule for *.js must not come first."),
+            )),
+        }
+    }
+
     /// Goes the whole way once. It leaves also after a fault, so that no slot stays taken.
     pub async fn visit(&mut self) -> Result<(), Fault> {
         let enter = self.open_portal().await?;
@@ -155,6 +194,12 @@ impl Visitor {
             is_refusal,
             poll.await.is_some_and(|it| !it.stamp.is_empty()),
         ) {
+            (true, _) if !answer.stamp.is_empty() && status == StatusCode::NOT_FOUND => {
+                "This gate has no `upstream`. Give the address of the proxy that asks it."
+            }
+            (true, false) if status == StatusCode::BAD_REQUEST => {
+                "Check the scheme and port of --url, and that the proxy reaches the gates."
+            }
             (true, _) if !answer.stamp.is_empty() => "Check the gate's `limits`, and its /readyz.",
             (true, _) => PASS_ANSWER,
             (false, true) => {
@@ -208,7 +253,10 @@ impl Visitor {
             return Err(self.fault("the gate doesn't get its cookie back", PASS_COOKIES));
         }
         let Some(state) = attribute("data-state=\"") else {
-            return Err(self.fault("the gate's page has been replaced", PASS_ANSWER));
+            return Err(self.fault(
+                "the answer is not the waiting page",
+                "Let the proxy change neither the paths below /preau/ nor the gate's answers.",
+            ));
         };
         if answer.all("content-security-policy").any(blocks_script) {
             let what = "a Content-Security-Policy keeps the page's script from polling";
@@ -328,10 +376,13 @@ impl Visitor {
                 url.path(),
                 answer.status
             );
-            return Err(self.fault(
-                what,
-                format!("{ROUTE} It must pass cookies and the gate's answers on."),
-            ));
+            return Err(match answer.status == StatusCode::SERVICE_UNAVAILABLE {
+                true => self.fault(
+                    what,
+                    "Let no proxy or balancer replace a page with status 503.",
+                ),
+                false => self.fault(what, format!("{ROUTE} It must pass cookies on.")),
+            });
         };
         if self.is_proxied && !answer.stamp.contains_key("forwarded") {
             let what = "the gate takes all users for one address, and will limit their rate";
