@@ -123,7 +123,10 @@ async fn trial_visit_passes_and_a_reload_changes_the_page() {
     std::fs::write(&file, "page.service = 'Pronote'").unwrap();
     school.process.signal(rustix::process::Signal::HUP).unwrap();
     until("the page has the new name", async || {
-        let page = get(&format!("http://{gate}/preau/session"), BROWSER).await;
+        // Without its cookie, a browser ends at a page that names the portal.
+        let first = get(&format!("http://{gate}/preau/enter?to=/"), BROWSER).await;
+        let next = first.unwrap().header("location").to_owned();
+        let page = get(&format!("http://{gate}{next}"), BROWSER).await;
         String::from_utf8_lossy(&page.unwrap().body).contains("Pronote")
     })
     .await;
