@@ -70,7 +70,7 @@ impl FrontEnd {
         self.queue.arrive_as(clock::now(), class, invitation)
     }
 
-    /// Like [`FrontEnd::arrive`], for a user whom no report counts.
+    /// Like [`FrontEnd::arrive`], but no report counts the user.
     #[doc(hidden)]
     pub fn arrive_uncounted(&self, class: &str) -> Result<QueueAnswer, NoEntry> {
         let now = clock::now();

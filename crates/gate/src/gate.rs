@@ -308,7 +308,7 @@ impl Gate {
         self.secrets.errands().wait(RELOAD_WITHIN);
     }
 
-    /// Reads the settings again, and applies those that need no restart. Returns the keys of the
+    /// Reads the settings again, and applies each that needs no restart. Returns the keys of the
     /// others that have changed. `read` runs on a thread that may wait for the disk.
     ///
     /// # Errors

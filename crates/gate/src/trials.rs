@@ -38,7 +38,7 @@ struct Trial {
 }
 
 impl Trials {
-    /// Adds a trial if there is one, and forgets those that are over.
+    /// Adds a trial if there is one, and forgets the expired ones.
     pub fn update(&self, new: Option<u64>) {
         let (now, old) = (Instant::now(), self.0.load());
         let new = new.map(|secret| Trial {
@@ -79,7 +79,7 @@ impl Trials {
         let Some(secret) = self.of(headers) else {
             return;
         };
-        // The visit passes these, but only because it is made to wait.
+        // These harm users, but not a visit that waits in any case.
         let fault = match action {
             _ if user.credential.is_some() => Some(SHARED_SEAT),
             Some(Action::Background) => Some(NO_SESSION),

@@ -51,7 +51,7 @@ pub struct Report {
     pub text: String,
     /// Whether users notice it now.
     pub urgent: bool,
-    /// What holds the users of a symptom back, if the leader knows.
+    /// The reason why a symptom's users wait, if the leader knows it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }

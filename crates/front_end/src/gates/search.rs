@@ -52,7 +52,7 @@ impl Gate {
         stamp >= oldest && self.stamps.insert(stamp) || mutation::on("release-by-key")
     }
 
-    /// Whether to answer a question. If its user has logged out meanwhile, it would seat them anew.
+    /// Whether to answer a question. If its user has logged out meanwhile, it would seat them again.
     pub fn takes_question(&self, now: Duration, sent: Option<u64>, key: Option<UserKey>) -> bool {
         let sent_ms = sent.unwrap_or(ms(now));
         let late = now.saturating_sub(Duration::from_millis(sent_ms));

@@ -178,7 +178,7 @@ impl Queue {
         self.add(now, class, id, true)
     }
 
-    /// Adds a user who takes their turn and their slot like any other, but whom no report counts.
+    /// Adds a user who takes their turn and their slot like any other. No report counts them.
     #[doc(hidden)]
     pub fn arrive_uncounted(&mut self, now: Duration, class: u8) -> Arrival {
         self.add(now, class, None, false)

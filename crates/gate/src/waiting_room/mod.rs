@@ -96,7 +96,7 @@ impl WaitingRoom {
         })
     }
 
-    /// Opens the access log anew, as after its file was rotated.
+    /// Opens the access log again, as after its file was rotated.
     pub fn open_access_log(&self, options: &Options) {
         let open = |path: &_| Arc::new(AccessLog::open(path, &self.admission));
         self.access_log

@@ -51,7 +51,7 @@ struct Region {
     reports: Vec<(Instant, ReportHealthRequest)>,
     /// Set while users wait.
     flow: Option<Flow>,
-    /// What holds them back, as far as the leader knows.
+    /// The reason why they wait, as far as the leader knows it.
     holdup: Option<String>,
 }
 

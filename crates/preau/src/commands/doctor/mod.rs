@@ -35,7 +35,7 @@ use crate::service;
 /// sync. It changes no setting.
 ///
 /// With --url, it makes a trial visit through your balancer and proxy: it waits although there is
-/// room, polls, enters and leaves, until it has met every gate. That needs an operator's role.
+/// room, polls, enters and leaves, until it has met every gate. Only an operator may do so.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 The exit code is 0 if all is well, and 1 if something is wrong.

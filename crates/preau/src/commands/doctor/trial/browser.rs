@@ -1,5 +1,5 @@
 //! Makes a trial's requests with a browser's headers, each on a new connection, so that a balancer
-//! picks its gate anew.
+//! picks its gate again.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -38,7 +38,7 @@ pub struct Answer {
     pub headers: HeaderMap,
     /// Read only if it comes from a gate.
     pub body: String,
-    /// What the gate says of itself and of the request; empty if no gate does.
+    /// The gate's notes on itself and on the request; empty if no gate answers.
     pub stamp: BTreeMap<String, String>,
 }
 
