@@ -223,7 +223,7 @@
     if (data('offset') === null) return;
     zone = '&zone=' + encodeURIComponent(Intl.DateTimeFormat().resolvedOptions().timeZone);
     var isElsewhere = -new Date().getTimezoneOffset() !== Number(data('offset'));
-    if (isElsewhere && /^(waiting|before|paused)$/.test(data('state'))) later(1);
+    if (isElsewhere && /^(before|paused)$/.test(data('state'))) later(1);
   }
 
   // Polls as soon as a telephone wakes up.

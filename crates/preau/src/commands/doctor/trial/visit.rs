@@ -22,8 +22,10 @@ const POLL_EVERY: Duration = Duration::from_millis(600);
 
 const ROUTE: &str =
     "Let the proxy pass every path below /preau/ to the gates, as its shipped file does.";
-const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on, and check that it reaches \
-                           every gate. With Envoy, check `trusted_proxies` too.";
+const KEEP_PAGES: &str = "Let no proxy or balancer drop cookies, or replace pages with status 503.";
+const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on (in nginx, by \
+                           `error_page 401`), and check that it reaches every gate. With Envoy, \
+                           check `trusted_proxies` too.";
 const PASS_COOKIES: &str = "Let the proxy pass Cookie and Set-Cookie, and send the same \
                             X-Forwarded-Proto everywhere. Give all gates the same `keys` and \
                             `cookie`.";
@@ -377,11 +379,8 @@ impl Visitor {
                 answer.status
             );
             return Err(match answer.status == StatusCode::SERVICE_UNAVAILABLE {
-                true => self.fault(
-                    what,
-                    "Let no proxy or balancer replace a page with status 503.",
-                ),
-                false => self.fault(what, format!("{ROUTE} It must pass cookies on.")),
+                true => self.fault(what, KEEP_PAGES),
+                false => self.fault(what, format!("{ROUTE} {KEEP_PAGES}")),
             });
         };
         if self.is_proxied && !answer.stamp.contains_key("forwarded") {
