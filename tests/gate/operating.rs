@@ -87,6 +87,8 @@ async fn operator_finds_a_user_by_the_reference_on_their_page_and_in_the_access_
     ahead.queue().await;
     sleep(Duration::from_secs(2)).await;
     pupil.queue().await;
+    // Gates tell each other their queues once a second, and her own first request was in one.
+    sleep(Duration::from_secs(3)).await;
     let page = pupil.get("/preau/enter?to=/", BROWSER).await.unwrap();
     let page = String::from_utf8_lossy(&page.body).into_owned();
     let is_reference = |it: &&str| it.parse::<api::reference::Reference>().is_ok() && it.len() == 9;

@@ -238,6 +238,8 @@ impl Script<'_> {
 
     /// Adds one of the few orders of faults in which a rule of the fence or of an heir matters.
     fn edge(&mut self, story: u64) {
+        /// A gate that stops waits this long for one that can't drop it as its witness.
+        const WITNESS_STAYS_MS: u64 = 15_000;
         self.add(Action::Begin("fault: edge of a fence"));
         match story % 6 {
             // A fast witness accuses a slow gate.
@@ -271,6 +273,7 @@ impl Script<'_> {
                 self.cut(&[0], &[2]);
                 self.now_ms += 8_000;
                 self.add(Action::Stop(1));
+                self.now_ms += WITNESS_STAYS_MS;
             }
             // A gate hears only one that is no longer its witness.
             4 => {
@@ -285,6 +288,7 @@ impl Script<'_> {
                 self.now_ms += 6_000;
                 self.cut_from_cluster(&[2]);
                 self.cut(&[1], &[2]);
+                self.now_ms += WITNESS_STAYS_MS;
             }
         }
         self.now_ms += 15_000;
