@@ -1,7 +1,7 @@
 //! Counts where the browsers end that the gate sends to the queue.
 //!
-//! One gate may send a browser, and another one give it its place. So only the leader can compare
-//! the two counts, for a whole region.
+//! One gate may send a browser, and another one give it its place. The leader therefore compares
+//! the two counts for a whole region.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::AtomicBool;

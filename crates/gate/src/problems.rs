@@ -157,9 +157,9 @@ impl Problems {
             "untrusted_proxy",
             "program_refused",
             "unknown_class",
+            "access_log",
         ];
-        self.lock()
-            .retain(|code, _| !mended.contains(code) && *code != "access_log");
+        self.lock().retain(|code, _| !mended.contains(code));
     }
 
     /// Returns the problems of a gate that has this many users.

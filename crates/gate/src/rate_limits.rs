@@ -82,7 +82,7 @@ impl RateLimiter {
         }
     }
 
-    /// Applies another rate from now on. That empties the buckets, which count in the old one.
+    /// Applies another rate from now on. A change empties the buckets, whose times are stale.
     pub fn set(&self, per_s: u32, burst: u32) {
         let new = bucket_ns(per_s, burst);
         let interval_ns = self.interval_ns.swap(new.0, Ordering::Relaxed);

@@ -49,8 +49,8 @@ impl Gate {
         Some(())
     }
 
-    /// Ends a place or an own session, because its user has a better one. That is no logout: behind
-    /// a cut, the better one may have ended, and this one may go on as their only session.
+    /// Ends a place or an own session, because its user has a better one. It writes no logout:
+    /// behind a cut, this id may have become the user's only session.
     pub fn drop_twin(&mut self, now: Duration, id: u64) {
         self.queue.leave(now, id);
         self.write(now, self.record(id).with_end(End::RanOut), None);

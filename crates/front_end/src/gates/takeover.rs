@@ -18,7 +18,7 @@ impl Gate {
         (is_own || self.copies.honoured(now, id).is_some()) && !self.queue.is_lapsed(now)
     }
 
-    /// Returns the lease that this gate takes for its own, and all users whom it would let through.
+    /// Returns the lease of this gate's last renewal, and the users that it would let through.
     pub fn let_in(&self, now: Duration) -> (Option<LeaseId>, Vec<u64>) {
         let own = self.queue.users.seated_ids();
         let all = own.chain(self.copies.ids_within(0..=u64::MAX));

@@ -179,7 +179,7 @@ impl Translator<'_> {
         self.text(id, &[("when", self.with_zone(when).into())])
     }
 
-    /// Names the zone of a time, unless it is known to be the user's or the portal's.
+    /// Adds "Paris time" if neither the browser nor `page.zone` has named a zone.
     fn with_zone(&self, when: String) -> String {
         match self.names_zone {
             true => self.text("paris-time", &[("when", when.into())]),

@@ -44,7 +44,7 @@ pub struct Visitor {
     step: &'static str,
     /// The pool and region of the gates that it has met.
     place: Option<(String, String)>,
-    /// The gates that have answered for the portal's address, and those that have for their own.
+    /// The gates that have sent the visit to the queue, and the gates that have served /preau/.
     pub turned_away_by: BTreeSet<String>,
     pub served_by: BTreeSet<String>,
     nonces: BTreeSet<String>,
