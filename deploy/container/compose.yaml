@@ -9,8 +9,8 @@ x-preau: &preau
   environment: &preau-settings
     PREAU_NODES: &nodes node-1:4501,node-2:4501,node-3:4501
   restart: unless-stopped
-  # A gate stops within drain_s + 35 s, and drain_s may be 300.
-  stop_grace_period: 340s
+  # A gate stops within drain_s + fence_s + 25 s, and each may be 300.
+  stop_grace_period: 630s
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

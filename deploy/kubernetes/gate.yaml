@@ -76,8 +76,8 @@ spec:
         app: preau-gate
     spec:
       automountServiceAccountToken: false
-      # A gate stops within drain_s + 35 s, and drain_s may be 300.
-      terminationGracePeriodSeconds: 340
+      # A gate stops within drain_s + fence_s + 25 s, and each may be 300.
+      terminationGracePeriodSeconds: 630
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -54,7 +54,7 @@ impl Gate {
 
     /// Longest time until a lost gate has an heir. After a split, gates step aside in turn.
     pub(super) fn takeover(&self) -> Duration {
-        (3 * PROMISE + self.promises.extra()) * self.fencing.is_some().into()
+        (2 * PROMISE + self.promises.length()) * self.fencing.is_some().into()
     }
 
     /// Returns the reason why the gate isn't ready for users, if there is one.

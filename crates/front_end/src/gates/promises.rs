@@ -68,7 +68,7 @@ pub struct Promises {
     /// The gates for which the last report vouches, and those for which the cluster surely knows.
     reported: BTreeSet<u32>,
     confirmed: BTreeSet<u32>,
-    /// When each gate last asked for a promise, plus those seconds.
+    /// The end of the promise for which each gate has last asked.
     asked: BTreeMap<u32, Duration>,
     /// This gate's pledges, each with the round of the gate that has asked for it.
     pledges: BTreeMap<u32, u64>,
@@ -116,8 +116,9 @@ impl Promises {
         self.terms.iter().all(|it| count(it) >= it.needed as usize)
     }
 
-    pub fn extra(&self) -> Duration {
-        Duration::from_secs(self.extra_s.into())
+    /// Returns the length of this gate's promises.
+    pub fn length(&self) -> Duration {
+        PROMISE + Duration::from_secs(self.extra_s.into())
     }
 
     /// Whether this gate has a witness, or is one.
@@ -150,7 +151,7 @@ impl Promises {
         let terms = last.cloned().unwrap_or(wanted);
         self.terms.retain(|it| *it != terms);
         self.terms.push(terms.clone());
-        self.asked.retain(|_, asked| now < *asked + PROMISE);
+        self.asked.retain(|_, end| now < *end);
         if is_in_touch {
             self.reported.clear();
         }
@@ -216,7 +217,7 @@ impl Promises {
     /// Answers the question of a gate. It gets no promise before the cluster knows of that.
     pub fn give(&mut self, now: Duration, to: u32, ask: Ask) -> Option<Promise> {
         let before = self.asked.get(&to).copied().unwrap_or_default();
-        self.asked.insert(to, before.max(now + self.extra()));
+        self.asked.insert(to, before.max(now + self.length()));
         let is_given_up = |gate, round| gate == to && round < ask.round;
         self.pledges.retain(|&gate, it| !is_given_up(gate, *it));
         if !self.confirmed.contains(&to) {
@@ -248,7 +249,7 @@ impl Promises {
 
     /// Goes on from the lease file. Without its lease, the file may be older than a power failure.
     pub fn resumed(mut self, now: Duration, has_lease: bool, extra_s: u16) -> Self {
-        let asked = now + self.extra();
+        let asked = now + self.length();
         self.asked = self.reported.iter().map(|&it| (it, asked)).collect();
         if !has_lease {
             self = Self {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quota::Fence;
+
 use super::Gate;
 use super::messages::Stage;
 use super::peers::Peer;
-use super::promises::PROMISE;
 use crate::queue::ForeignToken;
 use crate::queue::slab::State;
 
@@ -48,14 +49,11 @@ impl Gate {
         let may_move = !has_lease_file || !is_alone && self.confirm_since(since);
         // A witness that has gone vouches for ever, so a gate that counts on this one must first
         // have dropped it, or have been declared stopped.
-        let counts_on = |it: &Peer| {
-            it.fence
-                .iter()
-                .any(|it| it.witnesses.contains(&self.issuer))
-        };
-        let is_needed = |(_, it): (u32, &Peer)| it.said.stage == Stage::Serving && counts_on(it);
-        let is_busy = self.is_inheriting() || self.seeks_heir() && self.peers().any(is_needed);
-        let is_early = now < since + STEP_WITHIN + PROMISE * is_busy.into();
+        let names_it = |it: &Fence| it.witnesses.contains(&self.issuer);
+        let needs_it = |it: &Peer| it.said.stage == Stage::Serving && it.fence.iter().any(names_it);
+        let is_needed = self.seeks_heir() && self.peers().any(|it| needs_it(it.1));
+        let is_busy = self.is_inheriting() || is_needed;
+        let is_early = now < since + STEP_WITHIN + self.promises.length() * is_busy.into();
         if (is_busy || !may_move && !is_alone) && is_connected && is_early {
             return StopStep::Wait;
         }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::Gates;
-use super::stories::{SLOTS, full_of};
+use super::stories::{SLOTS, full_of, full_with_fence};
 use crate::gates::Obstacle;
 use crate::queue::{Arrival, ForeignToken, NoEntry, UserKey, UserState};
 
@@ -364,9 +364,10 @@ fn promise_of_a_witness_that_has_stopped_still_counts() {
 
 #[test]
 fn gate_that_dies_while_another_one_stops_is_declared_stopped() {
-    for (count, died_ms) in [3, 4].into_iter().flat_map(|it| [(it, 0), (it, 3_000)]) {
+    let cases = [(3, 10), (4, 10), (3, 45)].map(|it| [(it, 0), (it, 3_000)]);
+    for ((count, fence_s), died_ms) in cases.into_iter().flatten() {
         for dies_after_ms in [0, 100, 500, 1_000, 2_000, 4_000] {
-            let mut region = full(count);
+            let mut region = full_with_fence(&vec![true; count], Some(600), fence_s);
             if died_ms > 0 {
                 region.net.kill(1);
                 region.run(died_ms + dies_after_ms);
@@ -376,7 +377,7 @@ fn gate_that_dies_while_another_one_stops_is_declared_stopped() {
                 region.run(dies_after_ms);
                 region.net.kill(1);
             }
-            region.visit(0..SLOTS, 20);
+            region.visit(0..SLOTS, usize::from(fence_s) + 10);
             assert_eq!(region.serving().len(), count - 2);
             region.check_refills_within(5);
         }

@@ -20,7 +20,7 @@ use quota::{Command, LeaseId, RemoveHolder, Rules};
 
 use super::FrontEnd;
 use crate::fake_network::{Host, Names, Network};
-use crate::gates::{Gate, Shown, SteadySeat};
+use crate::gates::{Fencing, Gate, Shown, SteadySeat};
 use crate::lease::Keeper;
 use crate::queue::{self, Arrival, Grace, Phase, Queue, Step, UserState};
 use crate::tokens::{SeatTerm, Token};
@@ -40,6 +40,7 @@ struct Gates {
     faults: Vec<String>,
     /// Whether each gate has a fence. Further gates repeat the pattern.
     fenced: Vec<bool>,
+    fencing: Fencing,
     /// Gates to which the balancer sends no users.
     avoided: BTreeSet<usize>,
     /// The leases that the cluster has listed as those of gates.
@@ -56,6 +57,7 @@ impl Gates {
             tokens: Vec::new(),
             faults: Vec::new(),
             fenced: Vec::new(),
+            fencing: Fencing::default(),
             avoided: BTreeSet::new(),
             listed: BTreeSet::new(),
             steady_seats: BTreeMap::new(),
@@ -83,7 +85,7 @@ impl Gates {
         gate.queue.remember_timed_out();
         gate.become_gate(format!("http://gate-{at}"));
         if self.fenced[at % self.fenced.len()] {
-            gate.use_fence(Default::default());
+            gate.use_fence(self.fencing.clone());
         }
         (gate, Keeper::new(FrontEnd::SETTINGS, self.now_ms() + 1))
     }

@@ -14,6 +14,10 @@ fn full(idle_s: Option<u32>) -> Gates {
 }
 
 pub fn full_of(fenced: &[bool], idle_s: Option<u32>) -> Gates {
+    full_with_fence(fenced, idle_s, 10)
+}
+
+pub fn full_with_fence(fenced: &[bool], idle_s: Option<u32>, fence_s: u16) -> Gates {
     let session = SessionRules {
         idle_s,
         ..SessionRules::default()
@@ -24,6 +28,7 @@ pub fn full_of(fenced: &[bool], idle_s: Option<u32>) -> Gates {
     };
     fastrand::seed(1);
     let mut region = Gates::empty(SLOTS as u64, DEFAULT_TTL_MS, rules);
+    region.fencing.length_s = fence_s;
     region.start(fenced);
     for user in 0..2 * SLOTS {
         region.arrive(user % fenced.len());
