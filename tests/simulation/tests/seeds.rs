@@ -66,6 +66,8 @@ fn the_same_seed_gives_the_same_run_of_gates() {
 #[ignore = "long: many seeds"]
 fn fixed_seeds_of_gates_have_no_violations() {
     clean(0, 16, &["--gates"]);
+    // A person's second device comes to another gate, which was cut just as she entered.
+    clean(801_432, 1, &["--gates"]);
 }
 
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result

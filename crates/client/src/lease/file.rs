@@ -239,7 +239,8 @@ impl Stored {
             .run
             .as_ref()
             .map_or(run.queue.reserve > 0, |before| {
-                before.queue.reserve != run.queue.reserve || run.gates.must_outlast(&before.gates)
+                before.queue.reserve != run.queue.reserve
+                    || !run.gates.promises.binds_like(&before.gates.promises)
             });
         let failure = write(&self.file, &run, must_last)
             .err()
@@ -262,7 +263,7 @@ impl Stored {
 
 /// Overwrites the file in place, because the lock belongs to this very file.
 fn write(mut file: &File, run: &Run, must_last: bool) -> std::io::Result<()> {
-    let format = match run.gates.is_relied_on() {
+    let format = match run.gates.promises.has_partners() {
         true => FENCED_FORMAT,
         false => FORMAT,
     };
@@ -457,7 +458,7 @@ mod tests {
     fn the_file_of_release_0_3_0_opens_whole() {
         let sample = include_str!("lease-0.3.0.txt");
         let run = parse(sample.as_bytes()).unwrap().unwrap();
-        assert!(run.gates.is_relied_on());
+        assert!(run.gates.promises.has_partners());
         let lines = sample.strip_prefix("preau-lease-2 ").unwrap().lines();
         let written = [
             serde_json::to_string(&run),

@@ -27,10 +27,8 @@ pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
-    match changes.is_some_and(Changes::is_urgent) {
-        true => PAUSE.1,
-        false => PAUSE.0,
-    }
+    let urgent = changes.filter(|it| it.is_urgent());
+    urgent.map_or(PAUSE.0, |_| PAUSE.1)
 }
 
 impl Gate {

@@ -117,7 +117,8 @@ pub struct SavedGates {
     known: Option<(LeaseId, Directory)>,
     readers: Vec<u32>,
     drift_ppm: u32,
-    promises: Promises,
+    /// Other gates rely on the next process to keep these.
+    pub promises: Promises,
     is_joining: bool,
     at_work: AtWork,
 }
@@ -128,16 +129,6 @@ impl SavedGates {
         let (own, directory) = self.known.as_ref()?;
         let entry = directory.gates.iter().find(|gate| gate.lease == *own)?;
         Some(&entry.address)
-    }
-
-    /// Whether this must outlast a power failure, because other gates rely on what has changed.
-    pub fn must_outlast(&self, before: &Self) -> bool {
-        !self.promises.binds_like(&before.promises)
-    }
-
-    /// Whether a process that resumes the lease must keep to promises.
-    pub fn is_relied_on(&self) -> bool {
-        self.promises.has_partners()
     }
 }
 

@@ -83,7 +83,7 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
         // An heir may get the slot of a gate that is out of service, long before the next look.
-        let pause = || timeout(ACTIVITY_EVERY, room.region.until_out_of_service());
+        let pause = || timeout(ACTIVITY_EVERY, room.region.out_of_service.notified());
         while let Some(woken) = done.run_until_cancelled(pause()).await {
             if woken.is_ok() && !matches!(basis, Basis::Bypass) {
                 return tunnel.cancel();

@@ -68,7 +68,7 @@ pub struct Region {
     pub strangers: AddressLimiter,
     is_warm: AtomicBool,
     /// Notified again and again while the gate turns all users away.
-    out_of_service: Notify,
+    pub out_of_service: Notify,
     started: Instant,
 }
 
@@ -131,20 +131,22 @@ impl Region {
         self.is_out_of_service() || self.admission.front_end().is_some_and(is_unheard)
     }
 
-    /// Whether a user's seat may be good on the other side of a cut. Seats that were given without
-    /// a queue don't wait for the copies.
+    /// Whether a user may be in on the other side of a cut. A seat that was given without a queue
+    /// doesn't wait for the copies, and another device may have learned of a copied one.
     pub fn is_cut_from_seat(&self, user: &User) -> bool {
-        let front_end = self.admission.front_end().filter(|_| user.shows_seat());
-        front_end.is_some_and(|it| {
-            matches!(user.tokens.first().and_then(|seat| it.peers().owner(seat)),
-                Some((id, Owner::Lost))
-                if it.peers().with(|gate, _| gate.is_split() && gate.record(id).end.is_none()))
+        let peers = self.admission.front_end().map(FrontEnd::peers);
+        let peers = peers.filter(|it| it.with(|gate, _| gate.is_split()));
+        peers.is_some_and(|peers| {
+            let remembered = self.admission.remembered(user);
+            let mut tokens = user.tokens.iter().chain(&remembered);
+            match tokens.find_map(|it| peers.owner(it)) {
+                Some((id, Owner::Copy(_))) => peers.with(|gate, now| gate.is_withheld(now, id)),
+                Some((id, Owner::Lost)) => {
+                    user.shows_seat() && peers.with(|gate, _| gate.record(id).end.is_none())
+                }
+                _ => false,
+            }
         })
-    }
-
-    /// Waits until the gate turns all users away.
-    pub async fn until_out_of_service(&self) {
-        self.out_of_service.notified().await;
     }
 
     /// Waits for a gate that has just started. Returns whether it takes users.

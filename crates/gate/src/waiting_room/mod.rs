@@ -162,15 +162,15 @@ impl WaitingRoom {
         response
     }
 
-    /// Returns a refusal. If the user has a seat, the gate hangs up as soon as it may be cut off.
+    /// Returns a refusal. If the user may be in, the gate hangs up as soon as it may be cut off.
     pub fn unless_unsure(
         &self,
         mut response: Response,
         user: &User,
         headers: &HeaderMap,
     ) -> Response {
-        let is_unsure = || self.region.is_cut() || self.region.is_cut_from_seat(user);
-        if user.shows_seat() && is_from_balancer(headers) && is_unsure() {
+        let is_cut = || user.shows_seat() && self.region.is_cut();
+        if is_from_balancer(headers) && (is_cut() || self.region.is_cut_from_seat(user)) {
             response.extensions_mut().insert(HangUp::ToOtherGate);
         }
         response
