@@ -68,6 +68,10 @@ fn fixed_seeds_of_gates_have_no_violations() {
     clean(0, 16, &["--gates"]);
     // A person's second device comes to another gate, which was cut just as she entered.
     clean(801_432, 1, &["--gates"]);
+    // The same without a token, after she has entered behind the cut.
+    clean(900_218, 1, &["--gates"]);
+    // An old pull arrives as a cut heals, just when a session seems idle.
+    clean(910_108, 1, &["--gates"]);
 }
 
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result

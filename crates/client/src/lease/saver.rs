@@ -105,7 +105,7 @@ impl Saver {
             return inner.gate.note_saved(&gates, None);
         };
         let (seq, lease) = keeper.saved();
-        let run = match inner.gate.is_gone() {
+        let run = match inner.gate.is_gone {
             // An heir may have the slots by the time that the next process starts.
             true => Run::default(),
             false => Run {

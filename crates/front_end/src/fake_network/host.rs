@@ -87,7 +87,7 @@ impl Host {
 
     /// Whether it answers users and other gates.
     pub fn answers(&self) -> bool {
-        self.is_up() && !self.is_frozen && !self.gate.is_gone()
+        self.is_up() && !self.is_frozen && !self.gate.is_gone
     }
 
     /// Fingerprint that marks its tokens.
@@ -112,7 +112,7 @@ impl Host {
 
     pub(super) fn save(&mut self, now: Duration) {
         let (seq, lease) = self.keeper.saved();
-        self.file = (self.has_file && !self.gate.is_gone()).then(|| LeaseFile {
+        self.file = (self.has_file && !self.gate.is_gone).then(|| LeaseFile {
             epoch: self.keeper.epoch(),
             seq,
             lease,

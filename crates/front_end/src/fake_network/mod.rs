@@ -218,7 +218,7 @@ impl<L: Links> Network<L> {
             Event::Timeout(tag) => host.keeper.failed(now, tag, Duration::ZERO),
             _ => host.poll_at = None,
         }
-        if host.life == Life::Stopping && !host.gate.is_gone() {
+        if host.life == Life::Stopping && !host.gate.is_gone {
             self.go_on_stopping(at);
         }
         let host = &mut self.hosts[at];

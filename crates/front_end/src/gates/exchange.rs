@@ -50,6 +50,7 @@ impl Gate {
         let mut pull = Pull {
             from: self.issuer,
             version: self.version,
+            sent_ms: self.clock_ms_of(now, issuer),
             applied: self.copies.0.get(&issuer).map(|copy| copy.version),
             honours: honours.into_iter().collect(),
             records: Vec::from_iter((&mut untold).take(most).map(|&id| self.record(id))),
@@ -264,7 +265,7 @@ impl Gate {
         }
         reader.is_reset = true;
         if !pull.has_more {
-            reader.heard_ms = ms(now);
+            reader.heard_ms = ms(now).min(pull.sent_ms.unwrap_or(u64::MAX));
         }
         reader.has_copy |= reader.sent_all;
         ended.iter().for_each(|id| _ = reader.has.remove(id));

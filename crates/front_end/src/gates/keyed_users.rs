@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Gate;
+use super::peers::{Peer, Reports};
 use crate::queue::records::End;
 use crate::queue::slab::NONE;
 use crate::queue::{Arrival, ForeignToken, NoEntry, Session, UserKey};
 
 /// A user's arrival second, and the gate that they came to.
 type Came = (u32, u32);
+/// A user's key at a portal, and their person.
+type Names = (Option<UserKey>, Option<u64>);
 
 impl Gate {
     /// Returns the users with a key who wait or are in here, and then those in the copies.
@@ -25,6 +28,20 @@ impl Gate {
         let is_open =
             |&id: &u64| self.is_let_in(now, id) && !self.record(id).stay().is_logging_out();
         self.queue.records.of_person(person).find(is_open)
+    }
+
+    /// Whether a user may be in at a gate that is out of reach, and still reports to the cluster:
+    /// by a seat of a `lost` gate, or by a session that another device of theirs knows of.
+    pub fn is_cut_from(&self, now: Duration, lost: Option<u64>, (key, person): Names) -> bool {
+        let is_alive = |it: &Peer| it.is_awaited() && it.reports == Reports::Timely;
+        let (mut peers, records) = (self.peers().map(|it| it.1), &self.queue.records);
+        let by_key = key.iter().flat_map(|it| records.all.range(it.ids()));
+        let by_person = person.iter().flat_map(|&it| records.of_person(it));
+        let ids = by_key.map(|it| *it.0).chain(by_person);
+        let told = ids.filter(|&id| records.get(id).is_known || self.is_let_in(now, id));
+        let others = told.filter(|&id| !records.get(id).stay().is_logging_out());
+        peers.any(|it| is_alive(it) && !it.is_reachable())
+            && others.chain(lost).any(|id| self.record(id).end.is_none())
     }
 
     /// Ends this gate's places and older sessions of the user who has a session. Gates that were

@@ -18,6 +18,8 @@ pub struct Pull {
     pub(super) from: u32,
     /// A pull that a later one has overtaken has no effect.
     pub(super) version: Version,
+    /// The time of the sending, on the recipient's clock.
+    pub(super) sent_ms: Option<u64>,
     /// The last changes that the sender's copy contains.
     pub(super) applied: Option<Version>,
     /// Issuers whose seats the sender honours, or may with an answer that is on its way.

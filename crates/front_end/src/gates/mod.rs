@@ -89,7 +89,7 @@ pub struct Gate {
     /// Tickets of other gates whose polls this one must pass on.
     void_tickets: Recent<(), { 1 << 16 }, TOKEN_LIFE_S>,
     /// Slots that may carry seats in other gates' copies, and until when.
-    cover: (u64, Duration),
+    pub(crate) cover: (u64, Duration),
     /// The seats whose users have yet to hear of them, each with the time at which it began.
     new_seats: BTreeMap<u64, Duration>,
     /// The stamps of the messages that have come, and have yet to expire.
@@ -105,7 +105,8 @@ pub struct Gate {
     /// When the current step of a stop began.
     stopping: Option<Duration>,
     is_retiring: bool,
-    is_gone: bool,
+    /// Whether the gate has stopped acting for other gates.
+    pub is_gone: bool,
     /// Whether the next report should go out early.
     is_urgent: bool,
 }
@@ -149,11 +150,6 @@ impl Gate {
     /// Whether the slot of an ended session is held back.
     pub fn holds(&self, id: u64) -> bool {
         self.queue.readers.holds(id)
-    }
-
-    /// Whether the gate has stopped acting for other gates.
-    pub fn is_gone(&self) -> bool {
-        self.is_gone
     }
 
     /// Whether the next report should go out early.
@@ -219,11 +215,6 @@ impl Gate {
     pub fn note_saved(&mut self, saved: &SavedGates, listed: Option<Duration>) {
         self.promises.note_saved(&saved.promises);
         self.list_age.written = listed;
-    }
-
-    /// Sets the slots that may carry shared seats, and the time before which all of them count.
-    pub fn set_cover(&mut self, slots: u64, until: Duration) {
-        self.cover = (slots, until);
     }
 
     /// Brings the peers up to date, and returns the issuers that have stopped since `before`.

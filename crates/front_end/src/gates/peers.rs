@@ -129,13 +129,6 @@ impl Gate {
             .any(|(_, it)| it.is_awaited() && it.is_overdue(now))
     }
 
-    /// Whether a gate is out of reach although it still reports to the cluster.
-    pub fn is_split(&self) -> bool {
-        let is_alive = |it: &Peer| it.is_awaited() && it.reports == Reports::Timely;
-        self.peers()
-            .any(|it| is_alive(it.1) && !it.1.is_reachable())
-    }
-
     pub(super) fn is_running(&self, issuer: u32) -> bool {
         self.peer_is(issuer, |it| !it.has_stopped())
     }

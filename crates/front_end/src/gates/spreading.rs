@@ -43,14 +43,13 @@ impl Gate {
         records
     }
 
-    /// Writes records for a renewal. The cluster has no need to know who a user is.
+    /// Writes records for a renewal.
     pub(super) fn relay(&mut self, now: Duration, mut records: Vec<Record>) -> Vec<u8> {
         if records.is_empty() {
             return Vec::new();
         }
         self.relayed = now;
         records.truncate(FEW);
-        records.iter_mut().for_each(|it| it.person = None);
         serde_json::to_vec(&records).unwrap_or_default()
     }
 

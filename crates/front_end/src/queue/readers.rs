@@ -51,7 +51,7 @@ pub struct Reader {
     /// Whether that answer completed its copy, and whether it has acknowledged such an answer.
     pub sent_all: bool,
     pub has_copy: bool,
-    /// Time of its last pull that left no record behind.
+    /// When it sent its last pull that left no record behind. A cut delivers old ones as it heals.
     pub heard_ms: u64,
     /// When it last got the queue.
     pub told_waiting_ms: u64,

@@ -124,6 +124,7 @@ impl Admission {
     pub async fn reply(&self, user: &mut User, question: &Question) -> Reply {
         let place = |user: &User| Some(self.places.get(user.person.as_ref()?)?.0);
         let before = place(user);
+        let is_new_key = user.tokens.is_empty() && self.token_by_key(user).is_none();
         let mut reply = match question {
             Question::Decide { wanted, .. } => Reply::from(self.decide(user, wanted).await),
             // Boxed, so that other requests don't carry its large state.
@@ -148,6 +149,11 @@ impl Admission {
             }
         }
         reply.is_new_place = place(user).is_some_and(|after| Some(after) != before);
+        let is_new = reply.is_new_place || is_new_key && user.key.is_some();
+        if let Some(front_end) = self.front_end().filter(|_| is_new && reply.answer.is_in()) {
+            // The next request may be a logout or another device's, on the other side of a cut.
+            around_cuts(front_end).await;
+        }
         reply
     }
 
@@ -173,7 +179,6 @@ impl Admission {
         if user.tokens.is_empty() {
             user.tokens.extend(self.token_by_key(user));
         }
-        let is_new_key = user.key.is_some() && user.tokens.is_empty();
         let mut answer = match question {
             Question::Explain(wanted) | Question::Decide { wanted, .. } => {
                 self.explain(user, wanted).await
@@ -190,10 +195,6 @@ impl Admission {
             }
             Question::Leave => self.leave(user).await.into(),
         };
-        if let Some(front_end) = self.front_end().filter(|_| is_new_key && answer.is_in()) {
-            // The portal's next call may be a logout on the other side of a cut.
-            around_cuts(front_end).await;
-        }
         if let Some((front_end, step)) = self.front_end.get().zip(user.step)
             && let Some(id) = self.session_id(user, &answer)
         {

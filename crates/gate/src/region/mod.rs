@@ -31,7 +31,7 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
+use crate::admission::{Admission, Decision, Question, Reply, around_cuts, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -131,21 +131,14 @@ impl Region {
         self.is_out_of_service() || self.admission.front_end().is_some_and(is_unheard)
     }
 
-    /// Whether a user may be in on the other side of a cut. A seat that was given without a queue
-    /// doesn't wait for the copies, and another device may have learned of a copied one.
+    /// Whether a user may be in on the other side of a cut, with this device or another one.
     pub fn is_cut_from_seat(&self, user: &User) -> bool {
-        let peers = self.admission.front_end().map(FrontEnd::peers);
-        let peers = peers.filter(|it| it.with(|gate, _| gate.is_split()));
-        peers.is_some_and(|peers| {
-            let remembered = self.admission.remembered(user);
-            let mut tokens = user.tokens.iter().chain(&remembered);
-            match tokens.find_map(|it| peers.owner(it)) {
-                Some((id, Owner::Copy(_))) => peers.with(|gate, now| gate.is_withheld(now, id)),
-                Some((id, Owner::Lost)) => {
-                    user.shows_seat() && peers.with(|gate, _| gate.record(id).end.is_none())
-                }
-                _ => false,
-            }
+        self.admission.front_end().is_some_and(|it| {
+            let seat = user.tokens.first().filter(|_| user.shows_seat());
+            let seat = seat.and_then(|seat| it.peers().owner(seat));
+            let lost = seat.filter(|it| it.1 == Owner::Lost).map(|it| it.0);
+            let (peers, person) = (it.peers(), user.person.as_ref().map(|it| it.number()));
+            peers.with(|gate, now| gate.is_cut_from(now, lost, (user.key, person)))
         })
     }
 
@@ -180,6 +173,10 @@ impl Region {
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
         };
+        let is_named = user.person.is_some() || user.key.is_some();
+        if let Some(front_end) = front_end().filter(|_| is_named && !reply.answer.is_in()) {
+            around_cuts(front_end).await;
+        }
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
             _ if reply.answer.is_in() => false,

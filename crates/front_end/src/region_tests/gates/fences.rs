@@ -523,8 +523,34 @@ fn gate_tells_a_cut_from_the_death_of_another() {
     bereaved.net.kill(1);
     for (mut region, is_split) in [(cut, true), (bereaved, false)] {
         region.run(4_500);
-        assert_eq!(region.net.hosts[0].gate.is_split(), is_split);
+        let (now, gate) = (region.net.clock(0), &region.net.hosts[0].gate);
+        assert_eq!(gate.is_cut_from(now, Some(1), (None, None)), is_split);
     }
+}
+
+#[test]
+fn pull_that_a_cut_has_delayed_says_nothing_of_the_requests_since() {
+    let mut region = full(2);
+    region.set_cut(1, true);
+    let (now, issuer) = (region.net.clock(1), region.net.hosts[0].issuer());
+    let pull = region.net.hosts[1].gate.pull(now, issuer).unwrap();
+    region.run(1_500);
+    let (now, id) = (region.net.clock(0), region.id(0));
+    let gate = &mut region.net.hosts[0].gate;
+    assert!(gate.answer_pull(now, &pull).is_some());
+    assert!(gate.queue.readers.may_have_seen(id));
+}
+
+#[test]
+fn gate_learns_of_a_person_who_is_in_behind_a_cut() {
+    let (mut region, person) = (full(3), 7);
+    region.set_cut(0, true);
+    let (now, id) = (region.net.clock(0), region.id(0));
+    region.net.hosts[0].gate.note_person(now, id, person);
+    region.run(4_000);
+    let (now, gate) = (region.net.clock(1), &region.net.hosts[1].gate);
+    assert!(gate.is_cut_from(now, None, (None, Some(person))));
+    assert!(!gate.is_cut_from(now, None, (None, Some(person + 1))));
 }
 
 #[test]

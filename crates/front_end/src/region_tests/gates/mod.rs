@@ -155,7 +155,7 @@ impl Gates {
         for at in 0..self.net.hosts.len() {
             let host = &self.net.hosts[at];
             let is_lapsed = host.gate.queue.is_lapsed(self.net.clock(at));
-            if host.is_up() && !host.gate.is_gone() && !is_lapsed && self.is_declared(at) {
+            if host.is_up() && !host.gate.is_gone && !is_lapsed && self.is_declared(at) {
                 panic!("\ndeclared gate {at} serves: {}", self.describe());
             }
         }
