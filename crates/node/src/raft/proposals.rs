@@ -12,7 +12,7 @@ use quota::limits::{MAX_COMMANDS, MAX_COMMANDS_BYTES};
 use quota::{LogEntry, Outcome, Proposal, Refusal, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 
 use super::cluster_clock::ClusterClock;
 use super::error::RequestError;
@@ -23,9 +23,14 @@ use super::status::StopReason;
 use super::storage::{AppliedState, Raft};
 use super::types::{EncodedBatch, LeaderId, Outcomes, TypeConfig};
 
-/// Most entries in flight when commands are grouped. More entries would mean fewer commands in each, and every entry
-/// costs a write on every node.
-const ENTRIES_IN_FLIGHT: usize = 4;
+/// Entries that may be sent at once when commands are grouped. More entries would mean fewer
+/// commands in each, and every entry costs a write on every node.
+const ENTRIES_AT_ONCE: usize = 4;
+/// Further ones follow at this interval, so that between distant nodes no command waits for the
+/// round trip of an earlier one.
+const PACE: Duration = Duration::from_millis(2);
+/// Most entries in flight: enough for that pace at a round trip of 60 ms.
+const ENTRIES_IN_FLIGHT: usize = 32;
 /// Most entries in flight when each has a single command.
 const SINGLE_ENTRIES_IN_FLIGHT: usize = 256;
 /// How long to wait for the outcome of an entry.
@@ -154,6 +159,10 @@ impl Grouping {
             let Ok(permit) = Arc::clone(&self.free).acquire_owned().await else {
                 return;
             };
+            if self.group > 1 {
+                let unused = (ENTRIES_IN_FLIGHT - ENTRIES_AT_ONCE) as u32;
+                let _ = timeout_at(self.proposed + PACE, self.free.acquire_many(unused)).await;
+            }
             tokio::select! {
                 biased;
                 // A closed queue still hands out what is in it.
