@@ -2,7 +2,8 @@
 //! figures.
 
 use serde_json::Value;
-use testkit::{number, preau};
+use testkit::certificates::ADMIN;
+use testkit::{Cluster, number, preau};
 
 #[test]
 #[ignore = "long: a cluster under full load"]
@@ -87,6 +88,36 @@ fn record_contains_every_call_and_keep_leaves_the_leases() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a cluster under full load"]
+async fn bench_with_tls_needs_a_role_and_spares_a_pool_of_its_name() {
+    let cluster = Cluster::start_secure(1).await;
+    cluster.new_cert(&["load"]);
+    let mut flags = cluster.tls_flags(ADMIN);
+    flags.extend([
+        format!("--nodes={}", cluster.address(1)),
+        format!("--front-end-cert={}/load.pem", cluster.certs()),
+        format!("--front-end-key={}/load.key", cluster.certs()),
+    ]);
+    let words = "bench lease --holders 4 --seconds 1 --output json".split(' ');
+    let args = Vec::from_iter(words.chain(flags.iter().map(String::as_str)));
+    let pools = || cluster.run(&["export"]);
+    assert!(preau(&args).failed(1).contains("preau access grant"));
+    assert!(!pools().contains("region-00"));
+
+    cluster.run(&["access", "grant", "load", "front-end", "--pool", "bench"]);
+    let report = preau(&args).json();
+    assert_eq!(report["errors"], serde_json::json!({}), "{report}");
+    assert_eq!(number(&report, "returned"), 4);
+    assert!(!pools().contains("region-00"));
+
+    let budget = "[[pool]]\nname = 'bench'\ncapacity = 9\n\
+                  [[pool.region]]\nname = 'corse'\nnominal = 1\n";
+    cluster.preau_with(&["apply", "-f", "-"], budget).ok();
+    assert!(preau(&args).failed(1).contains("corse"));
+    assert!(pools().contains("capacity = 9\n"));
+}
+
 #[test]
 fn errors_name_the_invalid_option_or_file() {
     for (args, named) in [
@@ -95,6 +126,7 @@ fn errors_name_the_invalid_option_or_file() {
             "--group-commands",
         ),
         (&["--holders", "0"], "--holders"),
+        (&["--front-end-cert", "a.pem"], "--front-end-key"),
         (
             &["--nodes", "https://a:1"],
             "--nodes: https://a:1 given, expected host:port",

@@ -1,6 +1,6 @@
 //! The flags that say where the cluster is.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use api::connect::{Connector, Statement, cluster_name};
@@ -31,6 +31,30 @@ pub struct Args {
         default_value = DEFAULT_NODES
     )]
     nodes: Vec<String>,
+    #[command(flatten)]
+    identity: Identity,
+    /// Name of the cluster that you mean. Nodes of another cluster refuse the call. Without it, commands print the
+    /// cluster's name before they change anything.
+    #[arg(long = "cluster", env = "PREAU_CLUSTER", value_name = "NAME")]
+    pub cluster_name: Option<String>,
+    /// Why you make a change. The audit trail keeps it.
+    #[arg(long, value_name = "TEXT")]
+    comment: Option<String>,
+    /// Timeout of a call, retries included, in milliseconds. Without it, a call takes up to 5 s,
+    /// and up to 20 s while an answer may be on its way.
+    #[arg(
+        long,
+        env = "PREAU_TIMEOUT_MS",
+        value_name = "MS",
+        value_parser = whole::<u64>(1..=600_000)
+    )]
+    timeout_ms: Option<u64>,
+}
+
+/// The flags that say who calls.
+#[derive(Debug, Clone, clap::Args)]
+#[group(skip)]
+pub struct Identity {
     /// Certificate authority of the nodes (PEM). With it, connections use TLS.
     #[arg(long, env = "PREAU_TLS_CA", value_name = "FILE")]
     tls_ca: Option<PathBuf>,
@@ -48,22 +72,6 @@ pub struct Args {
         requires = "tls_cert"
     )]
     tls_name: Option<String>,
-    /// Name of the cluster that you mean. Nodes of another cluster refuse the call. Without it, commands print the
-    /// cluster's name before they change anything.
-    #[arg(long = "cluster", env = "PREAU_CLUSTER", value_name = "NAME")]
-    pub cluster_name: Option<String>,
-    /// Why you make a change. The audit trail keeps it.
-    #[arg(long, value_name = "TEXT")]
-    comment: Option<String>,
-    /// Timeout of a call, retries included, in milliseconds. Without it, a call takes up to 5 s,
-    /// and up to 20 s while an answer may be on its way.
-    #[arg(
-        long,
-        env = "PREAU_TIMEOUT_MS",
-        value_name = "MS",
-        value_parser = whole::<u64>(1..=600_000)
-    )]
-    timeout_ms: Option<u64>,
 }
 
 impl Args {
@@ -105,31 +113,56 @@ impl Args {
             let address = node.advertise.clone();
             args.nodes = vec![address.unwrap_or_else(|| node.listen.to_string())];
         }
-        if let (Some(tls), None, None, None) =
-            (&node.tls, &args.tls_ca, &args.tls_cert, &args.tls_key)
+        let own = &mut args.identity;
+        if let (Some(tls), None, None, None) = (&node.tls, &own.tls_ca, &own.tls_cert, &own.tls_key)
         {
-            args.tls_ca = Some(tls.ca.clone());
-            args.tls_cert = Some(tls.cert.clone());
-            args.tls_key = Some(tls.key.clone());
-            args.tls_name = Some(tls.peer_name.clone());
+            own.tls_ca = Some(tls.ca.clone());
+            own.tls_cert = Some(tls.cert.clone());
+            own.tls_key = Some(tls.key.clone());
+            own.tls_name = Some(tls.peer_name.clone());
         }
         args
     }
 
     /// Returns how to connect.
     pub fn options(&self) -> Result<Options, Failure> {
+        let mut options = self.identity.options()?;
+        let statement = &mut options.connector.statement;
+        (statement.cluster, statement.comment) = (self.cluster_name.clone(), self.comment.clone());
+        Ok(options)
+    }
+}
+
+impl Identity {
+    /// Returns how to connect as this caller.
+    pub fn options(&self) -> Result<Options, Failure> {
         let connector = Connector {
             tls: self.tls()?,
             dial: None,
             statement: Statement {
                 name: self.tls_name.clone(),
-                cluster: self.cluster_name.clone(),
-                comment: self.comment.clone(),
+                ..Statement::default()
             },
         };
         Ok(Options {
             connections: 1,
             connector,
+        })
+    }
+
+    /// Returns a second caller with the same authority. Errors name its flags, `--FLAGS-cert` and
+    /// `--FLAGS-key`.
+    pub fn other(&self, flags: &str, cert: &Path, key: &Path) -> Result<Options, Failure> {
+        let other = Self {
+            tls_ca: self.tls_ca.clone(),
+            tls_cert: Some(cert.into()),
+            tls_key: Some(key.into()),
+            tls_name: None,
+        };
+        other.options().map_err(|failure| {
+            let message = failure.to_string();
+            let message = message.replace("--tls-cert", &format!("--{flags}-cert"));
+            Failure::usage(message.replace("--tls-key", &format!("--{flags}-key")))
         })
     }
 

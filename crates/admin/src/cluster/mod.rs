@@ -11,5 +11,5 @@ mod services;
 pub use budget_file::Names;
 pub use changes::Changed;
 pub use connection::{Cluster, host_port};
-pub use flags::{Args, DEFAULT_NODES};
+pub use flags::{Args, DEFAULT_NODES, Identity};
 pub use services::{budget, cluster, lease, maintenance, request_id};

@@ -2,6 +2,7 @@
 
 pub mod calls;
 pub mod holder;
+mod pool;
 mod record;
 mod report;
 mod stats;
@@ -10,14 +11,12 @@ mod worker;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, warn};
-use api::v1;
-use api::v1::change::Change;
+use admin::output::Output;
 use client::{Nodes, Options};
 use tokio::task::JoinSet;
 
@@ -26,6 +25,7 @@ use crate::local::leader::Leaders;
 use crate::local::{Home, Ports};
 use crate::signals::Signals;
 
+use pool::{POOL, PREPARE_WITHIN, epoch_now, region_name};
 use record::Record;
 use report::{Progress, Report};
 use stats::Stats;
@@ -33,16 +33,12 @@ use worker::{End, Run, Worker};
 
 pub use stats::code_name;
 
-/// Pool that the load uses.
-const POOL: &str = "bench";
 /// Maximum number of regions in the pool.
 const REGIONS: u64 = 16;
 /// Default number of holders per connection.
 const HOLDERS_PER_CONNECTION: usize = 64;
 /// Maximum number of connections, unless `--connections` is given.
 const MOST_CONNECTIONS: usize = 16;
-/// Timeout of each call that prepares the load.
-const PREPARE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Put load on a cluster and measure it.
 #[derive(Debug, clap::Args)]
@@ -62,6 +58,9 @@ enum What {
 /// real disk. It stops them and removes their data at the end. PREAU_NODES is ignored, so that no
 /// cluster gets this load by accident.
 ///
+/// A cluster with TLS needs two certificates, because an admin takes no leases: yours creates the
+/// pool, and --front-end-cert carries the load. Without that flag, no connection uses TLS.
+///
 /// Each holder wants a random number of slots, from 0 to twice --slots. The pool `bench` has
 /// --slots for each holder, so about half of the time demand exceeds its capacity.
 #[derive(Debug, clap::Args)]
@@ -70,6 +69,7 @@ Examples:
   preau bench lease --holders 64 --seconds 10
   preau bench lease --holders 1024 --seconds 10 --group-commands 1 --output json
   preau bench lease --holders 1024 --report 64
+  preau bench lease --nodes $PREAU_NODES --front-end-cert bench.pem --front-end-key bench.key
   preau bench lease --holders 16 --seconds 60 --nodes 127.0.0.1:4501 --record calls.jsonl --keep")]
 struct Lease {
     /// Number of concurrent holders.
@@ -114,13 +114,23 @@ struct Lease {
     /// Random seed. The same seed gives the same lease sizes.
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
+    /// Certificate of the holders (PEM). Its name needs the role front-end in the pool `bench`.
+    #[arg(long, value_name = "FILE", requires_all = ["front_end_key", "nodes"])]
+    front_end_cert: Option<PathBuf>,
+    /// The private key of that certificate (PEM).
+    #[arg(long, value_name = "FILE", requires = "front_end_cert")]
+    front_end_key: Option<PathBuf>,
+    #[command(flatten)]
+    identity: cluster::Identity,
 }
 
 /// Cluster that is ready for the load.
 struct Ready {
     own: Option<Children>,
     addresses: Vec<String>,
+    /// For the pool's changes, and for the load.
     nodes: Nodes,
+    load: Nodes,
     leaders: Leaders,
 }
 
@@ -134,7 +144,7 @@ impl Lease {
     async fn run(&self) -> Result<Report, Failure> {
         if let Some(secure) = self.nodes.iter().find(|node| node.contains("https://")) {
             return Err(Failure::usage(format!(
-                "--nodes: {secure} given, expected host:port: the load uses unencrypted connections only"
+                "--nodes: {secure} given, expected host:port; for TLS, add --front-end-cert"
             )));
         }
         let record = self.record.as_deref().map(Record::create).transpose()?;
@@ -143,6 +153,7 @@ impl Lease {
             own,
             addresses,
             nodes,
+            load,
             mut leaders,
         } = tokio::select! {
             ready = self.prepare() => ready?,
@@ -161,7 +172,7 @@ impl Lease {
         });
         let applied_before = leaders.seen().map_or(0, |leader| leader.applied);
         let mut holders = JoinSet::new();
-        for holder in self.holders(&addresses, connections, &run)? {
+        for holder in self.holders(&load, &run) {
             holders.spawn(holder.work());
         }
         let ends = self
@@ -173,7 +184,7 @@ impl Lease {
             record.finish()?;
         }
         if own.is_none() && !self.keep {
-            clear(&nodes).await;
+            pool::remove(&nodes).await;
         }
         let count = |which| ends.iter().filter(|end| **end == which).count() as u64;
         Ok(Report {
@@ -216,8 +227,28 @@ impl Lease {
         REGIONS.min(self.holders.into())
     }
 
+    /// Returns how the operator connects, and how the holders do.
+    fn callers(&self) -> Result<(Options, Options), Failure> {
+        let Some((cert, key)) = self
+            .front_end_cert
+            .as_ref()
+            .zip(self.front_end_key.as_ref())
+        else {
+            return Ok(Default::default());
+        };
+        let operator = self.identity.options()?;
+        if operator.connector.tls.is_none() {
+            return Err(Failure::usage(
+                "--tls-ca, --tls-cert and --tls-key: nothing given, expected the PEM files of an \
+                 admin, who creates the pool",
+            ));
+        }
+        Ok((operator, self.identity.other("front-end", cert, key)?))
+    }
+
     /// Starts a cluster unless `--nodes` names one, and creates the pool.
     async fn prepare(&self) -> Result<Ready, Failure> {
+        let (operator, mut front_end) = self.callers()?;
         let own = if self.nodes.is_empty() {
             let program = std::env::current_exe()
                 .map_err(|e| Failure::operation(format!("can't find this program's file: {e}")))?;
@@ -229,61 +260,43 @@ impl Lease {
         let mut addresses = own
             .as_ref()
             .map_or_else(|| self.nodes.clone(), Children::addresses);
-        let mut leaders = Leaders::new(&addresses)?;
+        if self.front_end_cert.is_some() {
+            pool::check_unused(&addresses, &operator).await?;
+        }
+        let mut leaders = Leaders::with(&addresses, &operator)?;
         leaders.wait(PREPARE_WITHIN).await?;
         // The leader comes first, because a follower would only forward calls to it.
         if let Some(leader) = leaders.seen() {
             addresses.sort_by_key(|address| *address != leader.address);
         }
-        let nodes = Nodes::new(&addresses).map_err(|e| Failure::usage(format!("--nodes: {e}")))?;
-        self.make_pool(&nodes).await?;
+        front_end.connections = self.connections();
+        let [nodes, load] = [operator, front_end].map(|it| Nodes::with(&addresses, it));
+        let wrong = |error| Failure::usage(format!("--nodes: {error}"));
+        let (nodes, load) = (nodes.map_err(wrong)?, load.map_err(wrong)?);
+        let capacity = self.slots * u64::from(self.holders);
+        pool::create(&nodes, capacity, self.regions(), self.ttl_ms).await?;
+        if self.front_end_cert.is_some()
+            && let Err(failure) = pool::check_role(&load).await
+        {
+            pool::remove(&nodes).await;
+            return Err(failure);
+        }
         Ok(Ready {
             own,
             addresses,
             nodes,
+            load,
             leaders,
         })
     }
 
-    /// Creates the pool and its regions. Half of the capacity is guaranteed, in equal parts.
-    async fn make_pool(&self, nodes: &Nodes) -> Result<(), Failure> {
-        let capacity = self.slots * u64::from(self.holders);
-        let pool = Change::SetPool(v1::SetPool {
-            name: POOL.into(),
-            capacity,
-            ttl_ms: Some(self.ttl_ms),
-            drift_ppm: None,
-        });
-        let regions = (0..self.regions()).map(|number| {
-            Change::SetRegion(v1::SetRegion {
-                pool: POOL.into(),
-                name: region_name(number),
-                nominal: capacity / 2 / self.regions(),
-                ceiling: None,
-                weight: None,
-            })
-        });
-        configure(nodes, std::iter::once(pool).chain(regions)).await
-    }
-
-    fn holders(
-        &self,
-        addresses: &[String],
-        connections: usize,
-        run: &Arc<Run>,
-    ) -> Result<Vec<Worker>, Failure> {
-        let options = Options {
-            connections,
-            ..Options::default()
-        };
-        let nodes = Nodes::with(addresses, options);
-        let nodes = nodes.map_err(|e| Failure::usage(format!("--nodes: {e}")))?;
+    fn holders(&self, nodes: &Nodes, run: &Arc<Run>) -> Vec<Worker> {
         let holder = |number: u32| {
             let region = region_name(u64::from(number) % self.regions());
             let nodes = nodes.clone();
             Worker::new(number as usize, region, nodes, self.seed, Arc::clone(run))
         };
-        Ok((0..self.holders).map(holder).collect())
+        (0..self.holders).map(holder).collect()
     }
 
     /// Waits until every holder has ended. Ctrl-C ends the load early, and a second Ctrl-C ends it
@@ -323,46 +336,4 @@ impl Lease {
         progress.clear();
         Ok(ends)
     }
-}
-
-async fn configure(
-    nodes: &Nodes,
-    changes: impl IntoIterator<Item = Change>,
-) -> Result<(), Failure> {
-    let request = v1::ConfigureRequest {
-        changes: changes.into_iter().map(Into::into).collect(),
-        expected_revision: 0,
-        request_id: cluster::request_id(),
-    };
-    nodes
-        .call(PREPARE_WITHIN, |channel| {
-            let request = request.clone();
-            async move { cluster::budget(channel).configure(request).await }
-        })
-        .await?;
-    Ok(())
-}
-
-/// Removes the pool from a cluster that existed before.
-async fn clear(nodes: &Nodes) {
-    let remove = Change::RemovePool(v1::RemovePool { name: POOL.into() });
-    if let Err(failure) = configure(nodes, [remove]).await {
-        warn(&format!(
-            "can't remove pool {POOL:?}: {failure}\n\
-             once its leases have expired, run: preau pool remove {POOL}"
-        ));
-    }
-}
-
-fn region_name(number: u64) -> String {
-    format!("region-{number:02}")
-}
-
-/// Milliseconds since 1970, which is higher than the epoch of any earlier run.
-fn epoch_now() -> u64 {
-    SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .ok()
-        .and_then(|time| u64::try_from(time.as_millis()).ok())
-        .unwrap_or(1)
 }
