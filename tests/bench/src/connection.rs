@@ -31,6 +31,7 @@ const CALLS_AT_FIRST: usize = 0;
 pub struct Connection {
     calls: SendRequest<Bytes>,
     server: Authority,
+    scheme: Scheme,
 }
 
 impl Connection {
@@ -56,7 +57,12 @@ impl Connection {
             Some(tls) => handshake(tls.connect(stream, server.host()).await?).await?,
             None => handshake(stream).await?,
         };
-        Ok(Self { calls, server })
+        let scheme = tls.map_or(Scheme::HTTP, |_| Scheme::HTTPS);
+        Ok(Self {
+            calls,
+            server,
+            scheme,
+        })
     }
 
     /// Sends the headers of a call. `Up::send` sends its messages.
@@ -66,7 +72,7 @@ impl Connection {
     ) -> Result<(h2::client::ResponseFuture, Up), StdError> {
         let (mut head, messages) = request.into_parts();
         let mut uri = head.uri.into_parts();
-        uri.scheme = Some(Scheme::HTTP);
+        uri.scheme = Some(self.scheme.clone());
         uri.authority = Some(self.server.clone());
         head.uri = Uri::from_parts(uri)?;
         let request = Request::from_parts(head, ());

@@ -44,7 +44,7 @@ any other load distorts the figures.
 
 Examples:
   cargo build --profile dist -p preau -p bench --features redis
-  target/dist/preau-bench compare-etcd
+  target/dist/preau-bench compare-etcd --tls --round-trip-ms 20
   target/dist/preau-bench compare-redis --runs 5 --seconds 10
   target/dist/preau-bench grant-latency --data /var/tmp
   target/dist/preau-bench scale --holders 1000,10000 --runs 1
@@ -64,7 +64,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum What {
     /// Compare leases of three Préau nodes with those of three etcd members.
-    CompareEtcd(compare::Args),
+    CompareEtcd(compare::EtcdArgs),
     /// Compare leases of three Préau nodes with a semaphore in one Redis server, which syncs always
     /// or every second.
     CompareRedis(compare::Args),
@@ -79,6 +79,8 @@ enum What {
     Gate(gate::Args),
     /// Compare a seated user's requests at a gate with the same requests at nginx.
     GateSpeed(environment::Args),
+    /// Compare a gate with nginx over HTTPS and HTTP/2: pages of 10,000 users, and new connections.
+    GateHttps(environment::Args),
     /// Compare a download and WebSockets through a gate with those through nginx.
     GateStreams(environment::Args),
     /// Compare polls at another gate than their tickets' with those at that gate.
@@ -141,6 +143,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
         What::GateSpeed(args) => gate::speed::run(args).await,
+        What::GateHttps(args) => gate::https::run(args).await,
         What::GateStreams(args) => gate::streams::run(args).await,
         What::GatePolls(args) => gate::polls::run(args).await,
         What::Sessions(args) => gate::sessions::run(args).await,

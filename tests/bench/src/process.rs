@@ -40,6 +40,14 @@ pub fn usage(pid: u32) -> Result<Usage, Failure> {
     }
 }
 
+/// Returns the processor time of a process and of its running children, in seconds.
+pub fn cpu_with_children_s(pid: u32) -> Result<f64, Failure> {
+    let path = format!("/proc/{pid}/task/{pid}/children");
+    let children = read_to_string(&path).map_err(|e| Failure::operation(format!("{path}: {e}")))?;
+    let children = children.split_whitespace().filter_map(|it| it.parse().ok());
+    children.chain([pid]).map(|it| Ok(usage(it)?.cpu_s)).sum()
+}
+
 /// Parses the processor ticks in user mode and in the kernel from /proc/PID/stat. The second field
 /// is the program's name in parentheses, and the name may contain parentheses too.
 fn ticks(stat: &str) -> Option<u64> {

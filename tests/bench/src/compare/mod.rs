@@ -11,13 +11,16 @@ use testkit::process::ended;
 
 use crate::environment::{self, Environment, progress};
 use crate::figures::{Figures, Rows, ratio};
+use crate::grant_latency::stand_in::{Pair, PairClient};
 use crate::load::{Bounds, Client, Phase, give_back, phase};
 use crate::machine::busy_percent;
 use crate::report::{Goal, Report};
+use crate::targets::cluster::Cluster;
+use crate::targets::distance::{Distance, Network};
 use crate::targets::etcd::{self, Etcd};
 use crate::targets::nodes::{FLAGS, Nodes};
 use crate::targets::redis::{self, Fsync};
-use crate::targets::version;
+use crate::targets::{TTL_S, version};
 
 /// How long clients take leases before a measurement starts.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -30,6 +33,8 @@ const MOST_LEASES: u64 = 800_000;
 const ETCD: &str = "etcd";
 const PREAU: &str = "Préau";
 const STREAMS: &str = "Préau, streams";
+const LINK: &str = "link";
+const ROUND_TRIPS: &str = "round trips";
 /// Number of clients at which the goals compare Préau with etcd.
 const COMPARED: usize = 256;
 
@@ -43,6 +48,15 @@ pub struct Args {
     clients: Vec<u64>,
 }
 
+/// Options of `compare-etcd`.
+#[derive(Debug, clap::Args)]
+pub struct EtcdArgs {
+    #[command(flatten)]
+    load: Args,
+    #[command(flatten)]
+    network: Network,
+}
+
 fn clients() -> clap::builder::RangedU64ValueParser<u64> {
     clap::value_parser!(u64).range(1..=2_048)
 }
@@ -50,6 +64,7 @@ fn clients() -> clap::builder::RangedU64ValueParser<u64> {
 /// One run, which measures every target once.
 struct Run<'a> {
     args: &'a Args,
+    network: Network,
     environment: &'a Environment,
     rows: &'a mut Rows,
     bar: &'a ProgressBar,
@@ -64,7 +79,7 @@ enum Other {
 
 /// Measures the other systems and then Préau, once per run.
 async fn measure_all(
-    args: &Args,
+    (args, network): (&Args, Network),
     environment: &Environment,
     report: &mut Report,
     others: &[Other],
@@ -77,6 +92,7 @@ async fn measure_all(
         report.busy_before_percent.push(busy_percent().await);
         let mut run = Run {
             args,
+            network,
             environment,
             rows: &mut report.rows,
             bar: &bar,
@@ -89,6 +105,7 @@ async fn measure_all(
         }
         run.on_nodes(PREAU, Way::Call).await?;
         run.on_nodes(STREAMS, Way::Stream).await?;
+        run.on_limit().await?;
     }
     bar.finish_and_clear();
     report.notes = args.notes();
@@ -96,7 +113,8 @@ async fn measure_all(
 }
 
 /// Compares Préau with three members of etcd.
-pub async fn etcd(args: &Args) -> Result<(), Failure> {
+pub async fn etcd(EtcdArgs { load, network }: &EtcdArgs) -> Result<(), Failure> {
+    let (args, network) = (load, *network);
     let environment = Environment::new(
         &args.common.paths,
         vec![version(etcd::PROGRAM, etcd::PACKAGE)?],
@@ -106,8 +124,11 @@ pub async fn etcd(args: &Args) -> Result<(), Failure> {
         "Préau compared with etcd",
         &environment.machine,
     );
-    measure_all(args, &environment, &mut report, &[Other::Etcd]).await?;
-    report.goals = etcd_goals(&report.rows);
+    measure_all((args, network), &environment, &mut report, &[Other::Etcd]).await?;
+    report.goals = match network.round_trip_ms {
+        0 => etcd_goals(&report.rows),
+        _ => distance_goals(&report.rows, args),
+    };
     report.notes.push(
         "etcd keeps keepalives in its leader's memory. They are neither replicated nor synced, \
          and after a leader change every lease has its full time to live again. Each of Préau's \
@@ -133,7 +154,13 @@ pub async fn redis(args: &Args) -> Result<(), Failure> {
         &environment.machine,
     );
     let others = Fsync::ALL.map(Other::Redis);
-    measure_all(args, &environment, &mut report, &others).await?;
+    measure_all(
+        (args, Network::default()),
+        &environment,
+        &mut report,
+        &others,
+    )
+    .await?;
     report.goals = redis_goals(&report.rows, args);
     report.notes.push(
         "Redis is one process on one disk. If the disk is lost, so is the data, and no other \
@@ -167,7 +194,8 @@ impl Args {
              has no stream for grants and revokes."
                 .into(),
             "Préau's nodes run with defaults, apart from a higher limit of concurrent requests. \
-             Clients call the leader. No connection is encrypted."
+             Clients call the leader. Only --tls encrypts connections, and never those of the \
+             empty call."
                 .into(),
         ]
     }
@@ -179,7 +207,7 @@ impl Run<'_> {
         let Etcd {
             mut processes,
             connector,
-        } = Etcd::start(dir.path()).await?;
+        } = Etcd::start(dir.path(), self.network).await?;
         let load = self.load(ETCD, async |n| connector.clients(n).await);
         tokio::select! {
             loaded = load => loaded,
@@ -211,7 +239,8 @@ impl Run<'_> {
 
     async fn on_nodes(&mut self, name: &str, way: Way) -> Result<(), Failure> {
         let dir = self.environment.dir()?;
-        let nodes = Nodes::start(&self.environment.preau, dir.path(), &FLAGS);
+        let cluster = Cluster::start_on(&self.environment.preau, dir.path(), &FLAGS, self.network);
+        let nodes = Nodes::on(cluster.await?, TTL_S);
         let Nodes {
             mut cluster,
             connector,
@@ -221,6 +250,24 @@ impl Run<'_> {
             loaded = load => loaded,
             failure = cluster.ended() => Err(failure),
         }
+    }
+
+    /// Measures what no cluster can beat: the round trip between its members, or an empty call.
+    async fn on_limit(&mut self) -> Result<(), Failure> {
+        let time = self.args.common.time();
+        if self.network.round_trip_ms > 0 {
+            let trips = Distance::new(self.network).round_trips(time).await?;
+            self.rows.add(LINK, ROUND_TRIPS, 1, trips);
+            return Ok(());
+        }
+        let dir = self.environment.dir()?;
+        let pair = Pair::start(dir.path()).await?;
+        for count in self.args.clients.iter().map(|n| *n as usize) {
+            let (clients, calls) = (PairClient::many(&pair.address, count).await?, u64::MAX);
+            let (_, figures) = phase(clients, Phase::Grant, Bounds { time, calls }).await?;
+            self.rows.add("tonic", "empty calls", count, figures);
+        }
+        Ok(())
     }
 
     /// Runs all phases with each number of clients.
@@ -263,8 +310,8 @@ fn etcd_goals(rows: &Rows) -> Vec<Goal> {
     };
     let rates = [
         (PREAU, Phase::Grant, 6.0),
-        (STREAMS, Phase::Grant, 10.0),
-        (STREAMS, Phase::Keep, 2.0),
+        (STREAMS, Phase::Grant, 12.0),
+        (STREAMS, Phase::Keep, 4.0),
     ];
     let rates = rates.map(|(target, what, least)| {
         let said = format!(
@@ -276,6 +323,25 @@ fn etcd_goals(rows: &Rows) -> Vec<Goal> {
     let p99 = of(PREAU, Phase::Grant, |run| run.p99_us as f64);
     let p99 = Goal::at_most(1.0, "p99 of grants, Préau to etcd".into(), p99);
     rates.into_iter().chain([p99]).flatten().collect()
+}
+
+/// Goals for members that are apart: a grant takes one round trip, as at etcd.
+fn distance_goals(rows: &Rows, args: &Args) -> Vec<Goal> {
+    let mut goals = Vec::new();
+    for clients in args.clients.iter().map(|n| *n as usize) {
+        let grants = |target| rows.find(target, Phase::Grant.name(), clients);
+        let others = [
+            ("the round trip", rows.find(LINK, ROUND_TRIPS, 1), 1.3),
+            (ETCD, grants(ETCD), 1.0),
+        ];
+        for (name, other, most) in others {
+            let both = grants(PREAU).zip(other);
+            let median = both.and_then(|it| ratio(it.0, it.1, |run| run.p50_us as f64));
+            let said = format!("median of grants with {clients} clients, Préau to {name}");
+            goals.extend(Goal::at_most(most, said, median));
+        }
+    }
+    goals
 }
 
 /// Goals against Redis with `appendfsync always`: at least as many calls per second.

@@ -29,16 +29,26 @@ pub struct Gates {
 impl Gates {
     /// Starts `count` gates in `dir`, and waits until they have their leases and know each other.
     pub async fn start(
-        (preau, dir): (&Path, &Path),
+        paths: (&Path, &Path),
         nodes: &[String],
         count: usize,
         settings: &str,
     ) -> Result<Self, Failure> {
+        Self::start_each(paths, nodes, &vec![settings; count]).await
+    }
+
+    /// The same, with settings for each gate.
+    pub async fn start_each(
+        (preau, dir): (&Path, &Path),
+        nodes: &[String],
+        settings: &[&str],
+    ) -> Result<Self, Failure> {
+        let count = settings.len();
         let keys = dir.join("keys");
         let key = client::keys::new_key(1).map_err(|e| Failure::operation(e.to_string()))?;
         write(&keys, &key)?;
         let mut gates = Self::default();
-        for nth in 0..count {
+        for (nth, settings) in settings.iter().enumerate() {
             let ([listen, admin, api], name) = ([(); 3].map(|()| free_address()), name(nth));
             let settings = settings.replace("'API'", &format!("'{api}'"));
             let file = dir.join(&name).with_extension("toml");
@@ -138,6 +148,12 @@ impl Gates {
     pub fn pid(&self, nth: usize) -> Result<u32, Failure> {
         let pid = self.processes.get(nth).map(|gate| gate.child.id());
         pid.ok_or_else(|| Failure::operation("the gate is not running"))
+    }
+
+    /// Returns the process ID of the last nginx.
+    pub fn last_server_pid(&self) -> Result<u32, Failure> {
+        let pid = self.servers.last().map(|server| server.child.id());
+        pid.ok_or_else(|| Failure::operation("nginx is not running"))
     }
 
     /// Returns the processor time of all gates in seconds, and their memory in bytes.

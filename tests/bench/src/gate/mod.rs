@@ -3,9 +3,11 @@
 
 mod alarm;
 mod arrivals;
+mod browsers;
 mod crowd;
 mod gates;
 mod http;
+pub mod https;
 mod load;
 pub mod polls;
 pub mod region;

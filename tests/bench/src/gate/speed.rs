@@ -19,6 +19,11 @@ use crate::report::{Goal, Report, Table};
 
 const PAGE_BYTES: usize = 2_048;
 pub(super) const AUTH: &str = "/preau/auth";
+/// The directives by which nginx passes requests on as a gate does.
+pub(super) const PROXY: &str = "location / { proxy_pass http://portal; proxy_http_version 1.1;
+    proxy_set_header Connection ''; proxy_set_header Host $host;
+    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+    proxy_set_header X-Forwarded-Host $host; proxy_set_header X-Forwarded-Proto $scheme; }";
 
 /// The cases: their name, their server (nginx, the seat's own gate, another gate) and their path.
 const CASES: [(&str, usize, &str); 6] = [
@@ -88,11 +93,7 @@ async fn add_nginx(
     let http = format!(
         "upstream portal {{ server {portal}; keepalive {CONNECTIONS}; {KEEP_ALIVE} }}\n\
          server {{ listen {nginx} reuseport; location = {AUTH} {{ return 204; }}\n\
-         location / {{ proxy_pass http://portal; proxy_http_version 1.1;\n\
-         proxy_set_header Connection ''; proxy_set_header Host $host;\n\
-         proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n\
-         proxy_set_header X-Forwarded-Host $host; proxy_set_header X-Forwarded-Proto $scheme;\n\
-         }} }}"
+         {PROXY} }}"
     );
     gates
         .add_nginx(dir, nginx, ("worker_processes auto;", &http))

@@ -55,6 +55,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         let Pair {
             mut processes,
             client: mut pair,
+            ..
         } = Pair::start(dir.path()).await?;
         let empty = alone(args.time(), async || pair.empty().await);
         note(EMPTY, empty.await?);

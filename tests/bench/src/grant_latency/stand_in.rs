@@ -17,6 +17,7 @@ use tonic::{Request, Response, Status};
 use self::pb::stand_in_client::StandInClient;
 use self::pb::stand_in_server::{StandIn, StandInServer};
 use crate::connection::Connection;
+use crate::load::{Client, Phase, connect};
 
 mod pb {
     #![allow(missing_docs, clippy::all, clippy::unwrap_used)]
@@ -103,6 +104,8 @@ pub fn append(file: &mut File) -> std::io::Result<()> {
 pub struct Pair {
     pub processes: Vec<Process>,
     pub client: PairClient,
+    /// Address of the first.
+    pub address: String,
 }
 
 /// Client of the first stand-in.
@@ -137,7 +140,11 @@ impl Pair {
         }
         let client = client.ok_or_else(|| Failure::operation("no stand-in was started"))?;
         let client = PairClient { client };
-        Ok(Self { processes, client })
+        Ok(Self {
+            processes,
+            client,
+            address: first,
+        })
     }
 }
 
@@ -149,7 +156,21 @@ async fn up(address: &str) -> Result<Connection, Failure> {
         .map_err(Failure::operation)
 }
 
+impl Client for PairClient {
+    async fn call(&mut self, _: Phase) -> Result<bool, String> {
+        self.empty().await.map(|()| true)
+    }
+}
+
 impl PairClient {
+    /// Returns clients that share connections as those of the other targets do.
+    pub async fn many(address: &str, count: usize) -> Result<Vec<Self>, Failure> {
+        let connections = connect(address, count, None).await?;
+        let shared = connections.iter().cycle().take(count).cloned();
+        let clients = shared.map(StandInClient::new);
+        Ok(clients.map(|client| Self { client }).collect())
+    }
+
     /// Makes an empty call.
     pub async fn empty(&mut self) -> Result<(), String> {
         let answer = self.client.empty(pb::Nothing {}).await;

@@ -14,6 +14,7 @@ use testkit::certificates::{self, ADMIN, Certificates, PEER_NAME};
 use testkit::node::{Node, found};
 use testkit::process::ended;
 
+use super::distance::{Distance, Network};
 use super::{error_text, make};
 use crate::connection::Connection;
 use crate::load::{ANSWER_WITHIN, lazily};
@@ -36,7 +37,7 @@ pub struct Cluster {
     preau: PathBuf,
     nodes: Vec<Node>,
     leaders: Leaders,
-
+    _distance: Distance,
     /// Number of calls that changed pools or roles.
     configured: u64,
 }
@@ -45,30 +46,32 @@ impl Cluster {
     /// Starts a cluster from the binary `preau`, with its data in `dir`. Each `preau serve` gets
     /// `flags`.
     pub async fn start(preau: &Path, dir: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        Self::start_with(preau, dir, flags, false).await
+        Self::start_on(preau, dir, flags, Network::default()).await
     }
 
-    /// Like [`Cluster::start`], with TLS. The caller [`FRONT_END`] may take leases.
+    /// Like [`Cluster::start`], with TLS.
     pub async fn start_secure(preau: &Path, dir: &Path, flags: &[&str]) -> Result<Self, Failure> {
-        let mut this = Self::start_with(preau, dir, flags, true).await?;
-        let front_end = v1::AccessEntry {
-            name: FRONT_END.into(),
-            role: v1::Role::FrontEnd.into(),
-            ..v1::AccessEntry::default()
+        let network = Network {
+            tls: true,
+            round_trip_ms: 0,
         };
-        this.configure(vec![Change::SetAccess(front_end)]).await?;
-        Ok(this)
+        Self::start_on(preau, dir, flags, network).await
     }
 
-    async fn start_with(
+    /// Like [`Cluster::start`], on any network. With TLS, the caller [`FRONT_END`] may take leases.
+    pub async fn start_on(
         preau: &Path,
         dir: &Path,
         flags: &[&str],
-        is_secure: bool,
+        network: Network,
     ) -> Result<Self, Failure> {
-        let dir = make(dir)?;
+        let (dir, distance) = (make(dir)?, Distance::new(network));
         let mut nodes = Vec::from_iter((1..=3).map(|id| Node::new(id, &dir)));
-        if is_secure {
+        for node in &mut nodes {
+            let address = distance.reach(node.id, &node.address)?;
+            node.listen = Some(std::mem::replace(&mut node.address, address));
+        }
+        if network.tls {
             secure(&mut nodes, &dir).map_err(Failure::operation)?;
         }
         for node in &mut nodes {
@@ -79,14 +82,24 @@ impl Cluster {
         found(nodes.iter_mut().collect())
             .await
             .map_err(Failure::operation)?;
-        let addresses = Vec::from_iter(nodes.iter().map(|node| node.address.clone()));
+        let addresses = Vec::from_iter(nodes.iter().flat_map(|node| node.listen.clone()));
         let options = certificates::options(nodes[0].certificates.as_deref(), ADMIN);
-        Ok(Self {
+        let mut this = Self {
             preau: preau.to_owned(),
             leaders: Leaders::with(&addresses, &options.map_err(Failure::operation)?)?,
             nodes,
+            _distance: distance,
             configured: 0,
-        })
+        };
+        if network.tls {
+            let front_end = v1::AccessEntry {
+                name: FRONT_END.into(),
+                role: v1::Role::FrontEnd.into(),
+                ..v1::AccessEntry::default()
+            };
+            this.configure(vec![Change::SetAccess(front_end)]).await?;
+        }
+        Ok(this)
     }
 
     pub fn node(&mut self, id: u64) -> Result<&mut Node, Failure> {
@@ -128,8 +141,9 @@ impl Cluster {
         Failure::operation(ended(self.processes()).await)
     }
 
+    /// Returns the addresses for clients, which are at no distance from the nodes.
     pub fn addresses(&self) -> Vec<String> {
-        Vec::from_iter(self.nodes.iter().map(|node| node.address.clone()))
+        Vec::from_iter(self.nodes.iter().flat_map(|node| node.listen.clone()))
     }
 
     /// Returns how a caller connects, or `None` if the nodes don't use TLS.
@@ -147,7 +161,9 @@ impl Cluster {
     pub async fn leader(&mut self) -> Result<Leader, Failure> {
         self.leaders.wait(LEADER_WITHIN).await?;
         let leader = self.leaders.seen().cloned();
-        leader.ok_or_else(|| Failure::operation("no node leads"))
+        let leader = leader.ok_or_else(|| Failure::operation("no node leads"))?;
+        let address = self.address(leader.node_id)?;
+        Ok(Leader { address, ..leader })
     }
 
     /// Returns the number of leader changes noticed so far.

@@ -7,11 +7,15 @@ use std::time::Duration;
 
 use preau::test_support::Failure;
 use streams::Shared;
+use testkit::certificates::{Certificates, PEER_NAME, load};
 use testkit::process::ended;
 use testkit::{Process, free_address, within};
+use tls::Files;
 
 use self::pb::lease_client::LeaseClient;
 use self::pb::maintenance_client::MaintenanceClient;
+use super::cluster::FRONT_END;
+use super::distance::{Distance, Network};
 use super::{TTL_S, error_text, make};
 use crate::connection::Connection;
 use crate::load::{Client, Phase, connect};
@@ -43,24 +47,37 @@ pub struct Etcd {
 /// Connects clients to the leader. Any other member would only forward their calls.
 pub struct Connector {
     leader: String,
+    tls: Option<tls::Client>,
+    _distance: Distance,
 }
 
 impl Etcd {
     /// Starts a cluster in `dir`, and waits until it has a leader.
-    pub async fn start(dir: &Path) -> Result<Self, Failure> {
-        let dir = make(dir)?;
-        let addresses = [(); 6].map(|()| free_address());
-        let members: Vec<_> = (1..)
-            .zip(addresses.chunks_exact(2))
-            .map(|(number, two)| (format!("member-{number}"), &two[0], &two[1]))
-            .collect();
+    pub async fn start(dir: &Path, network: Network) -> Result<Self, Failure> {
+        let (dir, distance) = (make(dir)?, Distance::new(network));
+        let secured = network.tls.then(|| secure(&dir)).transpose();
+        let (tls_flags, tls) = secured.map_err(Failure::operation)?.unzip();
+        let url = |address: &str| match network.tls {
+            true => format!("https://{address}"),
+            false => format!("http://{address}"),
+        };
+        let mut members = Vec::new();
+        for number in 1..=3 {
+            let [clients, peers] = [(); 2].map(|()| free_address());
+            let advertised = url(&distance.reach(number, &peers)?);
+            members.push((
+                format!("member-{number}"),
+                clients,
+                (url(&peers), advertised),
+            ));
+        }
         let cluster: Vec<String> = members
             .iter()
-            .map(|(name, _, peers)| format!("{name}=http://{peers}"))
+            .map(|(name, _, (_, advertised))| format!("{name}={advertised}"))
             .collect();
         let mut processes = Vec::new();
-        for (name, clients, peers) in &members {
-            let (clients, peers) = (format!("http://{clients}"), format!("http://{peers}"));
+        for (name, clients, (peers, advertised)) in &members {
+            let clients = url(clients);
             let mut command = Command::new(PROGRAM);
             command
                 .args(["--name", name])
@@ -68,10 +85,11 @@ impl Etcd {
                 .arg(dir.join(name))
                 .args(["--listen-client-urls", &clients])
                 .args(["--advertise-client-urls", &clients])
-                .args(["--listen-peer-urls", &peers])
-                .args(["--initial-advertise-peer-urls", &peers])
+                .args(["--listen-peer-urls", peers])
+                .args(["--initial-advertise-peer-urls", advertised])
                 .args(["--initial-cluster", &cluster.join(",")])
                 .args(["--initial-cluster-state", "new"])
+                .args(tls_flags.iter().flatten())
                 .args(FLAGS);
             for (variable, _) in std::env::vars_os() {
                 let name = variable.to_string_lossy();
@@ -84,10 +102,14 @@ impl Etcd {
         }
         let client_addresses = members.iter().map(|(_, clients, _)| clients.to_string());
         let leader = tokio::select! {
-            leader = leader(client_addresses.collect()) => leader?,
+            leader = leader(client_addresses.collect(), tls.as_ref()) => leader?,
             why = ended(&mut processes) => return Err(Failure::operation(why)),
         };
-        let connector = Connector { leader };
+        let connector = Connector {
+            leader,
+            tls,
+            _distance: distance,
+        };
         Ok(Self {
             processes,
             connector,
@@ -95,11 +117,28 @@ impl Etcd {
     }
 }
 
+/// Makes certificates like those of Préau's nodes. Returns the members' flags, and how to call.
+fn secure(dir: &Path) -> Result<(Vec<String>, tls::Client), String> {
+    let certificates = Certificates::new(dir.join("certificates"))?;
+    certificates.for_node(1, "127.0.0.1", PEER_NAME)?;
+    certificates.for_caller(FRONT_END)?;
+    let Files { ca, cert, key, .. } = Files::in_dir(certificates.dir(), "node-1");
+    let flags = ["--", "--peer-"].into_iter().flat_map(|side| {
+        [
+            format!("{side}trusted-ca-file={}", ca.display()),
+            format!("{side}cert-file={}", cert.display()),
+            format!("{side}key-file={}", key.display()),
+            format!("{side}client-cert-auth"),
+        ]
+    });
+    Ok((flags.collect(), load(certificates.dir(), FRONT_END)?))
+}
+
 /// Waits for a leader, and returns its address.
-async fn leader(addresses: Vec<String>) -> Result<String, Failure> {
+async fn leader(addresses: Vec<String>, tls: Option<&tls::Client>) -> Result<String, Failure> {
     let found = within(FORM_WITHIN, "a leader of etcd", async || {
         for address in &addresses {
-            let Ok(connection) = Connection::open(address).await else {
+            let Ok(connection) = Connection::open_with(address, tls).await else {
                 continue;
             };
             let status = MaintenanceClient::new(connection)
@@ -121,7 +160,7 @@ async fn leader(addresses: Vec<String>) -> Result<String, Failure> {
 impl Connector {
     /// Creates clients without leases.
     pub async fn clients(&self, count: usize) -> Result<Vec<Holder>, Failure> {
-        let connections = connect(&self.leader, count, None).await?;
+        let connections = connect(&self.leader, count, self.tls.as_ref()).await?;
         let streams = Vec::from_iter(connections.iter().map(|connection| {
             let mut client = LeaseClient::new(connection.clone());
             let start = |requests| async move { client.lease_keep_alive(requests).await };

@@ -2,6 +2,7 @@
 //! run.
 
 pub mod cluster;
+pub mod distance;
 pub mod etcd;
 pub mod nodes;
 pub mod redis;
