@@ -1,13 +1,15 @@
 //! Keeps a forecast of each pool's waits, and makes a new one every few seconds. All nodes do this, so a new leader has one.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use calendar::{next_capacities, next_modes};
-use quota::Forecast;
+use quota::{Forecast, PastDays};
 use tokio::time::{Instant, sleep};
 
+use crate::history::History;
 use crate::raft::{Replica, blocking};
 use crate::wall_clock::unix_time_s;
 
@@ -15,6 +17,8 @@ use crate::wall_clock::unix_time_s;
 const EVERY: Duration = Duration::from_secs(5);
 /// The node pauses this many times as long as the forecasts took. They use at most 1 % of one processor.
 const REST: u32 = 100;
+/// A node that restarts finds the arrivals of the last five minutes in the state.
+const SAVE_EVERY: Duration = Duration::from_secs(240);
 
 /// The newest forecasts, by pool.
 #[derive(Debug, Default)]
@@ -32,34 +36,63 @@ impl Forecasts {
     }
 }
 
-/// Makes forecasts as long as the node runs.
-pub(crate) async fn make_forecasts(replica: Replica) {
+/// Makes forecasts as long as the node runs. The `history` keeps the pools' past days.
+pub(crate) async fn make_forecasts(replica: Replica, history: Option<Arc<History>>) {
+    let mut pasts = match &history {
+        Some(history) => history.past_days().await,
+        None => BTreeMap::new(),
+    };
+    let mut saved = Instant::now();
     loop {
         let began = Instant::now();
         let names: Vec<String> =
             replica.with_state(|state| state.pools().map(|pool| pool.name).collect());
+        // A node that has just started may have yet to get its pools.
+        pasts.retain(|name, _| names.is_empty() || names.contains(name));
         let mut pools = BTreeMap::new();
         for name in names {
-            // The node goes on applying entries while it makes the forecast.
-            let known = replica.with_state(|state| {
-                let next = next_capacities(state, &name, unix_time_s());
-                let modes = next_modes(state, &name, unix_time_s());
-                Some((state.outlook(&name)?, next, modes))
-            });
-            let Some((mut outlook, next, modes)) = known else {
-                continue;
-            };
-            for (in_s, capacity) in next {
-                outlook.plan_capacity(in_s, capacity);
-            }
-            for (in_s, entry) in modes {
-                outlook.plan_entry(in_s, &entry);
-            }
-            if let Ok(forecast) = blocking(move || Ok(outlook.forecast())).await {
-                pools.insert(name, Arc::new(forecast));
+            let past = pasts.remove(&name).unwrap_or_default();
+            if let Ok((past, forecast)) = forecast(&replica, &name, past).await {
+                pools.extend(forecast.map(|it| (name.clone(), Arc::new(it))));
+                pasts.insert(name, past);
             }
         }
         replica.forecasts().replace(pools);
-        sleep(EVERY.max(began.elapsed() * REST)).await;
+        let pause = sleep(EVERY.max(began.elapsed() * REST));
+        if let Some(history) = history.as_ref().filter(|_| saved.elapsed() >= SAVE_EVERY) {
+            saved = Instant::now();
+            history.save_past_days(pasts.clone()).await;
+        }
+        pause.await;
     }
+}
+
+/// Adds the present to a pool's past days, and makes its forecast if it can have one.
+async fn forecast(
+    replica: &Replica,
+    pool: &str,
+    mut past: PastDays,
+) -> io::Result<(PastDays, Option<Forecast>)> {
+    let now_s = unix_time_s();
+    let unix_s = now_s.try_into().unwrap_or(0);
+    // The node goes on applying entries while it makes the forecast.
+    let known = replica.with_state(|state| {
+        past.record(state, pool, unix_s);
+        let next = next_capacities(state, pool, now_s);
+        Some((state.outlook(pool)?, next, next_modes(state, pool, now_s)))
+    });
+    let Some((mut outlook, next, modes)) = known else {
+        return Ok((past, None));
+    };
+    for (in_s, capacity) in next {
+        outlook.plan_capacity(in_s, capacity);
+    }
+    for (in_s, entry) in modes {
+        outlook.plan_entry(in_s, &entry);
+    }
+    blocking(move || {
+        outlook.recall(&past, unix_s);
+        Ok((past, Some(outlook.forecast())))
+    })
+    .await
 }

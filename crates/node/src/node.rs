@@ -230,7 +230,7 @@ impl Node {
         background.spawn(stop.vital("the calendar", apply_calendars(replica.clone())));
         background.spawn(stop.vital("the audit of leaders", record_leadership(replica.clone())));
         // Forecasts and history aren't worth a node: the same input would stop the others too.
-        background.spawn(make_forecasts(replica.clone()));
+        background.spawn(make_forecasts(replica.clone(), history.clone()));
         if let Some(history) = history {
             background.spawn(history::record(replica.clone(), history));
             background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));

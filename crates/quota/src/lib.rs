@@ -72,7 +72,7 @@ pub use admission::queue::UserTotals;
 pub use budget::calendar::Scheduled;
 pub use budget::sharing::{RegionRequest, share};
 pub use codec::DecodeError;
-pub use forecast::{Forecast, Outlook};
+pub use forecast::{Forecast, Outlook, PastDays};
 pub use index::{CallerId, LeaseId};
 pub use leases::LOST_CLUSTER;
 pub use messages::audit::{AuditEvent, AuditRecord, Setting};

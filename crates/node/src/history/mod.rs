@@ -7,6 +7,7 @@
 mod day_file;
 mod figures;
 mod files;
+mod past_days;
 mod recorder;
 
 pub(crate) use files::{History, Range};

@@ -110,6 +110,20 @@ impl RecentArrivals {
         expected
     }
 
+    /// Returns the users of the last windows that are over, the oldest first. Each comes with the
+    /// seconds since its end.
+    pub fn past_windows(&self, now_s: u32, count: usize) -> impl Iterator<Item = (u32, u64)> {
+        (1..=count.min(WINDOWS - 1)).rev().map(move |back| {
+            let age_s = now_s % WINDOW_S + (back as u32 - 1) * WINDOW_S;
+            (age_s, self.in_windows(now_s, back, back + 1) as u64)
+        })
+    }
+
+    /// Returns the users of the window that is not over.
+    pub fn newest(&self, now_s: u32) -> f64 {
+        self.in_windows(now_s, 0, 1)
+    }
+
     /// Arrivals in some windows, counted back from the one of `now_s`.
     fn in_windows(&self, now_s: u32, from: usize, until: usize) -> f64 {
         let missed = (now_s / WINDOW_S).saturating_sub(self.window) as usize;

@@ -74,6 +74,18 @@ impl Part {
     }
 }
 
+impl ClassLifetimes {
+    /// Adds the counts of another time.
+    pub fn add(&mut self, other: &Self) {
+        self.sessions.resize(SESSION_AGES, Part::default());
+        let sessions = self.sessions.iter_mut().zip(&other.sessions);
+        for (sum, part) in sessions.chain([(&mut self.waits, &other.waits)]) {
+            sum.all = sum.all.saturating_add(part.all);
+            sum.ended = sum.ended.saturating_add(part.ended.min(part.all));
+        }
+    }
+}
+
 /// The position in [`SESSION_AGES_S`] of sessions that began this many windows ago.
 pub(crate) fn age_of(windows: usize) -> usize {
     let windows = u32::try_from(windows).unwrap_or(u32::MAX);

@@ -16,6 +16,11 @@ const CLASS_PRIOR: f64 = 30.0;
 /// A class learns nothing from its pool if their sessions differ by this factor, as in a flood of
 /// bots.
 const UNLIKE: f64 = 1.5;
+/// An earlier day counts as this many ended sessions at most, and as this many for their pace.
+const EARLIER_MOST: f64 = 2_000.0;
+const PACE_PRIOR: f64 = 100.0;
+/// Standard deviation of that pace between like days.
+const PACE_SD: f64 = 0.2;
 /// An age counts half for the pool's mean rate if this many sessions have passed through it.
 const FEW_SESSIONS: f64 = 10.0;
 /// Until the counts say otherwise, sessions have at most an hour left on average.
@@ -56,6 +61,43 @@ impl Evidence {
             }
         }
         evidence
+    }
+
+    /// Returns the counts of all classes together.
+    pub fn of_pool(classes: &[ClassLifetimes]) -> Self {
+        let classes = classes.iter().map(|it| Self::new(Some(it)));
+        Self::sum(&Vec::from_iter(classes))
+    }
+
+    /// Returns the sessions that have ended, and how many would have at the rates of other counts.
+    fn against(&self, other: &Self) -> (f64, f64) {
+        let ages = self.exposure.iter().zip(other.rates_alone());
+        let expected = ages.map(|(exposure, rate)| exposure * rate).sum();
+        (self.ended.iter().sum(), expected)
+    }
+
+    /// Returns how unlike those of an earlier day these sessions are; `None` if it had hardly any.
+    pub fn misfit(&self, earlier: &Self) -> Option<f64> {
+        (earlier.ended.iter().sum::<f64>() >= FEW_SESSIONS).then_some(())?;
+        let (ended, expected) = self.against(earlier);
+        let (ended, expected) = (ended + 1.0, expected + 1.0);
+        let variance = 2.0 / (ended + expected) + PACE_SD.powi(2);
+        Some((ended / expected).ln().powi(2) / variance)
+    }
+
+    /// Adds the counts of an earlier day, at the pace that today's sessions have shown so far.
+    pub fn add_earlier(&mut self, earlier: &Self, trust: f64) {
+        let all: f64 = earlier.ended.iter().sum();
+        if all < FEW_SESSIONS {
+            return;
+        }
+        let (ended, expected) = self.against(earlier);
+        let pace = (ended + PACE_PRIOR) / (expected + PACE_PRIOR);
+        let weight = trust * (EARLIER_MOST / all).min(1.0);
+        for age in 0..SESSION_AGES {
+            self.ended[age] += weight * earlier.ended[age];
+            self.exposure[age] += weight * earlier.exposure[age] / pace;
+        }
     }
 
     /// Adds open sessions, by their age in windows.

@@ -4,19 +4,24 @@
 //! is free, and the next users enter in their [order](crate::admission::priority). What comes out is when users of each
 //! arrival second enter. This is a time and not a number of users ahead, so the wait that a user is told counts down.
 //!
+//! It starts from the most similar of the [last days](PastDays), for as long as today is like it.
+//!
 //! The forecast is advice: no decision depends on it, and it is no part of the state. That is why it may use floating
 //! point numbers. Any node can make one from its own [`State`].
 
 mod life_table;
 mod modes;
 mod outlook;
+mod past_days;
 mod region;
+mod similar_day;
 mod step;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use outlook::Outlook;
+pub use past_days::PastDays;
 
 use crate::messages::forecast::{RegionForecast, Wait};
 use crate::state::State;

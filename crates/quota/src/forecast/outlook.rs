@@ -7,7 +7,9 @@ use crate::budget::sharing::{Part, RegionRequest, fill, share_by_name};
 use crate::forecast::Forecast;
 use crate::forecast::life_table::{self, Evidence, HANDOVER_S, LifeTable};
 use crate::forecast::modes::PlannedModes;
+use crate::forecast::past_days::PastDays;
 use crate::forecast::region::{ClassOutlook, RegionOutlook};
+use crate::forecast::similar_day::SimilarDay;
 use crate::forecast::step::{Chances, PARTS, RATE_S, Step, parts};
 use crate::messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
@@ -28,6 +30,8 @@ const FEW_SESSIONS: f64 = 2.5;
 /// Before a pool has seen users give up, this many windows of waiting and departures stand in for
 /// them: a patience of about 40 minutes. A class starts from the pool's rate, with the same weight.
 const PATIENCE_PRIOR: (f64, f64) = (1_000.0, 4.0);
+/// An earlier day counts as this many windows of waiting at most.
+const EARLIER_WAITS: f64 = 50_000.0;
 
 /// Users of the busy forecast, as a multiple of those who are expected. Nine times in ten, no more arrive.
 const BUSY: f64 = 1.5;
@@ -53,8 +57,10 @@ pub struct Outlook {
     usable: Vec<(u32, u64)>,
     rules: Arc<Rules>,
     modes: PlannedModes,
-    chances: Chances,
-    /// Ended sessions that the chances rest on.
+    lifetimes: Vec<ClassLifetimes>,
+    /// Those of a similar day, and how far they count.
+    earlier: (Vec<ClassLifetimes>, f64),
+    /// Sessions that have ended lately.
     ended: f64,
     regions: Vec<RegionOutlook>,
 }
@@ -81,7 +87,8 @@ impl State {
                 pool: pool.modes.clone(),
                 entries: Vec::new(),
             },
-            chances: Chances::new(&pool.lifetimes.classes, &pool.rules, &regions),
+            lifetimes: pool.lifetimes.classes.clone(),
+            earlier: (Vec::new(), 0.0),
             ended,
             regions,
         })
@@ -104,11 +111,30 @@ impl Outlook {
         }
     }
 
+    /// Expects the next hours to be like those of an earlier day, as far as the last minutes were.
+    /// `past` must have just [recorded](PastDays::record) the state of this outlook, at `unix_s`.
+    pub fn recall(&mut self, past: &PastDays, unix_s: u64) {
+        let newest_s = f64::from(self.now_s % WINDOW_S);
+        let regions = self.regions.iter();
+        let regions = Vec::from_iter(regions.map(|it| (&*it.name, (newest_s, it.newest_arrivals))));
+        let sessions = Evidence::of_pool(&self.lifetimes);
+        let Some(day) = SimilarDay::find(past, unix_s, &sessions, &regions) else {
+            return;
+        };
+        for (region, repeats) in self.regions.iter_mut().zip(day.arrivals) {
+            for (class, repeat) in region.classes.iter_mut().zip(repeats) {
+                class.repeat = (repeat, day.trust);
+            }
+        }
+        self.earlier = (day.lifetimes, day.trust);
+    }
+
     /// Plays the next hours twice: with as many users as are expected, and with more.
     pub fn forecast(self) -> Forecast {
         let (made_s, ended) = (self.now_s, self.ended);
-        let likely = self.clone().play(1.0);
-        let busy = self.play(BUSY);
+        let chances = self.chances();
+        let likely = self.clone().play(chances.clone(), 1.0);
+        let busy = self.play(chances, BUSY);
         let waits = likely.iter().zip(&busy).map(|(likely, busy)| {
             let classes = (0..).zip(likely.classes.iter().zip(&busy.classes));
             // Users who can't enter now read when they can, instead of a wait.
@@ -134,12 +160,12 @@ impl Outlook {
     }
 
     /// Plays the next hours. `arrivals` times as many users arrive as are expected.
-    fn play(mut self, arrivals: f64) -> Vec<RegionOutlook> {
+    fn play(mut self, mut chances: Chances, arrivals: f64) -> Vec<RegionOutlook> {
         let (mut until_s, mut width_s) = (0, WINDOW_S);
         for doubling in 0..=DOUBLINGS {
             if doubling > 0 {
                 width_s *= 2;
-                self.chances.double();
+                chances.double();
                 self.regions.iter_mut().for_each(RegionOutlook::double);
             }
             for _ in 0..STEPS {
@@ -150,7 +176,7 @@ impl Outlook {
                     from_s,
                     until_s,
                 };
-                if !self.step(step, arrivals) {
+                if !self.step(step, &chances, arrivals) {
                     return self.regions;
                 }
             }
@@ -159,13 +185,13 @@ impl Outlook {
     }
 
     /// Returns whether to go on: users still wait for a figure, or may do so soon.
-    fn step(&mut self, step: Step, arrivals: f64) -> bool {
+    fn step(&mut self, step: Step, chances: &Chances, arrivals: f64) -> bool {
         // A change takes effect at the nearer end of its step.
         let middle_s = step.from_s.midpoint(step.until_s);
         let regions = &mut self.regions;
         self.modes.apply(self.now_s, middle_s, &self.rules, regions);
         for region in &mut self.regions {
-            region.pass_time(step, &self.chances, arrivals);
+            region.pass_time(step, chances, arrivals);
         }
         let requests = self.regions.iter().map(|region| RegionRequest {
             name: &region.name,
@@ -188,19 +214,20 @@ impl Outlook {
         let mut takers: Vec<Part> = takers.collect();
         fill(free, &mut takers);
         for (region, taker) in self.regions.iter_mut().zip(takers) {
-            region.admit(&self.rules, step, &self.chances, taker.slots);
+            region.admit(&self.rules, step, chances, taker.slots);
         }
         let is_planned = !self.modes.entries.is_empty();
         let soon_s = self.now_s.saturating_add(SOON_S);
         step.until_s < RATE_S || self.regions.iter().any(|it| it.goes_on(soon_s, is_planned))
     }
-}
 
-impl Chances {
-    fn new(known: &[ClassLifetimes], rules: &Rules, regions: &[RegionOutlook]) -> Self {
+    fn chances(&self) -> Chances {
+        let (known, rules, regions) = (&self.lifetimes, &self.rules, &self.regions);
+        let (earlier, trust) = (&self.earlier.0, self.earlier.1);
         let classes = rules.classes.len().max(known.len());
         let evidence = |class: usize| {
             let mut evidence = Evidence::new(known.get(class));
+            evidence.add_earlier(&Evidence::new(earlier.get(class)), trust);
             for class in regions.iter().filter_map(|it| it.classes.get(class)) {
                 evidence.add_open(&class.sessions);
             }
@@ -211,9 +238,15 @@ impl Chances {
         let waits = |class: usize| {
             let newest = regions.iter().filter_map(|it| it.classes.get(class));
             let counted = known.get(class).map(|class| class.waits.numbers());
+            let earlier = earlier.get(class).map(|class| {
+                let (all, gave_up) = class.waits.numbers();
+                let weight = trust * (EARLIER_WAITS / all).min(1.0);
+                (weight * all, weight * gave_up)
+            });
             newest
                 .map(|it| it.newest_waits)
                 .chain(counted)
+                .chain(earlier)
                 .fold((0.0, 0.0), add)
         };
         let (all, gave_up) = (0..classes).map(waits).fold(PATIENCE_PRIOR, add);
@@ -222,12 +255,14 @@ impl Chances {
             let (all, gave_up) = waits(class);
             (gave_up + PATIENCE_PRIOR.0 * of_pool) / (all + PATIENCE_PRIOR.0)
         };
-        Self {
+        Chances {
             sessions: LifeTable::of_classes(&evidence, life_table::limit(&rules.session)),
             gives_up: (0..classes).map(gives_up).collect(),
         }
     }
+}
 
+impl Chances {
     /// Doubles the width of steps.
     fn double(&mut self) {
         self.sessions.iter_mut().for_each(LifeTable::double);

@@ -11,6 +11,7 @@ use crate::admission::sessions::WINDOW_S;
 use crate::budget::mode::Modes;
 use crate::budget::region::Region;
 use crate::forecast::life_table::{self, HANDOVER_S, LifeTable};
+use crate::forecast::similar_day::Repeat;
 use crate::forecast::step::{Chances, PARTS, RATE_S, Step, parts, whole};
 use crate::messages::queue_report::Bucket;
 use crate::messages::settings::rules::{ClassPriority, Rules};
@@ -47,11 +48,15 @@ pub(super) struct RegionOutlook {
     /// Waiting users by class, in [`PARTS`].
     queues: Vec<ClassQueue>,
     pub classes: Vec<ClassOutlook>,
+    /// Users who have arrived in the window that is not over.
+    pub newest_arrivals: f64,
 }
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct ClassOutlook {
     arrivals: ExpectedArrivals,
+    /// The arrivals of a similar day, and how far they count instead of those.
+    pub repeat: (Repeat, f64),
     /// Open sessions by age in steps, the newest first.
     pub sessions: Vec<f64>,
     /// Windows that its users have waited in the current window, and how many of them gave up.
@@ -132,6 +137,7 @@ impl RegionOutlook {
                 .map(|class| queue(class, known.len(), now_s))
                 .collect(),
             classes,
+            newest_arrivals: known.iter().map(|it| it.arrived.newest(now_s)).sum(),
         }
     }
 
@@ -191,13 +197,12 @@ impl RegionOutlook {
                 *users = left;
             }
             // Even if no user is expected, one may come and ask.
-            let expected = class.arrivals;
             if step.from_s == 0 {
-                let unreported = parts(arrivals * expected.between(0.0, UNREPORTED_S));
+                let unreported = parts(arrivals * class.arriving(0.0, UNREPORTED_S));
                 *queue.seconds.entry(arrive_s.saturating_sub(1)).or_default() += unreported;
                 queue.users += unreported;
             }
-            let arrive = parts(arrivals * expected.between(from_s, until_s)).max(1);
+            let arrive = parts(arrivals * class.arriving(from_s, until_s)).max(1);
             *queue.seconds.entry(arrive_s).or_default() += arrive;
             queue.users += arrive;
             if !self.terms[at].is_shut {
@@ -272,6 +277,15 @@ impl RegionOutlook {
                 .map(|pair| pair.iter().sum())
                 .collect();
         }
+    }
+}
+
+impl ClassOutlook {
+    /// Users who arrive between two times, in seconds from now.
+    fn arriving(&self, from_s: f64, until_s: f64) -> f64 {
+        let (repeat, trust) = &self.repeat;
+        let by_today = self.arrivals.between(from_s, until_s);
+        trust * repeat.between(from_s, until_s) + (1.0 - trust) * by_today
     }
 }
 

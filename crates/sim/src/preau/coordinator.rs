@@ -5,7 +5,7 @@ use std::time::Duration;
 use front_end::fake_network::{Host, Links};
 use quota::{
     Action, CalendarEntry, Change, Class, Command, Configure, Forecast, LogEntry, Mode, Outcome,
-    Proposal, Reply, Rules, SetPool, SetRegion, State, When,
+    PastDays, Proposal, Reply, Rules, SetPool, SetRegion, State, When,
 };
 
 use crate::clock::TimeOfDay;
@@ -32,6 +32,8 @@ pub struct Coordinator {
     planned: Vec<(Ms, CalendarEntry)>,
     /// The newest forecast of the waits.
     forecast: Forecast,
+    /// The pool's earlier days, and the time at which this one's replay begins, since 1970.
+    pub past: (PastDays, u64),
     /// When there is a leader again.
     pub lost_until: Ms,
     /// Messages in both directions.
@@ -50,6 +52,7 @@ impl Coordinator {
             configured: 0,
             planned: planned_entries(scenario),
             forecast: Forecast::default(),
+            past: Default::default(),
             lost_until: 0,
             messages: 0,
             bytes: 0,
@@ -102,13 +105,16 @@ impl Coordinator {
         }
     }
 
-    fn new_forecast(&self, now: Ms) -> Forecast {
+    fn new_forecast(&mut self, now: Ms) -> Forecast {
+        let unix_s = self.past.1 + u64::from(now / 1_000);
+        self.past.0.record(&self.state, POOL, unix_s);
         let Some(mut outlook) = self.state.outlook(POOL) else {
             return Forecast::default();
         };
         for (at, entry) in self.planned.iter().filter(|(at, _)| *at > now) {
             outlook.plan_entry((at - now) / 1_000, entry);
         }
+        outlook.recall(&self.past.0, unix_s);
         outlook.forecast()
     }
 

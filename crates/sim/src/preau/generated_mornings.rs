@@ -1,7 +1,7 @@
 //! Checks the waits that users read on mornings that are drawn at random.
 
 use fastrand::Rng;
-use quota::{Mode, Wait};
+use quota::{Mode, PastDays, Wait};
 
 use super::{Coordinator, Preau};
 use crate::clock::TimeOfDay;
@@ -11,9 +11,10 @@ use crate::scenario::{Fault, Scenario, Shape};
 use crate::users::{ScriptedUser, Users, by_population};
 
 const MORNINGS: u64 = 30;
-/// Mornings on which the first figure is within 20 % too. The aim is all of them. On the others,
-/// most users arrive before the pool can know their patience, their sessions or their number.
-const FIRST_WITHIN: u64 = 19;
+/// Mornings on which the first figure is within 20 %: on a pool's first day, and after a similar
+/// one. On a first day, most users may arrive before the pool can know their patience, their
+/// sessions or their number.
+const FIRST_WITHIN: (usize, usize) = (19, 27);
 const OPENS_S: f64 = 9.0 * 3_600.0;
 
 fn time(after_opening_s: f64) -> TimeOfDay {
@@ -41,7 +42,10 @@ fn smaller(regions: usize, users: f64, capacity: f64) -> Scenario {
 }
 
 /// Draws a morning. With each seed, mean sessions grow from a minute to an hour, and start again.
-fn generated(seed: u64) -> (Scenario, Users) {
+///
+/// Another `draw` of a seed has other users, up to a tenth more or fewer, whose sessions and
+/// patience differ as much. Each region's rush comes up to three minutes earlier or later.
+fn generated(seed: u64, draw: u64) -> (Scenario, Users) {
     let rng = &mut Rng::with_seed(seed);
     let mean_s = 60.0 * 60_f64.powf((seed % MORNINGS) as f64 / (MORNINGS - 1) as f64);
     let is_log_normal = seed % 5 == 2;
@@ -83,10 +87,18 @@ fn generated(seed: u64) -> (Scenario, Users) {
         }
         _ => {}
     }
-    let mut users = Users::draw(&scenario, seed);
+    let sigma = between(rng, 0.5, 1.2);
+    if draw > 0 {
+        *rng = Rng::with_seed(seed_of(seed, draw));
+        let mut differs = || between(rng, 1.0 / 1.1, 1.1);
+        scenario.users = (users * differs()) as u64;
+        scenario.sessions.mean_s *= differs();
+        scenario.patience.mean_s *= differs();
+    }
+    let mut users = Users::draw(&scenario, seed_of(seed, draw));
     if is_log_normal {
         // Scenario files only have exponential sessions, which are the easiest to extrapolate.
-        let sigma = between(rng, 0.5, 1.2);
+        let mean_s = scenario.sessions.mean_s;
         let arrivals = users.arrival.iter().zip(&users.class);
         let script = arrivals.map(|(&arrival_ms, &class)| ScriptedUser {
             arrival_ms,
@@ -97,6 +109,10 @@ fn generated(seed: u64) -> (Scenario, Users) {
         users = Users::scripted(&scenario, script.collect());
     }
     (scenario, users)
+}
+
+fn seed_of(seed: u64, draw: u64) -> u64 {
+    seed + (draw << 32)
 }
 
 impl Preau {
@@ -123,34 +139,65 @@ struct Figures {
     without_s: u32,
 }
 
-fn replay(scenario: &Scenario, users: &Users, seed: u64) -> Figures {
-    let mut preau = Preau::new(scenario, seed, None);
-    let results = Run::new(scenario, seed, users).execute(&mut preau, &mut |_, _| {});
+/// Replays a morning on a day of a pool, and adds it to the `past`.
+fn replay((seed, draw): (u64, u64), day: u64, past: PastDays) -> (Figures, PastDays) {
+    let ((scenario, users), seed) = (generated(seed, draw), seed_of(seed, draw));
+    let mut preau = Preau::new(&scenario, seed, None);
+    let begins_s = day * 86_400 + u64::from(scenario.from.seconds);
+    preau.network.links.past = (past, begins_s);
+    let results = Run::new(&scenario, seed, &users).execute(&mut preau, &mut |_, _| {});
     let mut first = preau.estimates.first;
     first.errors.sort_by(f64::total_cmp);
     let without = first.missing_s.iter();
     let without = without.map(|&(from_s, at_s)| at_s.saturating_sub(from_s.max(first.ended_s[2])));
-    Figures {
+    let figures = Figures {
         estimates: results.estimates.unwrap(),
         first_error: first.errors[first.errors.len() / 2],
         without_s: without.max().unwrap_or(0),
+    };
+    (figures, preau.network.links.past.0)
+}
+
+impl Figures {
+    fn is_first_within(&self) -> bool {
+        self.first_error.max(self.estimates.error_percent) <= 20.0
     }
 }
 
+/// `PREAU_FIRST_MORNING` chooses other seeds.
 #[test]
-#[ignore = "long: thirty mornings"]
+#[ignore = "long: ninety mornings"]
 fn waits_come_true_on_generated_mornings() {
-    let mut first_within = 0;
-    for seed in 0..MORNINGS {
-        let (scenario, users) = generated(seed);
-        let figures = replay(&scenario, &users, seed);
-        let mean_s = scenario.sessions.mean_s;
-        println!("morning {seed}, sessions of {mean_s:.0} s: {figures:.2?}");
-        assert!(figures.without_s <= 60, "{seed}: {figures:?}");
-        let later_error = figures.estimates.later_error_percent;
-        assert!(later_error <= 20.0, "{seed}: {figures:?}");
-        let first_error = figures.first_error.max(figures.estimates.error_percent);
-        first_within += u64::from(first_error <= 20.0);
+    let first = std::env::var("PREAU_FIRST_MORNING").map_or(0, |it| it.parse().unwrap());
+    let seeds = Vec::from_iter(first..first + MORNINGS);
+    let alone = seeds
+        .iter()
+        .map(|&it| replay((it, 0), 0, PastDays::default()));
+    let (alone, pasts): (Vec<_>, Vec<_>) = alone.unzip();
+    let after = |draw: u64, distance: usize| {
+        let earlier = pasts.iter().cycle().skip(distance);
+        let days = seeds.iter().zip(earlier);
+        Vec::from_iter(days.map(|(&seed, past)| replay((seed, draw), 1, past.clone()).0))
+    };
+    // Half the seeds away, sessions are eight times as long or short, and all else is drawn anew.
+    let (similar, different) = (after(1, 0), after(0, seeds.len() / 2));
+    let kinds = [
+        ("no", alone),
+        ("a similar", similar),
+        ("a very different", different),
+    ];
+    let [alone, similar, different] = kinds.each_ref().map(|(earlier, mornings)| {
+        for (seed, figures) in seeds.iter().zip(mornings) {
+            println!("morning {seed}, after {earlier} day: {figures:.2?}");
+        }
+        let within = mornings.iter().filter(|it| it.is_first_within()).count();
+        println!("after {earlier} day, the first figure is within 20 % on {within} mornings");
+        within
+    });
+    for figures in kinds.iter().flat_map(|it| &it.1) {
+        assert!(figures.without_s <= 60, "{figures:?}");
+        assert!(figures.estimates.later_error_percent <= 20.0, "{figures:?}");
     }
-    assert!(first_within >= FIRST_WITHIN, "{first_within}");
+    assert!(alone >= FIRST_WITHIN.0 && different >= alone);
+    assert!(similar >= FIRST_WITHIN.1);
 }
