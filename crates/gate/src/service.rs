@@ -62,6 +62,9 @@ impl Service {
             tracing::info!(drain_s, "serving on until load balancers have noticed");
             sleep(self.drain).await;
         }
+        if !self.room.region.is_only_gate() {
+            tracing::info!("looking for an heir; if a gate has just died, this takes `fence_s`");
+        }
         let has_file = self.lease_file.is_some();
         let returns = match self.room.admission.front_end() {
             Some(front_end) => self.room.region.stop(front_end, has_file).await,

@@ -33,8 +33,8 @@ pub struct Args {
     nodes: Vec<String>,
     #[command(flatten)]
     identity: Identity,
-    /// Name of the cluster that you mean. Nodes of another cluster refuse the call. Without it, commands print the
-    /// cluster's name before they change anything.
+    /// Name of the cluster that you mean. Nodes of another cluster refuse the call. Without it,
+    /// commands print the cluster's name before they change anything.
     #[arg(long = "cluster", env = "PREAU_CLUSTER", value_name = "NAME")]
     pub cluster_name: Option<String>,
     /// Why you make a change. The audit trail keeps it.
@@ -160,7 +160,7 @@ impl Identity {
             tls_name: None,
         };
         other.options().map_err(|failure| {
-            let message = failure.to_string();
+            let message = failure.to_string().replace("tls.cert", "--tls-cert");
             let message = message.replace("--tls-cert", &format!("--{flags}-cert"));
             Failure::usage(message.replace("--tls-key", &format!("--{flags}-key")))
         })

@@ -195,9 +195,10 @@ impl Problem {
                     thousands(*silent_s),
                     thousands(*slots)
                 ),
-                "No gate can take over while it may still serve: if other gates hear it, if it is \
-                 alone or has no fence, or if most of the gates are gone. Start it, or repair its \
-                 network or disk. Only if it has stopped for good, free its slots",
+                "Another gate takes over after `fence_s`, but not while it may still serve: if \
+                 other gates hear it, if it is alone or has no fence, or if most of the gates are \
+                 gone. Start it, or repair its network or disk. Only if it has stopped for good, \
+                 free its slots",
             ),
             Self::GatesMissing {
                 pool,

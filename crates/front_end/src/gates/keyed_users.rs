@@ -30,8 +30,8 @@ impl Gate {
         self.queue.records.of_person(person).find(is_open)
     }
 
-    /// Whether a user may be in at a gate that is out of reach, and still reports to the cluster:
-    /// by a seat of a `lost` gate, or by a session that another device of theirs knows of.
+    /// Whether a user may be in at a gate that is out of reach, and still reports to the cluster.
+    /// They may show a seat of a `lost` gate, or have entered with another device.
     pub fn is_cut_from(&self, now: Duration, lost: Option<u64>, (key, person): Names) -> bool {
         let is_alive = |it: &Peer| it.is_awaited() && it.reports == Reports::Timely;
         let (mut peers, records) = (self.peers().map(|it| it.1), &self.queue.records);

@@ -36,7 +36,7 @@ impl History {
             fs::rename(new, dir.join(FILE))
         });
         if let Err(error) = saved.await {
-            tracing::warn!(%error, "can't write history/{FILE}; a restart will forget the last days");
+            tracing::warn!(%error, "can't write history/{FILE}; a restart will forget these days");
         }
     }
 }

@@ -264,7 +264,13 @@ impl Lease {
             pool::check_unused(&addresses, &operator).await?;
         }
         let mut leaders = Leaders::with(&addresses, &operator)?;
-        leaders.wait(PREPARE_WITHIN).await?;
+        let found = leaders.wait(PREPARE_WITHIN).await;
+        found.map_err(
+            |failure| match own.is_none() && self.front_end_cert.is_none() {
+                true => failure.hint("If they use TLS, add --front-end-cert and --front-end-key."),
+                false => failure,
+            },
+        )?;
         // The leader comes first, because a follower would only forward calls to it.
         if let Some(leader) = leaders.seen() {
             addresses.sort_by_key(|address| *address != leader.address);

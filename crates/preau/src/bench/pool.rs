@@ -62,8 +62,10 @@ pub async fn create(
 /// Takes a lease and returns it. Without the role, the load would measure only refusals.
 pub async fn check_role(front_end: &Nodes) -> Result<(), Failure> {
     let refused = |why: String| {
-        let cure =
-            format!("If its name has no role: preau access grant NAME front-end --pool {POOL}");
+        let cure = format!(
+            "The load needs a certificate of its own, with this role: \
+             preau access grant NAME front-end --pool {POOL}"
+        );
         Failure::operation(format!("--front-end-cert: {why}")).hint(&cure)
     };
     let mut holder = Holder::new(POOL.into(), region_name(0), POOL.into(), epoch_now());

@@ -58,7 +58,7 @@ pub struct Outlook {
     rules: Arc<Rules>,
     modes: PlannedModes,
     lifetimes: Vec<ClassLifetimes>,
-    /// Those of a similar day, and how far they count.
+    /// The lifetimes of a similar day, and how far they count.
     earlier: (Vec<ClassLifetimes>, f64),
     /// Sessions that have ended lately.
     ended: f64,

@@ -17,7 +17,7 @@ const NOTE_EVERY_S: u64 = 1_800;
 /// Sessions that begin now have mostly ended by then, and have taught the pool their length.
 const AHEAD_S: u64 = 4 * NOTE_EVERY_S;
 
-/// What a pool has seen in the last week, for [`Outlook::recall`](crate::Outlook::recall).
+/// The counts of a pool's last week, for [`Outlook::recall`](crate::Outlook::recall).
 ///
 /// Like a forecast, it is advice, and no part of the state. Its times are seconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

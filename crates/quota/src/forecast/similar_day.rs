@@ -29,7 +29,7 @@ const PERIODS_S: [f64; 9] = [0.0, 10.0, 20.0, 40.0, 70.0, 120.0, 240.0, 480.0, 9
 pub(super) struct SimilarDay {
     /// From 0 to 1.
     pub trust: f64,
-    /// What the pool learned in the next hours, by class.
+    /// The counts of its next hours, by class.
     pub lifetimes: Vec<ClassLifetimes>,
     /// The arrivals that it lets expect, by region and class.
     pub arrivals: Vec<Vec<Repeat>>,

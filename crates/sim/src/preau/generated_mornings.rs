@@ -179,7 +179,7 @@ fn waits_come_true_on_generated_mornings() {
         let days = seeds.iter().zip(earlier);
         Vec::from_iter(days.map(|(&seed, past)| replay((seed, draw), 1, past.clone()).0))
     };
-    // Half the seeds away, sessions are eight times as long or short, and all else is drawn anew.
+    // Half the seeds away, sessions are eight times as long or short, and all else differs too.
     let (similar, different) = (after(1, 0), after(0, seeds.len() / 2));
     let kinds = [
         ("no", alone),
