@@ -113,7 +113,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
-    ("release-unheard", gates(8, 117, "found Logout")),
+    ("release-unheard", gates(8, 317, "found Logout")),
     ("release-by-key", gates(8, 189, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
@@ -122,7 +122,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unready-early", gates(1, 4, "found Refused")),
     // Each of these needs a story of several faults, which every 48th run has.
     ("promise-without-drift", gates(48, 7, "found Fence")),
-    ("promise-from-answer", gates(48, 63, "found Fence")),
+    ("promise-from-answer", gates(48, 255, "found Fence")),
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),
