@@ -98,3 +98,22 @@ async fn acquire_after_a_release_across_a_short_cut_begins_a_new_session_at_any_
         assert_eq!(session(acquire(&site, 2, user).await), next);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a gate dies and comes back"]
+async fn every_release_succeeds_while_a_dead_gate_has_no_heir() {
+    let (mut site, _proxies) = start("").await;
+    get_in(&site, 0, "ana").await;
+    release(&site, 0, "ana").await;
+    site.kill_gate(0);
+    get_in(&site, 1, "bob").await;
+    // The first call repeats one whose answer was lost with the gate. The last user never came.
+    let [ana, bob, eve] = ["ana", "bob", "eve"].map(|user| release(&site, 2, user));
+    tokio::join!(ana, bob, eve);
+    let session = |answer: serde_json::Value| id(answer["token"].as_str().unwrap());
+    let next = session(get_in(&site, 1, "bob").await);
+    site.spawn_gate(0);
+    site.wait_until_ready(0).await;
+    site.wait_for_sum("in_use_slots", 1).await;
+    assert_eq!(session(acquire(&site, 0, "bob").await), next);
+}

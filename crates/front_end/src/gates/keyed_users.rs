@@ -9,8 +9,6 @@ use crate::queue::records::End;
 use crate::queue::slab::NONE;
 use crate::queue::{Arrival, ForeignToken, NoEntry, Session, UserKey};
 
-/// A user's arrival second, and the gate that they came to.
-type Came = (u32, u32);
 /// A user's key at a portal, and their person.
 type Names = (Option<UserKey>, Option<u64>);
 
@@ -47,6 +45,7 @@ impl Gate {
     /// Ends this gate's places and older sessions of the user who has a session. Gates that were
     /// cut from each other may each have given them one.
     pub(super) fn end_twins(&mut self, now: Duration, id: u64) -> Option<()> {
+        self.end_released(now, UserKey::of(id));
         let record = self.record(id);
         let by_person = record.person.map(|it| self.queue.records.of_person(it));
         let by_key = self.find_by_key(now, UserKey::of(id));
@@ -82,31 +81,41 @@ impl Gate {
         Some(seat.token(id, issuer))
     }
 
-    /// Ends a key's known places and sessions. Returns their ids, and the last arrival.
-    pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<Came>) {
+    /// Ends a key's known places and sessions. Returns their ids, and the last arrival second.
+    pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<u32>) {
         let mut ids = Vec::from_iter(self.find_by_key(now, key));
         let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
-        let came = tokens.map(|it| (it.second, it.issuer)).max();
+        let came_s = tokens.map(|it| it.second).max();
         ids.iter().for_each(|&id| _ = self.leave(now, id));
         let records = self.queue.records.all.range(key.ids());
         for id in Vec::from_iter(records.filter_map(|(&id, it)| it.end.is_none().then_some(id))) {
             self.log_out(now, id);
             ids.push(id);
         }
-        (ids, came)
+        (ids, came_s)
+    }
+
+    /// Ends the sessions that began before the key's own tombstone, which a logout writes if it
+    /// can't name them. Gates' clocks differ by up to a second, so the last second is spared.
+    fn end_released(&mut self, now: Duration, key: UserKey) {
+        let (users, tombstone) = (&self.queue.users, self.queue.records.get(key.number()));
+        if tombstone.is_logged_out() && !mutation::on("release-unheard") {
+            let own = users.indices_within(key.ids()).map(|at| &users[at]);
+            let older = own.filter(|it| it.start.saturating_add(1) < tombstone.seen_s);
+            let ids = Vec::from_iter(older.map(|it| it.id));
+            self.take_ends(now, self.issuer, &ids, End::LoggedOut);
+        }
     }
 
     /// Whether a gate that is not among these may have given a user a session of its own. A dead
-    /// one must not fail every logout, so one out of reach counts only if silent since they came.
-    pub fn lacks_answer(&self, now: Duration, answered: &[u32], came: Option<Came>) -> bool {
-        let age_s = came.map_or(0, |it| self.second(now).saturating_sub(it.0));
+    /// one must not delay every logout, so one out of reach counts only if silent since they came.
+    pub fn lacks_answer(&self, now: Duration, answered: &[u32], came_s: Option<u32>) -> bool {
+        let age_s = came_s.map_or(0, |it| self.second(now).saturating_sub(it));
         let since = now.saturating_sub(Duration::from_secs(age_s.into()));
+        let may_have_one = |it: &Peer| it.is_reachable() || it.pulled.is_some_and(|at| at <= since);
         let mut others = self.peers().filter(|it| !answered.contains(&it.0));
-        others.any(|(gate, it)| {
-            let is_silent = it.pulled.is_some_and(|at| at <= since);
-            let may_have_one = it.is_reachable() || is_silent && came.is_none_or(|it| it.1 != gate);
-            it.is_awaited() && may_have_one && !mutation::on("release-unheard")
-        })
+        others.any(|(_, it)| it.is_awaited() && may_have_one(it))
+            && !mutation::on("release-unheard")
     }
 
     /// Notes that the user with a key is active, and returns their session. It begins none.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Gate;
 use crate::queue::records::{End, Record};
 use crate::queue::slab::{Entry, NONE};
-use crate::queue::{Hold, Phase, Stay, Step, ms};
+use crate::queue::{Hold, Phase, Stay, Step, UserKey, ms};
 
 impl Gate {
     /// Returns a session's record. For this gate's own sessions, the queue has the newest values.
@@ -51,7 +51,7 @@ impl Gate {
         } else if after.seen_s > before.seen_s.max(self.second(now).saturating_sub(2)) {
             self.seek_slot(now, id);
         }
-        if after.person != before.person {
+        if after.person != before.person || id == UserKey::of(id).number() {
             self.end_twins(now, id);
         }
     }

@@ -35,9 +35,11 @@ impl UserKey {
         self.0
     }
 
-    /// Returns all ids with this key, from the one that a random number picks.
+    /// Returns the ids for this key's sessions, from the one that a random number picks. The key's
+    /// number is not among them: it names the key's own tombstone.
     pub(crate) fn ids_from(self, start: u64) -> impl Iterator<Item = u64> {
-        (0..=SESSION_BITS).map(move |nth| self.0 | start.wrapping_add(nth) & SESSION_BITS)
+        let all = (0..=SESSION_BITS).map(move |nth| start.wrapping_add(nth) & SESSION_BITS);
+        all.filter(|&it| it != 0).map(move |it| self.0 | it)
     }
 
     pub(crate) fn ids(self) -> RangeInclusive<u64> {

@@ -80,10 +80,11 @@ impl Record {
         }
     }
 
-    /// Returns the fields that decide about a request, without the exact times.
+    /// Returns the fields that decide about a request. Only a logout's time must be exact.
     pub fn gist(&self) -> impl Eq + use<> {
         let hold = (self.stay().until_s(), self.stay().is_logging_out());
-        (self.person, self.is_known, self.is_on_page, hold, self.end)
+        let end = (self.end, self.is_logged_out().then_some(self.seen_s));
+        (self.person, self.is_known, self.is_on_page, hold, end)
     }
 }
 

@@ -103,19 +103,19 @@ impl Region {
         sessions
     }
 
-    /// Ends a user's session or place. Each tombstone names one that began before the answer, so
+    /// Ends a user's session or place. Each tombstone is for one that began before the answer, so
     /// none ends the next. Returns `false` if the portal should tell another gate.
     pub async fn release(&self, front_end: &FrontEnd, key: UserKey) -> bool {
         let (began, peers) = (Instant::now(), front_end.peers());
         // Across a cut, the session in the copy may have ended, and the next one begun.
         around_cuts(front_end).await;
-        let was_cut = self.is_cut();
-        let (mut ids, mut came) = peers.with(|gate, now| gate.release(now, key));
+        let (mut ids, mut came_s) = peers.with(|gate, now| gate.release(now, key));
+        came_s.take_if(|_| self.is_cut());
         self.admission.has_news.notify_waiters();
         if mutation::on("release-by-key") {
             self.call_all(front_end, &Message::Release(key)).await;
         }
-        loop {
+        let lacks_answer = loop {
             let mut answered = Vec::new();
             for (gate, place) in self.call_in_batch(None, Message::StandingOf { key }).await {
                 answered.push(gate);
@@ -125,25 +125,23 @@ impl Region {
                 {
                     peers.with(|gate, now| gate.log_out(now, place.id));
                     ids.push(place.id);
-                    came = came.max(Some((place.second, gate)));
+                    came_s = came_s.max(Some(place.second));
                 }
             }
-            match peers.with(|gate, now| gate.lacks_answer(now, &answered, came)) {
-                true if began.elapsed() >= PULL_TIMEOUT => return false,
-                true => sleep(LOOK_EVERY).await,
-                false => break,
+            match peers.with(|gate, now| gate.lacks_answer(now, &answered, came_s)) {
+                // After this wait, the key's tombstone covers all sessions from before the call.
+                true if began.elapsed() < PULL_TIMEOUT => sleep(LOOK_EVERY).await,
+                true if self.is_cut() => return false,
+                lacks_answer => break lacks_answer,
             }
-        }
-        if ids.is_empty() {
-            // The portal may still have the seat of a gate that is lost.
+        };
+        // Without any session, the portal may still have the seat of a gate that is lost.
+        if lacks_answer || ids.is_empty() {
             peers.with(|gate, now| gate.log_out(now, key.number()));
+            ids.extend(lacks_answer.then_some(key.number()));
         }
         let spread = ids.iter().map(|&id| self.admission.spread(front_end, id));
-        let has_spread = !join_all(Vec::from_iter(spread)).await.contains(&false);
-        if was_cut && has_spread && !self.is_cut() {
-            return Box::pin(self.release(front_end, key)).await;
-        }
-        has_spread && !self.is_out_of_service()
+        !join_all(Vec::from_iter(spread)).await.contains(&false) && !self.is_out_of_service()
     }
 }
 

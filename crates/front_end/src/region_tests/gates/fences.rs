@@ -12,7 +12,7 @@ fn full(gates: usize) -> Gates {
 }
 
 impl Gates {
-    fn cut_from_all(&mut self, at: usize) {
+    pub fn cut_from_all(&mut self, at: usize) {
         self.set_cut(at, true);
         self.net.hosts[at].reaches_cluster = false;
     }

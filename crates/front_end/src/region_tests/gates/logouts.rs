@@ -201,7 +201,7 @@ fn question_that_its_users_logout_has_overtaken_gets_no_answer() {
 fn release_needs_the_answer_of_each_gate_within_reach() {
     let mut region = full_of(&[true; 3], None);
     let [_, second, third] = [0, 1, 2].map(|at| region.net.hosts[at].issuer());
-    let came = Some((region.tokens[0].second, second));
+    let came = Some(region.tokens[0].second);
     let lacks = |region: &Gates, answered: &[u32], came| {
         (region.net.hosts[0].gate).lacks_answer(region.net.clock(0), answered, came)
     };
@@ -225,4 +225,31 @@ fn logout_that_begins_while_its_user_waits_for_a_new_slot_ends_the_session_on_it
     gate.take_step(now, token.id, Step::Logout);
     let user = gate.queue.users.get(token.id).unwrap();
     assert!(gate.queue.limits.stay(user).is_logging_out());
+}
+
+#[test]
+fn tombstone_of_a_key_ends_a_session_from_before_it_and_never_the_next() {
+    for (begins_ms, stays) in [(0, false), (2_000, true), (2_500, true)] {
+        let (mut region, key) = (Gates::with_room(), UserKey::new("ana"));
+        region.cut_from_all(0);
+        let mut id = 0;
+        for at_ms in (0..3_000).step_by(500) {
+            let [own, other] = [0, 1].map(|at| region.net.clock(at));
+            if at_ms == 2_000 {
+                region.net.hosts[1].gate.log_out(other, key.number());
+            }
+            if at_ms == begins_ms {
+                id = region.net.hosts[0].gate.arrive_by_key(own, 0, key).unwrap();
+                assert!(region.net.hosts[0].gate.queue.is_seated(id));
+            }
+            region.run(500);
+        }
+        region.net.cuts.clear();
+        region.set_outage(false);
+        region.run(3_000);
+        for (at, host) in region.net.hosts.iter().enumerate() {
+            let is_in = host.gate.is_let_in(region.net.clock(at), id);
+            assert_eq!(is_in, stays, "from {begins_ms} ms, at gate {at}");
+        }
+    }
 }

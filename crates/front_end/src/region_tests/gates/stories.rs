@@ -39,6 +39,15 @@ pub fn full_with_fence(fenced: &[bool], idle_s: Option<u32>, fence_s: u16) -> Ga
 }
 
 impl Gates {
+    /// Three gates with fences, each with spare slots.
+    pub fn with_room() -> Self {
+        fastrand::seed(1);
+        let mut region = Self::empty(100, DEFAULT_TTL_MS, Rules::default());
+        region.start(&[true; 3]);
+        region.run(10_000);
+        region
+    }
+
     /// Lets all users go on, and checks that the first ones stay in and that the others wait.
     pub fn check_unchanged(&mut self, seconds: usize) {
         for _ in 0..seconds.div_ceil(4) {
