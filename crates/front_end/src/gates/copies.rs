@@ -41,9 +41,9 @@ impl SeatCopy {
             self.seats.clear();
             unsettled.note_all();
         }
-        let after = |valid_ms: u64| ms(sent).saturating_add(valid_ms);
+        let until_ms = ms(sent).saturating_add(changes.valid_ms);
         // An issuer forgets a reader whose lease has ended.
-        self.until_ms = after(changes.valid_ms).min(ms(own_deadline));
+        self.until_ms = until_ms.min(ms(own_deadline));
         if mutation::on("copy-outlives-lease") {
             self.until_ms = ms(own_deadline).saturating_add(60_000);
         }
@@ -53,8 +53,7 @@ impl SeatCopy {
             unsettled.note(*id);
         }
         for &Row { record, seat } in &changes.seats {
-            let until_ms = seat.valid_ms.map_or(u64::MAX, |valid| after(valid.into()));
-            self.seats.insert(record.id, (seat, until_ms));
+            self.seats.insert(record.id, with_end(seat, sent));
             unsettled.note(record.id);
         }
     }
@@ -106,10 +105,22 @@ impl Copies {
         (copy.until_ms, copy.revoked) = (0, Some(now));
     }
 
+    /// Adds a last seat of a stopped issuer. Its heir holds the slot until the copy is revoked.
+    pub fn complete(&mut self, now: Duration, id: u64, (issuer, seat): (u32, Seat)) {
+        if let Some(copy) = self.0.get_mut(&issuer) {
+            copy.seats.entry(id).or_insert(with_end(seat, now));
+        }
+    }
+
     /// Removes a seat from all copies.
     pub fn remove(&mut self, id: u64) {
         for copy in self.0.values_mut() {
             copy.seats.remove(&id);
         }
     }
+}
+
+fn with_end(seat: Seat, from: Duration) -> (Seat, u64) {
+    let until_ms = seat.valid_ms.map(|it| ms(from) + u64::from(it));
+    (seat, until_ms.unwrap_or(u64::MAX))
 }

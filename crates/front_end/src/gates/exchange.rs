@@ -282,14 +282,12 @@ impl Gate {
             reader.told_waiting_ms = ms(now);
             changes.waiting = Some(self.queue.users.waiting.iter().map(curve).collect());
         }
-        let (slots, until) = self.cover;
+        let (until, may_add) = (self.cover.1, self.is_covered(now));
         if !reader.is_registered || now >= until {
             return;
         }
         reader.expires_ms = reader.expires_ms.max(ms(until));
         changes.valid_ms = self.less_drift(ms(until - now));
-        // Sessions on the reserve end with this process, and no heir gets their slots.
-        let may_add = self.queue.slots.seats.usage().in_use <= slots;
         if !reader.is_tracked && may_add {
             let ids = self.queue.users.seated_ids();
             reader.changed.extend(ids.chain(reader.has.keys().copied()));
@@ -314,8 +312,13 @@ impl Gate {
         changes.is_complete = reader.is_tracked && reader.changed.is_empty();
     }
 
+    /// Whether an heir would get a slot for each session. Those on the reserve end with this gate.
+    pub(super) fn is_covered(&self, now: Duration) -> bool {
+        self.queue.slots.seats.usage().in_use <= self.cover.0 && now < self.cover.1
+    }
+
     /// Returns a session for a copy, and the time by which it has expired there.
-    fn row(&self, now: Duration, id: u64) -> Option<(Row, u64)> {
+    pub(super) fn row(&self, now: Duration, id: u64) -> Option<(Row, u64)> {
         let (queue, limits) = (&self.queue, &self.queue.limits);
         let user = Some(&queue.users[queue.find_seated(id)?]).filter(|it| !it.is_loan)?;
         // A user who comes back at the last moment stays in until an heir has heard of that.

@@ -9,7 +9,6 @@ use super::Gate;
 use super::messages::{Ask, Promise, Pull, Stage};
 use super::peers::{Peer, Reports};
 use super::promises::{IN_TOUCH, PROMISE, Terms};
-use crate::queue::records::End;
 
 /// A gate gives out no copies for this long before its promises end, so that none is on its way
 /// when the cluster declares it stopped.
@@ -126,7 +125,7 @@ impl Gate {
         fence.stopped_epochs.extend(epochs);
         let stranded = self.stranded(now);
         self.add_left(&mut fence, &stranded);
-        fence.records = self.relay(now, stranded);
+        fence.records = self.relay(now, &stranded);
         Some(fence)
     }
 
@@ -150,12 +149,6 @@ impl Gate {
         let until = self.promise_end(sent, now, 0);
         self.promises.answered(sent, until, running);
         self.update_lapse();
-        for fence in all.iter().filter_map(|listed| listed.fence.as_ref()) {
-            for record in serde_json::from_slice::<Vec<_>>(&fence.records).unwrap_or_default() {
-                self.write(now, record, None);
-            }
-            self.take_ends(now, self.issuer, &fence.left, End::LoggedOut);
-        }
         self.joining.take_if(|_| all.is_empty());
         self.try_to_join(now);
         self.queue.is_joining = self.joining.is_some();

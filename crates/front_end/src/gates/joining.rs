@@ -4,6 +4,7 @@
 //! that. One of them steps aside: it leaves its sessions and slots to an heir, and joins again
 //! under a new epoch. A gate that the cluster has declared stopped comes back in the same way.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quota::limits::MAX_GATES;
@@ -11,6 +12,7 @@ use quota::{ListedFence, ListedGate};
 
 use super::Gate;
 use super::fence::{Obstacle, is_reporting};
+use super::messages::Seat;
 use super::peers::{Link, Peer, Reports};
 use super::promises::IN_TOUCH;
 use crate::queue::ms;
@@ -27,6 +29,8 @@ pub struct Joining {
     since: Option<Duration>,
     /// The earlier epochs of this process. After one, it must reach the others again.
     pub stopped_epochs: Vec<u64>,
+    /// The sessions of the last epoch that some copy lacks, each with that epoch's issuer.
+    pub last_seats: BTreeMap<u64, (u32, Seat)>,
 }
 
 impl Gate {
@@ -101,12 +105,20 @@ impl Gate {
     }
 
     /// Drops all of an epoch but its records. The next reports say that it has stopped.
-    pub fn start_anew(&mut self, epoch: u64) {
-        let mut stopped_epochs = self.joining.take().unwrap_or_default().stopped_epochs;
-        stopped_epochs.insert(0, epoch);
-        stopped_epochs.truncate(MAX_GATES);
+    pub fn start_anew(&mut self, now: Duration, epoch: u64) {
+        let mut joining = self.joining.take().unwrap_or_default();
+        joining.stopped_epochs.insert(0, epoch);
+        joining.stopped_epochs.truncate(MAX_GATES);
         for id in self.queue.users.seated_ids() {
             self.queue.records.merge(self.record(id));
+            let is_due = self.is_covered(now) && !self.queue.readers.all_have(id);
+            if let Some((row, _)) = self
+                .row(now, id)
+                .filter(|it| is_due && it.0.record.is_known)
+            {
+                joining.last_seats.insert(id, (self.issuer, row.seat));
+                self.queue.records.tell(id, |_| true);
+            }
         }
         let old = std::mem::take(self);
         let mut queue = old.queue;
@@ -121,8 +133,7 @@ impl Gate {
         old.address.into_iter().for_each(|it| self.become_gate(it));
         if let Some(fencing) = old.fencing {
             self.use_fence(fencing);
-            self.joining.get_or_insert_default().stopped_epochs = stopped_epochs;
-            self.queue.is_joining = true;
+            (self.joining, self.queue.is_joining) = (Some(joining), true);
         }
     }
 }

@@ -129,11 +129,10 @@ impl Gate {
         let (queue, record) = (&self.queue, self.record(id));
         let idle_s = queue.limits.rules.idle_s.unwrap_or(NONE);
         let idle_end_s = record.seen_s.saturating_add(idle_s);
-        // An heir continues only the sessions that its copy has.
-        let is_copied = queue.readers.all.values().all(|it| it.has_confirmed(id));
         let own = queue.find_seated(id).map(|at| &queue.users[at]);
         let (end_s, end) = match own.map(|it| queue.limits.ends(it)) {
-            Some(end_s) if is_copied => (end_s, queue.slots.deadline),
+            // An heir continues only the sessions that its copy has.
+            Some(end_s) if queue.readers.all_have(id) => (end_s, queue.slots.deadline),
             Some(end_s) => (end_s, queue.slots.deadline.min(queue.lapse.start)),
             None => (NONE, Duration::from_millis(self.copies.until_ms(id))),
         };

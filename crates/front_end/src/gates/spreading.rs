@@ -3,14 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use quota::ListedFence;
+
 use super::Gate;
-use super::messages::{MAX_ROWS, Stage};
+use super::messages::{MAX_ROWS, Seat, Stage};
 use super::peers::Peer;
-use crate::queue::records::Record;
+use crate::queue::records::{End, Record};
 use crate::tokens::TOKEN_LIFE_S;
 
-/// Most records in a renewal, and in one sweep.
-const FEW: usize = 1_024;
+/// Most records in one sweep, and in a renewal. With a seat each, they fit its 256 KiB.
+const FEW: usize = 768;
+
+/// A record on its way through the leader, perhaps with a stopped issuer and its seat.
+type Relayed = (Record, Option<(u32, Seat)>);
 
 impl Gate {
     /// Whether a session's logout at `since` outlasts this gate, and the gates within reach have
@@ -44,13 +49,28 @@ impl Gate {
     }
 
     /// Writes records for a renewal.
-    pub(super) fn relay(&mut self, now: Duration, mut records: Vec<Record>) -> Vec<u8> {
+    pub(super) fn relay(&mut self, now: Duration, records: &[Record]) -> Vec<u8> {
         if records.is_empty() {
             return Vec::new();
         }
         self.relayed = now;
-        records.truncate(FEW);
-        serde_json::to_vec(&records).unwrap_or_default()
+        let seat = |id| self.joining.as_ref()?.last_seats.get(&id).copied();
+        let records = records.iter().take(FEW).map(|&it| (it, seat(it.id)));
+        serde_json::to_vec(&Vec::<Relayed>::from_iter(records)).unwrap_or_default()
+    }
+
+    /// Takes the records in an answer. Call this before [`Gate::listed`], where an heir needs them.
+    pub fn take_relayed(&mut self, now: Duration, all: &[ListedFence]) {
+        for fence in all.iter().filter_map(|listed| listed.fence.as_ref()) {
+            let relayed: Vec<Relayed> = serde_json::from_slice(&fence.records).unwrap_or_default();
+            for (record, seat) in relayed {
+                self.write(now, record, None);
+                if let Some(seat) = seat.filter(|_| self.record(record.id).end.is_none()) {
+                    self.copies.complete(now, record.id, seat);
+                }
+            }
+            self.take_ends(now, self.issuer, &fence.left, End::LoggedOut);
+        }
     }
 
     /// Forgets some sessions that have ended without a tombstone, as with their lease.

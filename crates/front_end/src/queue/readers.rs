@@ -93,6 +93,10 @@ impl Readers {
         }
     }
 
+    pub fn all_have(&self, id: u64) -> bool {
+        self.all.values().all(|it| it.has_confirmed(id))
+    }
+
     /// Notes the end of a session. Returns whether its slot is held back.
     pub fn note_end(&mut self, id: u64) -> bool {
         for reader in self.all.values_mut() {

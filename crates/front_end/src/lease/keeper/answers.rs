@@ -36,6 +36,7 @@ impl Keeper {
                     add_inherited(&mut granted.grant, directory);
                 }
                 if let Admitter::Queue(gate) = &mut admitter {
+                    gate.take_relayed(now, &fences);
                     gate.listed(now, &granted.grant, directory);
                     if gate.fences_listed(now, granted.now_ms, &fences) {
                         return self.start_anew(now, gate);
@@ -133,7 +134,7 @@ impl Keeper {
 
     /// Leaves a gate's users and slots to its heir, and takes a lease in the next epoch.
     fn start_anew(&mut self, now: Duration, gate: &mut Gate) {
-        gate.start_anew(self.epoch);
+        gate.start_anew(now, self.epoch);
         self.epoch = self.epoch.saturating_add(1);
         (self.lease, self.closing, self.next_report) = (None, None, now);
     }

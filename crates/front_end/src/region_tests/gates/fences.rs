@@ -565,3 +565,25 @@ fn gate_that_has_stepped_aside_gives_no_place_until_it_has_joined_again() {
     let keyed = gate.arrive_by_key(now, 0, UserKey::new("ana"));
     assert_eq!(keyed, Err(NoEntry::NotReady));
 }
+
+#[test]
+fn sessions_that_began_behind_a_cut_go_to_the_heir_without_a_request() {
+    for begins_ms in [0, 1_000, 4_000] {
+        let (mut region, key, person) = (Gates::with_room(), UserKey::new("ana"), 7);
+        region.set_cut(0, true);
+        region.run(begins_ms);
+        region.arrive(0);
+        let (now, id) = (region.net.clock(0), region.id(0));
+        let gate = &mut region.net.hosts[0].gate;
+        gate.note_person(now, id, person);
+        let keyed = gate.arrive_by_key(now, 0, key).unwrap();
+        region.run(12_000);
+        assert_eq!(region.serving(), [1, 2]);
+        assert_ne!(region.gate_of(0), 0);
+        for at in region.serving() {
+            let (now, gate) = (region.net.clock(at), &region.net.hosts[at].gate);
+            assert_eq!(gate.find_by_person(now, person), Some(id));
+            assert!(gate.is_let_in(now, keyed));
+        }
+    }
+}
