@@ -27,8 +27,12 @@ pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
-    let urgent = changes.filter(|it| it.is_urgent());
-    urgent.map_or(PAUSE.0, |_| PAUSE.1)
+    let delays = |it: &Changes| !it.ended.is_empty() || !it.users.is_empty() || it.has_new_seats;
+    let has_more = |it: &Changes| !it.own.is_empty() || it.seats.len() >= MAX_ROWS;
+    match changes.is_some_and(|it| delays(it) || has_more(it)) {
+        true => PAUSE.1,
+        false => PAUSE.0,
+    }
 }
 
 impl Gate {

@@ -271,23 +271,7 @@ impl Gate {
             .div_ceil(1_000_000);
         time_ms.saturating_sub(drift_ms)
     }
-}
 
-/// Returns the leases of stopped gates whose heir this lease is.
-fn left_to(own: LeaseId, directory: &Directory) -> impl Iterator<Item = &ListedGate> {
-    let gates = directory.gates.iter();
-    gates.filter(move |gate| gate.heir == Some(own))
-}
-
-/// Adds the slots that were left to a lease to its grant. The cluster keeps them for as long.
-pub fn add_inherited(grant: &mut Grant, directory: &Directory) {
-    for gate in left_to(grant.lease, directory) {
-        grant.slots = grant.slots.saturating_add(gate.slots);
-        grant.target = grant.target.saturating_add(gate.slots);
-    }
-}
-
-impl Gate {
     /// Makes this front-end a gate, which other gates reach at an address.
     pub fn become_gate(&mut self, address: String) {
         (self.address, self.version.run) = (Some(address), self.queue.random.u64(1..));
@@ -342,5 +326,19 @@ impl Gate {
         self.is_gone = self.address.is_some();
         self.copies = Copies::default();
         self.queue.unsettled.note_all();
+    }
+}
+
+/// Returns the leases of stopped gates whose heir this lease is.
+fn left_to(own: LeaseId, directory: &Directory) -> impl Iterator<Item = &ListedGate> {
+    let gates = directory.gates.iter();
+    gates.filter(move |gate| gate.heir == Some(own))
+}
+
+/// Adds the slots that were left to a lease to its grant. The cluster keeps them for as long.
+pub fn add_inherited(grant: &mut Grant, directory: &Directory) {
+    for gate in left_to(grant.lease, directory) {
+        grant.slots = grant.slots.saturating_add(gate.slots);
+        grant.target = grant.target.saturating_add(gate.slots);
     }
 }

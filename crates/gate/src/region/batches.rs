@@ -1,6 +1,7 @@
 //! Passes polls on to other gates in batches. A call costs several times as much as a poll.
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -18,11 +19,11 @@ const MAX_POLLS: usize = 256;
 
 /// The responses to a message, each with its gate.
 type Responses = Vec<(u32, Response)>;
-/// A message to one gate or to all, and the way back to its request.
-type Poll = (Option<u32>, Message<'static>, oneshot::Sender<Responses>);
+/// A message, and the way back to its request.
+type Poll = (Message<'static>, oneshot::Sender<Responses>);
 
 /// The way to the task that sends batches; empty until it runs.
-pub type Batches = OnceLock<mpsc::UnboundedSender<Poll>>;
+pub type Batches = OnceLock<mpsc::UnboundedSender<(Option<u32>, Poll)>>;
 
 impl Region {
     /// Sends a message to one gate or to all, with the next batch. The recipient must not hold it,
@@ -31,12 +32,12 @@ impl Region {
         let (sender, responses) = oneshot::channel();
         let refused = match self.batches.get() {
             _ if to.is_none() && self.is_only_gate() => return Vec::new(),
-            Some(polls) => polls.send((to, ask, sender)).err().map(|error| error.0),
-            None => Some((to, ask, sender)),
+            Some(polls) => polls.send((to, (ask, sender))).err().map(|error| error.0),
+            None => Some((to, (ask, sender))),
         };
         // The gate is about to stop.
-        if let Some((_, ask, sender)) = refused {
-            Box::pin(self.send_batch(to, vec![ask], vec![sender])).await;
+        if let Some((_, poll)) = refused {
+            Box::pin(self.send_batch(to, vec![poll])).await;
         }
         responses.await.unwrap_or_default()
     }
@@ -47,13 +48,13 @@ impl Region {
         self.batches.get_or_init(|| sender);
         while let Some(first) = polls.recv().await {
             let others = std::iter::from_fn(|| polls.try_recv().ok());
-            let mut by_gate = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-            for (to, message, sender) in std::iter::once(first).chain(others).take(MAX_POLLS) {
-                by_gate.entry(to).or_default().extend([(message, sender)]);
+            let mut by_gate = BTreeMap::<_, Vec<_>>::new();
+            for (to, poll) in std::iter::once(first).chain(others).take(MAX_POLLS) {
+                by_gate.entry(to).or_default().push(poll);
             }
-            let send = |(to, (messages, senders))| {
+            let send = |(to, polls)| {
                 let this = Arc::clone(&self);
-                tokio::spawn(async move { this.send_batch(to, messages, senders).await })
+                tokio::spawn(async move { this.send_batch(to, polls).await })
             };
             let sent = join_all(Vec::from_iter(by_gate.into_iter().map(send)));
             if polls.len() < MAX_POLLS {
@@ -62,30 +63,21 @@ impl Region {
         }
     }
 
-    async fn send_batch(
-        &self,
-        to: Option<u32>,
-        messages: Vec<Message<'static>>,
-        senders: Vec<oneshot::Sender<Responses>>,
-    ) {
-        let (Some(front_end), batch) = (self.admission.front_end(), Message::Batch(messages))
-        else {
-            return;
-        };
-        let batches = match to {
-            Some(to) => Vec::from_iter(Some(to).zip(self.call(front_end, to, &batch).await)),
+    async fn send_batch(&self, to: Option<u32>, polls: Vec<Poll>) -> Option<()> {
+        let (messages, senders): (_, Vec<_>) = polls.into_iter().unzip();
+        let (front_end, batch) = (self.admission.front_end()?, Message::Batch(messages));
+        let mut batches = match to {
+            Some(to) => vec![(to, self.call(front_end, to, batch).await?)],
             None => self.call_all(front_end, &batch).await,
         };
-        let mut batches = Vec::from_iter(batches.into_iter().filter_map(|it| match it {
-            (gate, Response::Batch(responses)) => Some((gate, responses.into_iter())),
-            _ => None,
-        }));
-        for sender in senders {
-            let responses = batches
-                .iter_mut()
-                .filter_map(|(gate, it)| Some((*gate, it.next()?)));
+        for (at, sender) in senders.into_iter().enumerate() {
+            let responses = batches.iter_mut().filter_map(|(gate, batch)| match batch {
+                Response::Batch(all) => Some((*gate, replace(all.get_mut(at)?, Response::No))),
+                _ => None,
+            });
             // The user may have closed the connection.
             let _ = sender.send(responses.collect());
         }
+        Some(())
     }
 }

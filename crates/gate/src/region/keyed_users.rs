@@ -34,9 +34,8 @@ impl Region {
         let mut shown = user.tokens.pop().filter(is_theirs);
         user.key = Some(key);
         let mut known = front_end.token_by_key(key);
-        if let Some(id) = shown
-            .as_ref()
-            .and_then(|it| in_doubt(front_end, it, &known))
+        if let Some(token) = &shown
+            && let Some(id) = in_doubt(front_end, token, &known)
             && let Some((best, _)) = Box::pin(self.keep_one_place(front_end, user)).await
         {
             (known, shown) = (front_end.token_by_key(key), shown.filter(|_| id == best.id));
@@ -46,11 +45,9 @@ impl Region {
         let is_seated = |id| seat.is_some_and(|it| front_end.id(it) == Ok(id));
         known.take_if(|it| ticket_id(it).is_some_and(is_seated));
         user.tokens = Vec::from_iter(known.or(shown));
-        if user.tokens.is_empty() {
-            return self.ask(user, question).await;
-        }
+        let is_final = user.tokens.is_empty() || matches!(question, Question::Leave);
         let reply = self.ask(user, question.clone()).await;
-        if !reply.answer.is_gone() || matches!(question, Question::Leave) {
+        if is_final || !reply.answer.is_gone() {
             return reply;
         }
         user.tokens.clear();

@@ -21,7 +21,7 @@ use crate::user_status::State;
 ///
 /// Gates of two releases meet, so every name within is fixed: `golden/` has samples. A new field
 /// needs a default.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Message<'a> {
     /// Asks for the changes of the gate's seats.
     Pull(Cow<'a, Pull>),
@@ -65,14 +65,6 @@ pub enum Message<'a> {
         /// The user's key.
         key: UserKey,
     },
-}
-
-/// Writes a borrowed message, as [`Message::Stamped`] if its recipient reads that.
-#[derive(Serialize)]
-pub(super) enum Outgoing<M> {
-    Stamped(Stamp, M),
-    #[serde(untagged)]
-    Plain(M),
 }
 
 /// The reply to a [`Message`].

@@ -38,8 +38,6 @@ use crate::request::User;
 use crate::user_status::State;
 use batches::Batches;
 use intents::Intents;
-use messages::Outgoing;
-use transport::Transport;
 
 pub use address::OwnAddress;
 pub use messages::{Message, Response};
@@ -61,7 +59,7 @@ const USERS_PER_MESSAGE: usize = 4_096;
 pub struct Region {
     admission: Arc<Admission>,
     /// `None` if the gate has no keys in common with others.
-    transport: Option<Transport>,
+    transport: Option<Arc<dyn Carrier>>,
     batches: Batches,
     intents: Intents,
     /// Limits the calls that users without a ticket or seat can cause.
@@ -80,7 +78,7 @@ impl Region {
         carrier: Option<Arc<dyn Carrier>>,
     ) -> Self {
         let has_peers = config.keys.is_some() && !config.observe;
-        let transport = carrier.filter(|_| has_peers).map(Transport);
+        let transport = carrier.filter(|_| has_peers);
         Self {
             admission,
             is_warm: transport.is_none().into(),
@@ -133,7 +131,9 @@ impl Region {
 
     /// Whether a user may be in on the other side of a cut, with this device or another one.
     pub fn is_cut_from_seat(&self, user: &User) -> bool {
-        self.admission.front_end().is_some_and(|it| {
+        let may_be_in = user.shows_seat() || user.is_named();
+        let front_end = self.admission.front_end().filter(|_| may_be_in);
+        front_end.is_some_and(|it| {
             let seat = user.tokens.first().filter(|_| user.shows_seat());
             let seat = seat.and_then(|seat| it.peers().owner(seat));
             let lost = seat.filter(|it| it.1 == Owner::Lost).map(|it| it.0);
@@ -173,8 +173,7 @@ impl Region {
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
         };
-        let is_named = user.person.is_some() || user.key.is_some();
-        if let Some(front_end) = front_end().filter(|_| is_named && !reply.answer.is_in()) {
+        if let Some(front_end) = front_end().filter(|_| user.is_named() && !reply.answer.is_in()) {
             around_cuts(front_end).await;
         }
         let is_void = match question.action() {
@@ -187,10 +186,7 @@ impl Region {
             }
             _ => self.is_out_of_service(),
         };
-        match is_void {
-            true => unreachable(),
-            false => reply,
-        }
+        if is_void { unreachable() } else { reply }
     }
 
     /// A balancer may send users to a gate as soon as it listens, moments before it has its lease.
@@ -240,7 +236,7 @@ impl Region {
         let passed = users.iter().map(async |(&gate, users)| {
             for users in users.chunks(USERS_PER_MESSAGE) {
                 let message = Message::TakeOver(Cow::Borrowed(users));
-                self.call(front_end, gate, &message).await?;
+                self.call(front_end, gate, message).await?;
             }
             Some(())
         });
@@ -251,7 +247,7 @@ impl Region {
     }
 
     /// Calls a gate that is within reach, and gives up as soon as it no longer is.
-    async fn call(&self, front_end: &FrontEnd, to: u32, message: &Message<'_>) -> Option<Response> {
+    async fn call(&self, front_end: &FrontEnd, to: u32, message: Message<'_>) -> Option<Response> {
         let peers = front_end.peers();
         let is_it = |it: &Peer| it.issuer == to && it.is_reachable;
         let (peer, transport) = (peers.list().into_iter().find(is_it)?, &self.transport);
@@ -265,10 +261,10 @@ impl Region {
             while !peers.with(|gate, _| gate.peer_is(to, |it| it.pulled.is_some())) {
                 sleep(LOOK_EVERY).await;
             }
-            let stamp = peers.with(|gate, now| gate.stamp(now, to));
-            let message = stamp.map_or(Outgoing::Plain(message), |it| {
-                Outgoing::Stamped(it, message)
-            });
+            let message = match peers.with(|gate, now| gate.stamp(now, to)) {
+                Some(stamp) => Message::Stamped(stamp, Box::new(message)),
+                None => message,
+            };
             transport.as_ref()?.call(peers, &peer, &message).await.ok()
         };
         tokio::select! {
@@ -279,7 +275,7 @@ impl Region {
 
     /// Calls all gates that are within reach, and returns their responses.
     async fn call_all(&self, front_end: &FrontEnd, message: &Message<'_>) -> Vec<(u32, Response)> {
-        let call = |to| async move { Some((to, self.call(front_end, to, message).await?)) };
+        let call = |to| async move { Some((to, self.call(front_end, to, message.clone()).await?)) };
         let calls = Vec::from_iter(front_end.peers().list().iter().map(|it| call(it.issuer)));
         join_all(calls).await.into_iter().flatten().collect()
     }

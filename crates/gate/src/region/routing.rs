@@ -79,14 +79,10 @@ impl Region {
         let has_lost_place = owner.is_some() && !reply.answer.is_known_here();
         let shown = reply.answer.token_of(user).and_then(|it| unverified_id(it));
         let is_other = |place: Standing| Some(place.id) != shown;
-        let has_other = || {
-            self.admission
-                .standing(front_end, user)
-                .is_some_and(is_other)
-        };
+        let own = || self.admission.standing(front_end, user);
         if user.person.is_some()
             && !matches!(question, Question::Leave)
-            && (reply.is_new_place || has_lost_place || has_other())
+            && (reply.is_new_place || has_lost_place || own().is_some_and(is_other))
             && let Some((best, gate)) = Box::pin(self.keep_one_place(front_end, user)).await
             && is_other(best)
         {
@@ -97,11 +93,10 @@ impl Region {
         if let (Question::Decide { wanted, .. }, Answer::Invitation(_)) = (question, &reply.answer)
             && user.tokens.is_empty()
             && (wanted.is_anonymous_part || wanted.kind == RequestKind::Form)
+            && let vouch = Message::Vouch(Cow::Borrowed(user), Cow::Borrowed(wanted))
+            && first_to_agree(&Box::pin(self.call_all(front_end, &vouch)).await).is_some()
         {
-            let vouch = Message::Vouch(Cow::Borrowed(user), Cow::Borrowed(wanted));
-            if self.first_to_agree(front_end, &vouch).await.is_some() {
-                return Decision::pass(Basis::SameDevice).into();
-            }
+            return Decision::pass(Basis::SameDevice).into();
         }
         reply
     }
@@ -111,16 +106,17 @@ impl Region {
         let (peers, remembered) = (front_end.peers(), self.admission.remembered(user));
         let mut tokens = user.tokens.iter().chain(&remembered);
         let (token, (id, owner)) = tokens.find_map(|it| Some((it, peers.owner(it)?)))?;
+        let ask_all = |message| self.call_in_batch(None, message);
         let mut gate = match owner {
             Owner::Here => None,
             Owner::Copy(gate) | Owner::Gate(gate) => return Some(Target::Gate(gate, false)),
-            Owner::Lost | Owner::Moved => self.first_to_agree(front_end, &Message::Knows(id)).await,
+            Owner::Lost | Owner::Moved => first_to_agree(&ask_all(Message::Knows(id)).await),
         };
         // The last process of a gate that has restarted may have inherited a lost seat's slot.
         let is_seat = Kind::of(token) == Some(Kind::Seat);
         if owner == Owner::Lost && gate.is_none() && !(is_seat && peers.awaits_seats()) {
             if is_seat {
-                gate = self.first_to_agree(front_end, &Message::AwaitsSeats).await;
+                gate = first_to_agree(&ask_all(Message::AwaitsSeats).await);
             }
             gate = gate.or_else(|| peers.home(id));
         }
@@ -189,7 +185,7 @@ impl Region {
         };
         let response = match question.is_poll() && !has_seat {
             true => self.call_in_batch(Some(gate), ask).await.pop()?.1,
-            false => Box::pin(self.call(front_end, gate, &ask)).await?,
+            false => Box::pin(self.call(front_end, gate, ask)).await?,
         };
         let Response::Reply(reply, token) = response else {
             return None;
@@ -241,18 +237,16 @@ impl Region {
         let best = *places.first()?;
         // A session may have just ended. Each gate ends its own twins of one that it has heard of.
         places.retain(|it| best.0.waits && it.0.id != best.0.id);
+        let peers = front_end.peers();
         for (place, _) in places {
-            front_end
-                .peers()
-                .with(|it, now| it.drop_twin(now, place.id));
+            peers.with(|it, now| it.drop_twin(now, place.id));
             self.admission.has_news.notify_waiters();
         }
         Some(best)
     }
+}
 
-    async fn first_to_agree(&self, front_end: &FrontEnd, message: &Message<'_>) -> Option<u32> {
-        let responses = Box::pin(self.call_all(front_end, message)).await;
-        let agreed = responses.iter().find(|it| matches!(it.1, Response::Yes));
-        agreed.map(|it| it.0)
-    }
+fn first_to_agree(responses: &[(u32, Response)]) -> Option<u32> {
+    let agreed = responses.iter().find(|it| matches!(it.1, Response::Yes));
+    agreed.map(|it| it.0)
 }

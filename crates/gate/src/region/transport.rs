@@ -15,13 +15,13 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio_rustls::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
 };
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme, crypto};
+
+use super::messages::{self, Message};
 
 /// Path at which a gate answers other gates.
 pub const PEER_PATH: &str = "/preau/peer";
@@ -45,10 +45,6 @@ pub trait Carrier: std::fmt::Debug + Send + Sync {
 #[derive(Debug)]
 pub struct Http(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
 
-/// Seals messages, and opens their replies.
-#[derive(Debug)]
-pub struct Transport(pub Arc<dyn Carrier>);
-
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
         let sent = self.0.request(request.map(Body::from));
@@ -60,14 +56,12 @@ impl Http {
     /// Returns `None` if TLS can't be set up, which only a faulty build can cause.
     pub fn new() -> Option<Self> {
         let provider = Arc::new(crypto::ring::default_provider());
-        let schemes = provider
-            .signature_verification_algorithms
-            .supported_schemes();
+        let verifier = AnyCertificate(provider.signature_verification_algorithms);
         let tls = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .ok()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(AnyCertificate(schemes)))
+            .with_custom_certificate_verifier(Arc::new(verifier))
             .with_no_client_auth();
         let connector = HttpsConnectorBuilder::new()
             .with_tls_config(tls)
@@ -82,27 +76,23 @@ impl Http {
     }
 }
 
-impl Transport {
-    /// Sends a message, and returns the reply or the reason why there is none.
-    pub async fn call<R: DeserializeOwned>(
+impl dyn Carrier {
+    /// Seals and sends a message. Returns the reply, or the reason why there is none.
+    pub(super) async fn call(
         &self,
         peers: Peers<'_>,
         to: &Peer,
-        message: &(impl Serialize + Sync),
-    ) -> Result<R, String> {
+        message: &Message<'_>,
+    ) -> Result<messages::Response, String> {
         let text = serde_json::to_vec(message).map_err(|error| error.to_string())?;
-        let seal = |text| {
-            peers
-                .seal(to.issuer, text)
-                .ok_or("there are no random bytes")
-        };
+        let seal = |text| peers.seal(to.issuer, text).ok_or("no random bytes");
         let (sealed, key) = seal(&text)?;
         let mut request = Request::post(format!("{}{PEER_PATH}", to.address));
         if sealed.len() > SHORT_BYTES {
             request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
         }
         let request = request.body(sealed).map_err(|error| error.to_string())?;
-        let response = self.0.carry(request).await?;
+        let response = self.carry(request).await?;
         match response.status() {
             StatusCode::OK => {}
             StatusCode::FORBIDDEN => return Err(REFUSED.into()),
@@ -128,7 +118,7 @@ pub fn allowed_bytes(peers: Peers<'_>, headers: &axum::http::HeaderMap) -> usize
 /// A gate's certificate names the portal, and not the gate. The sealed messages need no trust in
 /// the connection.
 #[derive(Debug)]
-struct AnyCertificate(Vec<SignatureScheme>);
+struct AnyCertificate(crypto::WebPkiSupportedAlgorithms);
 
 impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
@@ -161,6 +151,6 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.clone()
+        self.0.supported_schemes()
     }
 }

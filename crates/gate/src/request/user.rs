@@ -50,6 +50,11 @@ pub struct User {
 }
 
 impl User {
+    /// Whether a login or a portal names the user, so that any of their devices finds their place.
+    pub fn is_named(&self) -> bool {
+        self.person.is_some() || self.key.is_some()
+    }
+
     /// The same user without any token.
     pub fn without_tokens(self) -> Self {
         Self {
