@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use calendar::{next_capacities, next_modes};
 use quota::{Forecast, PastDays};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::history::History;
@@ -42,7 +43,7 @@ pub(crate) async fn make_forecasts(replica: Replica, history: Option<Arc<History
         Some(history) => history.past_days().await,
         None => BTreeMap::new(),
     };
-    let mut saved = Instant::now();
+    let (mut saved, mut saving) = (Instant::now(), JoinSet::new());
     loop {
         let began = Instant::now();
         let names: Vec<String> =
@@ -58,12 +59,15 @@ pub(crate) async fn make_forecasts(replica: Replica, history: Option<Arc<History
             }
         }
         replica.forecasts().replace(pools);
-        let pause = sleep(EVERY.max(began.elapsed() * REST));
-        if let Some(history) = history.as_ref().filter(|_| saved.elapsed() >= SAVE_EVERY) {
+        // Forecasts go on while the history's disk hangs.
+        saving.try_join_next();
+        let is_due = saving.is_empty() && saved.elapsed() >= SAVE_EVERY;
+        if let Some(history) = history.clone().filter(|_| is_due) {
+            let pasts = pasts.clone();
+            saving.spawn(async move { history.save_past_days(pasts).await });
             saved = Instant::now();
-            history.save_past_days(pasts.clone()).await;
         }
-        pause.await;
+        sleep(EVERY.max(began.elapsed() * REST)).await;
     }
 }
 
