@@ -80,3 +80,16 @@ async fn nodes_commit_and_elect_at_a_round_trip_of_600_ms() {
         .run_eventually(&["pool", "pause", "ent", "--reason", "Test."])
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each call takes seconds"]
+async fn load_test_works_at_a_round_trip_of_two_seconds() {
+    let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
+    let (node, links) = (proxies.add(1, cluster.address(1)).unwrap(), &proxies.links);
+    links.delay(ALL, ALL, Duration::from_secs(1), Duration::ZERO);
+    let line = format!("bench lease --seconds 6 --holders 8 --output json --nodes {node}");
+    let printed = preau(&Vec::from_iter(line.split(' '))).ok();
+    let report: serde_json::Value = serde_json::from_str(&printed).unwrap();
+    assert_eq!(report["leader"], 1, "{report}");
+    assert!(report["operations"].as_u64() >= Some(8), "{report}");
+}

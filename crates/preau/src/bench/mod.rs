@@ -317,6 +317,14 @@ impl Lease {
         let mut second = tokio::time::interval(Duration::from_secs(1));
         let mut progress = Progress::default();
         let mut ends = Vec::with_capacity(self.holders as usize);
+        // Over a slow link, a look takes longer than its second.
+        let mut looks = Box::pin(async {
+            loop {
+                second.tick().await;
+                leaders.look().await;
+                progress.show(run, leaders);
+            }
+        });
         loop {
             tokio::select! {
                 end = holders.join_next() => match end {
@@ -326,10 +334,7 @@ impl Lease {
                     }
                     None => break,
                 },
-                _ = second.tick() => {
-                    leaders.look().await;
-                    progress.show(run, leaders);
-                }
+                () = &mut looks => {}
                 name = signals.next() => {
                     if run.stop.swap(true, Ordering::Relaxed) {
                         return Err(Failure::operation(format!(
@@ -339,6 +344,7 @@ impl Lease {
                 }
             }
         }
+        drop(looks);
         progress.clear();
         Ok(ends)
     }

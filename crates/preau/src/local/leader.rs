@@ -7,8 +7,10 @@ use admin::failure::Failure;
 use client::Options;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// A node that takes longer to answer is ignored.
+/// A node that takes longer to answer is ignored, unless its link is slow.
 const NODE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for a first answer, which takes three round trips with TLS.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Follows which node leads a cluster.
 #[derive(Debug)]
@@ -41,7 +43,8 @@ impl Leaders {
     /// Like [`Leaders::new`], with other options for the connections.
     pub fn with(addresses: &[String], options: &Options) -> Result<Self, Failure> {
         let node = |address| {
-            Cluster::new([address], options.clone(), NODE_TIMEOUT)
+            Cluster::new([address], options.clone(), FIRST_TIMEOUT)
+                .map(|it| it.with_usual_timeout(NODE_TIMEOUT))
                 .map_err(|e| Failure::usage(e.to_string()))
         };
         Ok(Self {
