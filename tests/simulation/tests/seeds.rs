@@ -72,6 +72,8 @@ fn fixed_seeds_of_gates_have_no_violations() {
     clean(900_218, 1, &["--gates"]);
     // An old pull arrives as a cut heals, just when a session seems idle.
     clean(910_108, 1, &["--gates"]);
+    // A quiz goes on in a person's other session, whose answer was lost.
+    clean(1_101_805, 1, &["--gates"]);
 }
 
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
+use client::UserKey;
 use gate::simulated::SimulatedGate;
 use gate::{Config, Options};
 use serde_json::{from_value, json};
@@ -156,14 +157,18 @@ impl Host {
     /// Returns whom the gate would let through now.
     pub fn view(&self) -> Option<View> {
         let peers = self.process.gate.get()?.front_end()?.peers();
-        let ((lease, let_in), unused) = self
-            .machine
-            .inspect(|| peers.with(|gate, now| (gate.let_in(now), gate.queue.unused(now))))?;
-        Some(View {
-            gate: self.at,
-            lease,
-            let_in,
-            unused: (unused.held, unused.called),
+        self.machine.inspect(|| {
+            peers.with(|gate, now| {
+                let ((lease, let_in), unused) = (gate.let_in(now), gate.queue.unused(now));
+                let name = |&id| gate.record(id).person.unwrap_or(UserKey::of(id).number());
+                View {
+                    gate: self.at,
+                    lease,
+                    names: let_in.iter().map(name).collect(),
+                    let_in,
+                    unused: (unused.held, unused.called),
+                }
+            })
         })
     }
 

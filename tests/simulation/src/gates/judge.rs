@@ -37,6 +37,8 @@ pub struct View {
     pub gate: usize,
     pub lease: Option<quota::LeaseId>,
     pub let_in: Vec<u64>,
+    /// For each of them, the hash of its user's identity or key.
+    pub names: Vec<u64>,
     /// Its slots that are held back, and those of users who were called.
     pub unused: (u64, u64),
 }
@@ -59,6 +61,8 @@ pub enum Expectation {
 #[derive(Default)]
 struct Session {
     person: Option<usize>,
+    /// Its user, as the gates say. It counts only until a device has been told of the session.
+    name: Option<u64>,
     /// Each request that has passed: its time, its gate, and the end that it has earned.
     requests: Vec<(u64, usize, u64)>,
     /// No request has earned a later end.
@@ -264,6 +268,9 @@ impl Judge {
     pub fn look(&mut self, views: &[View]) {
         let now_ms = now_ms();
         let all = BTreeSet::from_iter(views.iter().flat_map(|it| it.let_in.iter().copied()));
+        for (&id, &name) in views.iter().flat_map(|it| it.let_in.iter().zip(&it.names)) {
+            self.sessions.entry(id).or_default().name = Some(name);
+        }
         let before = std::mem::replace(&mut self.let_in, all.clone());
         for id in before.difference(&all) {
             self.trace
@@ -271,8 +278,11 @@ impl Judge {
             self.ends.push_back(now_ms);
             // Of a person's two sessions, the one that stays has the time that both have earned.
             let left_ms = self.sessions[id].last_end_ms.saturating_sub(now_ms);
-            let person = self.sessions[id].person;
-            let is_twin = |it: &&u64| person.is_some() && self.sessions[it].person == person;
+            let Session { person, name, .. } = self.sessions[id];
+            let is_twin = |it: &&u64| match self.sessions[it].person {
+                None => person.is_some() && self.sessions[it].name == name,
+                other => other == person,
+            };
             for &twin in Vec::from_iter(before.intersection(&all).filter(is_twin)) {
                 self.allow(twin, left_ms);
             }
