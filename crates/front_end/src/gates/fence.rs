@@ -123,9 +123,7 @@ impl Gate {
         (fence.unreached, fence.is_joining) = (self.unreached(now), self.joining.is_some());
         let epochs = self.joining.iter().flat_map(|it| &it.stopped_epochs);
         fence.stopped_epochs.extend(epochs);
-        let stranded = self.stranded(now);
-        self.add_left(&mut fence, &stranded);
-        fence.records = self.relay(now, &stranded);
+        self.relay(now, &mut fence);
         Some(fence)
     }
 

@@ -3,19 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quota::ListedFence;
+use quota::{Fence, ListedFence};
 
 use super::Gate;
-use super::messages::{MAX_ROWS, Seat, Stage};
+use super::messages::{MAX_ROWS, Stage};
 use super::peers::Peer;
 use crate::queue::records::{End, Record};
 use crate::tokens::TOKEN_LIFE_S;
 
-/// Most records in one sweep, and in a renewal. With a seat each, they fit its 256 KiB.
-const FEW: usize = 768;
-
-/// A record on its way through the leader, perhaps with a stopped issuer and its seat.
-type Relayed = (Record, Option<(u32, Seat)>);
+/// Most records in a renewal, and in one sweep.
+const FEW: usize = 1_024;
+/// Nodes refuse a renewal of over 64 KiB. Its other parts take up to 10 KiB.
+const RELAY_BYTES: usize = 52 << 10;
 
 impl Gate {
     /// Whether a session's logout at `since` outlasts this gate, and the gates within reach have
@@ -36,7 +35,7 @@ impl Gate {
     }
 
     /// Returns the recent records that an overdue gate lacks: ends and holds first.
-    pub(super) fn stranded(&self, now: Duration) -> Vec<Record> {
+    fn stranded(&self, now: Duration) -> Vec<Record> {
         let is_cut = |it: &Peer| it.is_overdue(now) && it.said.stage != Stage::Joining;
         let untold = self.queue.records.untold.iter();
         let untold = untold.filter(|(gate, _)| self.peers.get(gate).is_none_or(is_cut));
@@ -48,22 +47,28 @@ impl Gate {
         records
     }
 
-    /// Writes records for a renewal.
-    pub(super) fn relay(&mut self, now: Duration, records: &[Record]) -> Vec<u8> {
-        if records.is_empty() {
-            return Vec::new();
-        }
-        self.relayed = now;
+    /// Adds as many stranded records to a renewal as fit, first those with a last seat.
+    pub(super) fn relay(&mut self, now: Duration, fence: &mut Fence) {
+        let stranded = self.stranded(now);
+        self.add_left(fence, &stranded);
         let seat = |id| self.joining.as_ref()?.last_seats.get(&id).copied();
-        let records = records.iter().take(FEW).map(|&it| (it, seat(it.id)));
-        serde_json::to_vec(&Vec::<Relayed>::from_iter(records)).unwrap_or_default()
+        let mut some = Vec::from_iter(stranded.iter().map(|&it| (it, seat(it.id))));
+        some.sort_by_key(|it| it.1.is_none());
+        some.truncate(FEW);
+        while !some.is_empty() && fence.records.is_empty() {
+            let text = serde_json::to_vec(&some).unwrap_or_default();
+            if text.len() + size_of_val(&*fence.left) <= RELAY_BYTES {
+                (fence.records, self.relayed) = (text, now);
+            }
+            some.truncate(some.len() * 3 / 4);
+        }
     }
 
     /// Takes the records in an answer. Call this before [`Gate::listed`], where an heir needs them.
     pub fn take_relayed(&mut self, now: Duration, all: &[ListedFence]) {
         for fence in all.iter().filter_map(|listed| listed.fence.as_ref()) {
-            let relayed: Vec<Relayed> = serde_json::from_slice(&fence.records).unwrap_or_default();
-            for (record, seat) in relayed {
+            let relayed = serde_json::from_slice::<Vec<(Record, Option<_>)>>(&fence.records);
+            for (record, seat) in relayed.unwrap_or_default() {
                 self.write(now, record, None);
                 if let Some(seat) = seat.filter(|_| self.record(record.id).end.is_none()) {
                     self.copies.complete(now, record.id, seat);

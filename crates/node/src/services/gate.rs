@@ -11,7 +11,6 @@ use tonic::{Request, Response, Status};
 
 use super::context::{Context, refuse};
 use super::lease::Leases;
-use super::relay;
 use crate::access::Caller;
 
 /// First cluster version that knows gates.
@@ -125,10 +124,6 @@ impl Context {
             .as_mut()
             .map(|it| std::mem::take(&mut it.records))
             .unwrap_or_default();
-        if records.len() > relay::MAX_BYTES {
-            let expected = format!("at most {} bytes", relay::MAX_BYTES);
-            return Err(refuse("fence.records", records.len(), expected));
-        }
         let renew = message.renew.unwrap_or_default();
         let lease = LeaseId(renew.lease_id);
         let gate = GateReport {

@@ -10,8 +10,6 @@ use quota::limits::PROMISE_MS;
 use quota::{LeaseId, ListedFence};
 use tokio::time::Instant;
 
-/// Most bytes of one renewal.
-pub const MAX_BYTES: usize = 256 << 10;
 /// Most bytes of one answer, well below gRPC's limit.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
 const KEPT_FOR: Duration = Duration::from_millis(PROMISE_MS);
