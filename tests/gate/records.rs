@@ -2,14 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use testkit::Cluster;
+use futures_util::future::join_all;
 use testkit::network::{Links, Proxies};
+use testkit::{Cluster, eventually};
 use tokio::time::{sleep, sleep_until};
 
 use crate::chaos::Fault;
 use crate::connected_portal::{PORTAL, settings};
 use crate::portal::id;
-use crate::session_api::{acquire, get_in, release};
+use crate::session_api::{acquire, call, get_in, release};
 use crate::site::{Site, caller, server};
 
 async fn start(pool: &str) -> (Site, Proxies) {
@@ -18,7 +19,7 @@ async fn start(pool: &str) -> (Site, Proxies) {
         "drain_s = 0\n{}",
         settings(&cluster, "", &[("portal", PORTAL.into())])
     );
-    let mut site = Site::prepare(cluster, pool, &settings, 500, 3).await;
+    let mut site = Site::prepare(cluster, pool, &settings, 5_000, 3).await;
     site.start_gates_behind(&proxies).await;
     site.wait_until_met().await;
     (site, proxies)
@@ -116,4 +117,45 @@ async fn every_release_succeeds_while_a_dead_gate_has_no_heir() {
     site.wait_until_ready(0).await;
     site.wait_for_sum("in_use_slots", 1).await;
     assert_eq!(session(acquire(&site, 0, "bob").await), next);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate has stepped aside"]
+async fn touch_never_ends_a_user_who_has_entered_behind_a_cut() {
+    let (mut site, proxies) = start("").await;
+    get_in(&site, 0, "ana").await;
+    Fault::Unreachable(0)
+        .inject(&mut site, &proxies.links)
+        .await;
+    let seat = get_in(&site, 0, "bob").await;
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_secs(12) {
+        let touched = call(&site, 1, "Touch", serde_json::json!({ "users": ["bob"] })).await;
+        assert_eq!(touched["ending"], serde_json::json!([]));
+        sleep(Duration::from_millis(200)).await;
+    }
+    let session = |answer: serde_json::Value| id(answer["token"].as_str().unwrap());
+    assert_eq!(session(acquire(&site, 1, "bob").await), session(seat));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: many users, and waits for a dead gate's heir"]
+async fn dead_gate_gets_an_heir_while_more_of_its_users_are_active_than_a_renewal_can_name() {
+    let (mut site, _proxies) = start("").await;
+    let users = Vec::from_iter((0..1_200).map(|nth| format!("user-{nth}")));
+    for some in users.chunks(100) {
+        join_all(some.iter().map(|user| get_in(&site, 0, user))).await;
+    }
+    sleep(Duration::from_secs(2)).await;
+    site.kill_gate(0);
+    for (some, gate) in users.chunks(600).flat_map(|it| [(it, 1), (it, 2)]) {
+        call(&site, gate, "Touch", serde_json::json!({ "users": some })).await;
+    }
+    eventually("an heir has all sessions", || async {
+        let used = join_all([1, 2].map(|gate| site.metric_at(gate, "in_use_slots"))).await;
+        used.contains(&Some(1_200))
+            .then_some(())
+            .ok_or(format!("{used:?}"))
+    })
+    .await;
 }

@@ -37,7 +37,7 @@ async fn post(port: u16, secret: &str, call: &str, body: String) -> Answer {
     answer.await.unwrap()
 }
 
-async fn call(site: &Site, gate: usize, call: &str, request: Value) -> Value {
+pub async fn call(site: &Site, gate: usize, call: &str, request: Value) -> Value {
     let secret = format!("portal-{SECRET}");
     let answer = post(site.gate(gate).api_port, &secret, call, request.to_string()).await;
     assert_eq!(answer.status, 200, "{answer:?}");

@@ -63,7 +63,10 @@ impl Service {
             sleep(self.drain).await;
         }
         if !self.room.region.is_only_gate() {
-            tracing::info!("looking for an heir; if a gate has just died, this takes `fence_s`");
+            tracing::info!(
+                "looking for an heir; if another gate has just died, this can take `fence_s`, \
+                 and killing this one meanwhile may stall the region"
+            );
         }
         let has_file = self.lease_file.is_some();
         let returns = match self.room.admission.front_end() {

@@ -87,10 +87,7 @@ impl Gate {
 
     /// Returns the gates that have not answered for a while.
     pub(super) fn unreached(&self, now: Duration) -> Vec<u32> {
-        let is_overdue = |peer: &Peer| now >= peer.pulled.unwrap_or(peer.listed) + PATIENCE;
-        let unreached = self
-            .peers()
-            .filter(|(_, it)| !it.is_reachable() && is_overdue(it));
+        let unreached = self.peers().filter(|it| it.1.is_lost_for(now, PATIENCE));
         unreached.map(|(issuer, _)| issuer).collect()
     }
 

@@ -93,6 +93,10 @@ impl Peer {
         self.link != Link::Works || self.pulled.is_none_or(|at| at + OVERDUE <= now)
     }
 
+    pub fn is_lost_for(&self, now: Duration, time: Duration) -> bool {
+        !self.is_reachable() && now >= self.pulled.unwrap_or(self.listed) + time
+    }
+
     /// Whether it takes new users, within reach or not.
     pub fn takes_users(&self) -> bool {
         !self.is_retiring() && self.said.stage != Stage::Joining
@@ -147,7 +151,7 @@ impl Gate {
             self.is_urgent = true;
             return Contact::Uncertain;
         };
-        let is_long_ago = now >= peer.pulled.unwrap_or(peer.listed) + SILENT;
+        let is_long_ago = peer.is_lost_for(now, SILENT);
         if peer.has_stopped() || peer.is_retiring() {
             Contact::Lost
         } else if peer.is_reachable() {

@@ -31,9 +31,8 @@ impl Gate {
     /// Returns the time on another gate's clock at the latest, in milliseconds.
     pub fn clock_ms_of(&self, now: Duration, gate: u32) -> Option<u64> {
         let peer = self.peers.get(&gate)?;
-        peer.said
-            .clock_ms?
-            .checked_add(ms(now.saturating_sub(peer.pulled?)))
+        let passed = now.saturating_sub(peer.pulled?);
+        peer.said.clock_ms?.checked_add(ms(passed))
     }
 
     /// Returns the stamp for a message to a gate, if that gate reads stamps.

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quota::Fence;
 
-use super::Gate;
 use super::messages::Stage;
 use super::peers::Peer;
+use super::{Gate, OVERDUE};
 use crate::queue::ForeignToken;
 use crate::queue::slab::State;
 
@@ -51,8 +51,10 @@ impl Gate {
         // have dropped it, or have been declared stopped.
         let names_it = |it: &Fence| it.witnesses.contains(&self.issuer);
         let needs_it = |it: &Peer| it.said.stage == Stage::Serving && it.fence.iter().any(names_it);
-        let is_needed = self.seeks_heir() && self.peers().any(|it| needs_it(it.1));
-        let is_busy = self.is_inheriting() || is_needed;
+        // Without an heir of its own, this gate has the only copy of one that has just died.
+        let is_dead = |it: &Peer| it.pulled.is_some() && it.is_lost_for(since, OVERDUE);
+        let waits_for = |it: &Peer| needs_it(it) && (self.seeks_heir() || is_dead(it));
+        let is_busy = self.is_inheriting() || self.peers().any(|it| waits_for(it.1));
         let is_early = now < since + STEP_WITHIN + self.promises.length() * is_busy.into();
         if (is_busy || !may_move && !is_alone) && is_connected && is_early {
             return StopStep::Wait;

@@ -73,10 +73,7 @@ impl Region {
         if let Some(lost) = last.filter(|it| !it.is_reachable && !it.is_retiring)
             && !self.is_cut()
         {
-            tracing::info!(
-                address = lost.address,
-                "the region goes on without a gate that has stopped"
-            );
+            tracing::info!(address = lost.address, "the region goes on without a gate");
         }
         issuer
     }

@@ -81,7 +81,7 @@ impl Calls {
         tracing::debug!(portal = portal.name, state, "a portal asked for a session");
         let status = match &reply.answer {
             Answer::Status(status, _) if status.state != State::Unreachable => status,
-            _ => return Err(no_lease()),
+            _ => return Err(unsure()),
         };
         let mut response = describe(status, reply.covered_s);
         response.may_submit |= had_seat || reply.was_just_in.unwrap_or(true);
@@ -112,14 +112,18 @@ impl Calls {
         let Some(front_end) = self.front_end().await? else {
             return Ok(TouchResponse::default());
         };
+        // A user whom no gate within reach knows may be in behind a cut.
+        let was_sure = reaches_all(front_end);
         let sessions = self.room.region.touch(front_end, &keys).await;
         tracing::debug!(portal = portal.name, users = keys.len(), "users are active");
         let now_s = front_end.status().second;
+        let unknown_ends_s = (was_sure && reaches_all(front_end)).then_some(now_s);
         let ending = users
             .into_iter()
             .zip(sessions)
             .filter_map(|(user, session)| {
-                let ends_s = session.map_or(Some(now_s), |it| it.ends_s.filter(|_| it.notice))?;
+                let ends_s =
+                    session.map_or(unknown_ends_s, |it| it.ends_s.filter(|_| it.notice))?;
                 let left_s = ends_s.saturating_sub(now_s);
                 Some(EndingSession { user, left_s })
             });
@@ -185,6 +189,14 @@ impl SessionService for Calls {
     }
 }
 
+/// Whether every gate that may let users in has answered its last pull.
+fn reaches_all(front_end: &FrontEnd) -> bool {
+    front_end.peers().with(|gate, _| {
+        let mut awaited = gate.peers().filter(|it| it.1.is_awaited());
+        awaited.all(|it| it.1.is_reachable())
+    })
+}
+
 /// Reads the caller's preference (RFC 7240). Unlike a field, older gates ignore it.
 pub fn may_wait(headers: &HeaderMap) -> bool {
     headers.get("prefer").is_none_or(|it| it != "wait=0")
@@ -239,6 +251,13 @@ fn class(front_end: &FrontEnd, class: String) -> Result<Option<String>, Status> 
 
 fn cut_from_region() -> Status {
     Status::unavailable("the gate is cut from its region; ask another gate, and see its /readyz")
+}
+
+fn unsure() -> Status {
+    Status::unavailable(
+        "this gate is cut from the user's gate or from the cluster, and can't tell whether the \
+         user is in; call another one",
+    )
 }
 
 fn no_lease() -> Status {

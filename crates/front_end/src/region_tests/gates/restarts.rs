@@ -168,3 +168,16 @@ fn user_at_work_stays_in_through_a_restart_past_their_time_limit() {
         assert_eq!(region.let_in(), 1);
     }
 }
+
+#[test]
+fn last_of_two_gates_inherits_before_it_stops() {
+    let mut region = full_of(&[true; 2], None);
+    region.net.kill(1);
+    region.run(1_000);
+    region.net.stop(0);
+    region.run(16_000);
+    assert!(!region.net.hosts[0].is_up());
+    region.restart(0);
+    region.run(2_000);
+    assert_eq!(region.let_in(), SLOTS);
+}
