@@ -8,10 +8,10 @@ use testkit::{Cluster, eventually};
 use tokio::time::{sleep, sleep_until};
 
 use crate::chaos::Fault;
-use crate::connected_portal::{PORTAL, settings};
+use crate::connected_portal::{PORTAL, SECRET, settings};
 use crate::portal::id;
-use crate::session_api::{acquire, call, get_in, release};
-use crate::site::{Site, caller, server};
+use crate::session_api::{acquire, call, get_in, post, release};
+use crate::site::{POOL, Site, caller, server};
 
 async fn start(pool: &str) -> (Site, Proxies) {
     let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
@@ -158,4 +158,27 @@ async fn dead_gate_gets_an_heir_while_more_of_its_users_are_active_than_a_renewa
             .ok_or(format!("{used:?}"))
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until a gate has stepped aside"]
+async fn user_who_has_entered_behind_a_cut_never_has_to_wait_without_a_token() {
+    let (mut site, proxies) = start("").await;
+    get_in(&site, 0, "ana").await;
+    Fault::Unreachable(0)
+        .inject(&mut site, &proxies.links)
+        .await;
+    get_in(&site, 0, "bob").await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    sleep(Duration::from_secs(3)).await;
+    let (port, secret) = (site.gate(1).api_port, format!("portal-{SECRET}"));
+    let first_answer = eventually("the gate can tell", || async {
+        let answer = post(port, &secret, "Acquire", r#"{"user": "bob"}"#.into()).await;
+        (answer.status == 200)
+            .then_some(answer.body)
+            .ok_or(answer.status.to_string())
+    });
+    let answer: serde_json::Value = serde_json::from_slice(&first_answer.await).unwrap();
+    assert_eq!(answer["admitted"], true, "{answer}");
 }

@@ -27,7 +27,7 @@ async fn start_on(cluster: Cluster, capacity: usize, pool: &str, gates: usize) -
     site
 }
 
-async fn post(port: u16, secret: &str, call: &str, body: String) -> Answer {
+pub async fn post(port: u16, secret: &str, call: &str, body: String) -> Answer {
     let (mut portal, secret) = (User::new(port), format!("Bearer {secret}"));
     let (path, headers) = (
         format!("/preau.v1.SessionService/{call}"),

@@ -156,11 +156,11 @@ impl Gate {
         }
         let mut ids = key.ids_from(self.queue.random.u64(..));
         let id = ids.find(|&id| self.is_unused(id)).unwrap_or(key.number());
-        // Around a cut, so that a logout on its other side can name the session.
-        let is_cut = self.is_any_overdue(now);
-        self.queue.records.tell(id, |_| is_cut);
-        self.is_urgent |= is_cut;
-        match self.queue.arrive_as(now, class, Some(id)) {
+        let arrival = self.queue.arrive_as(now, class, Some(id));
+        // Unlike a copy, a record gets around a cut, also one that this gate has yet to notice.
+        let is_news = matches!(arrival, Arrival::Seated(_)) || self.is_any_overdue(now);
+        self.queue.records.tell(id, |_| is_news);
+        match arrival {
             Arrival::Refused(why) => Err(why),
             Arrival::Seated(_) | Arrival::Waiting(..) => Ok(id),
         }

@@ -72,6 +72,7 @@ impl Gate {
                 self.write(now, record, None);
                 if let Some(seat) = seat.filter(|_| self.record(record.id).end.is_none()) {
                     self.copies.complete(now, record.id, seat);
+                    self.end_twins(now, record.id);
                 }
             }
             self.take_ends(now, self.issuer, &fence.left, End::LoggedOut);

@@ -157,6 +157,29 @@ impl Admission {
         reply
     }
 
+    /// Waits for news from behind a cut. If a named user turns out to be in, it answers again.
+    pub async fn reconsider(&self, user: &mut User, question: &Question, refusal: Reply) -> Reply {
+        let Some(front_end) = self.front_end() else {
+            return refusal;
+        };
+        around_cuts(front_end).await;
+        let would_queue = match &refusal.answer {
+            Answer::Status(status, _) => status.state.is_queued_here(),
+            Answer::Invitation(_) => true,
+        };
+        let is_in = |it: Standing| {
+            !it.waits
+                && !front_end
+                    .peers()
+                    .with(|gate, now| gate.is_withheld(now, it.id))
+        };
+        if !would_queue || !self.standing(front_end, user).is_some_and(is_in) {
+            return refusal;
+        }
+        user.tokens.clear();
+        self.reply(user, question).await
+    }
+
     /// Answers the poll of a user who has only a ticket and goes on waiting, as most polls are.
     /// The answer needs no other gate.
     pub fn reply_to_waiting(&self, user: &User, question: &Question) -> Option<Reply> {

@@ -31,7 +31,7 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, around_cuts, passes_anywhere};
+use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -77,8 +77,7 @@ impl Region {
         admission: Arc<Admission>,
         carrier: Option<Arc<dyn Carrier>>,
     ) -> Self {
-        let has_peers = config.keys.is_some() && !config.observe;
-        let transport = carrier.filter(|_| has_peers);
+        let transport = carrier.filter(|_| config.keys.is_some() && !config.observe);
         Self {
             admission,
             is_warm: transport.is_none().into(),
@@ -168,13 +167,13 @@ impl Region {
         if let Some(reply) = self.admission.reply_to_waiting(user, &question) {
             return reply;
         }
-        let reply = match front_end().filter(|_| !is_plain) {
+        let mut reply = match front_end().filter(|_| !is_plain) {
             // Boxed, so that the requests of seated users don't carry its large state.
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
         };
-        if let Some(front_end) = front_end().filter(|_| user.is_named() && !reply.answer.is_in()) {
-            around_cuts(front_end).await;
+        if self.is_shared() && user.is_named() && !reply.answer.is_in() {
+            reply = Box::pin(self.admission.reconsider(user, &question, reply)).await;
         }
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
