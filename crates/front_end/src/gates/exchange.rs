@@ -27,12 +27,8 @@ pub const PULL_TIMEOUT: Duration = Duration::from_secs(PROMISE.as_secs() / 5);
 
 /// Returns the pause between the answer to a pull, if one came, and the next pull.
 pub fn pause_after(changes: Option<&Changes>) -> Duration {
-    let delays = |it: &Changes| !it.ended.is_empty() || !it.users.is_empty() || it.has_new_seats;
-    let has_more = |it: &Changes| !it.own.is_empty() || it.seats.len() >= MAX_ROWS;
-    match changes.is_some_and(|it| delays(it) || has_more(it)) {
-        true => PAUSE.1,
-        false => PAUSE.0,
-    }
+    let is_urgent = changes.is_some_and(Changes::is_urgent);
+    if is_urgent { PAUSE.1 } else { PAUSE.0 }
 }
 
 impl Gate {
@@ -327,9 +323,8 @@ impl Gate {
         let user = Some(&queue.users[queue.find_seated(id)?]).filter(|it| !it.is_loan)?;
         // A user who comes back at the last moment stays in until an heir has heard of that.
         let idle_end_s = limits.round_up(limits.idle_end(user));
-        let end_s = limits
-            .ends(user)
-            .min(idle_end_s.saturating_add(self.takeover().as_secs() as u32));
+        let heard_s = idle_end_s.saturating_add(self.takeover().as_secs() as u32);
+        let end_s = limits.ends(user).min(heard_s);
         // The current second may be almost over.
         let left_s = (end_s != NONE).then(|| end_s.saturating_sub(self.second(now) + 1));
         let left_ms = left_s.map(|left_s| u64::from(left_s) * 1_000);

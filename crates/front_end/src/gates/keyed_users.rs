@@ -83,16 +83,14 @@ impl Gate {
 
     /// Ends a key's known places and sessions. Returns their ids, and the last arrival second.
     pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<u32>) {
-        let mut ids = Vec::from_iter(self.find_by_key(now, key));
+        let ids = Vec::from_iter(self.find_by_key(now, key));
         let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
         let came_s = tokens.map(|it| it.second).max();
         ids.iter().for_each(|&id| _ = self.leave(now, id));
         let records = self.queue.records.all.range(key.ids());
-        for id in Vec::from_iter(records.filter_map(|(&id, it)| it.end.is_none().then_some(id))) {
-            self.log_out(now, id);
-            ids.push(id);
-        }
-        (ids, came_s)
+        let open = Vec::from_iter(records.filter_map(|(&id, it)| it.end.is_none().then_some(id)));
+        open.iter().for_each(|&id| self.log_out(now, id));
+        ([ids, open].concat(), came_s)
     }
 
     /// Ends the sessions that began before the key's own tombstone, which a logout writes if it

@@ -266,10 +266,8 @@ impl Gate {
 
     /// Shortens a time so that it has passed on any clock before it has on this gate's.
     fn less_drift(&self, time_ms: u64) -> u64 {
-        let drift_ms = time_ms
-            .saturating_mul(self.drift_ppm.into())
-            .div_ceil(1_000_000);
-        time_ms.saturating_sub(drift_ms)
+        let drift_ns = time_ms.saturating_mul(self.drift_ppm.into());
+        time_ms.saturating_sub(drift_ns.div_ceil(1_000_000))
     }
 
     /// Makes this front-end a gate, which other gates reach at an address.
