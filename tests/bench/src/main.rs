@@ -53,6 +53,7 @@ Examples:
   target/dist/preau-bench gate --users 10000
   target/dist/preau-bench gate-speed --runs 5
   target/dist/preau-bench region --seats 55000 --users 100000
+  target/dist/preau-bench day --minutes 10 --front-ends 100 --sessions 100000
   target/dist/preau-bench builds --build old=/tmp/old/preau --build new=target/dist/preau
   target/dist/preau-bench strangers --runs 1 --idle 10000"
 )]
@@ -89,6 +90,8 @@ enum What {
     Sessions(environment::Args),
     /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
     Region(gate::region::Args),
+    /// Send a school day through nodes and gates, with faults, and plot what they use.
+    Day(gate::day::Args),
     /// Compare new leases of two builds of Préau, such as one from before a change and one from after
     /// it.
     Builds(compare::builds::Args),
@@ -148,6 +151,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::GatePolls(args) => gate::polls::run(args).await,
         What::Sessions(args) => gate::sessions::run(args).await,
         What::Region(args) => gate::region::run(args).await,
+        What::Day(args) => gate::day::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,
         What::Strangers(args) => strangers::run(args).await,
         What::StandIn(args) => stand_in::serve(args).await,

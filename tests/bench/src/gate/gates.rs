@@ -1,10 +1,11 @@
 //! The gates of a region, and nginx, as processes.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use preau::test_support::Failure;
+use rustix::process::Signal;
 use testkit::process::ended;
 use testkit::{Process, free_address, within};
 
@@ -18,6 +19,8 @@ const START_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Default)]
 pub struct Gates {
     processes: Vec<Process>,
+    /// The command and the log of each gate.
+    commands: Vec<(Command, PathBuf)>,
     servers: Vec<Process>,
     /// Address of each gate.
     pub addresses: Vec<String>,
@@ -50,12 +53,15 @@ impl Gates {
         let mut gates = Self::default();
         for (nth, settings) in settings.iter().enumerate() {
             let ([listen, admin, api], name) = ([(); 3].map(|()| free_address()), name(nth));
-            let settings = settings.replace("'API'", &format!("'{api}'"));
+            let mut settings = settings.replace("'API'", &format!("'{api}'"));
+            if !settings.contains("poll_timeout_s") {
+                settings.insert_str(0, "poll_timeout_s = 3600\n");
+            }
             let file = dir.join(&name).with_extension("toml");
             let config = format!(
                 "pool = {POOL:?}\nregion = {REGION:?}\nname = {name:?}\nnodes = {nodes:?}\n\
                  listen = '{listen}'\nadmin = '{admin}'\nkeys = {keys:?}\n\
-                 poll_timeout_s = 3600\n{settings}\n[limits]\nheader_s = 600\n"
+                 {settings}\n[limits]\nheader_s = 600\n"
             );
             write(&file, &config)?;
             let mut command = Command::new(preau);
@@ -65,6 +71,7 @@ impl Gates {
             gates
                 .processes
                 .push(Process::start(&mut command, &log).map_err(Failure::operation)?);
+            gates.commands.push((command, log));
             gates.addresses.push(listen);
             gates.apis.push(api);
             gates.admins.push(admin);
@@ -162,6 +169,22 @@ impl Gates {
             let usage = usage(self.pid(nth)?)?;
             Ok((cpu_s + usage.cpu_s, bytes + usage.resident))
         })
+    }
+
+    pub fn signal(&self, nth: usize, signal: Signal) -> Result<(), Failure> {
+        self.processes[nth]
+            .signal(signal)
+            .map_err(Failure::operation)
+    }
+
+    /// Waits for the end of a gate that has got a signal, and starts its next process.
+    pub async fn start_again(&mut self, nth: usize) -> Result<(), Failure> {
+        let ended = self.processes.remove(nth).wait(START_WITHIN).await;
+        let (command, log) = &mut self.commands[nth];
+        let started = ended.and_then(|_| Process::start(command, log));
+        self.processes
+            .insert(nth, started.map_err(Failure::operation)?);
+        Ok(())
     }
 
     /// Kills the last gate.

@@ -60,7 +60,12 @@ impl Connection {
     /// # Errors
     /// If there is no valid answer, with the reason in a few words.
     pub async fn send(&mut self, request: Request<'_>) -> Result<Answer, String> {
-        let answer = match timeout(ANSWER_WITHIN, self.exchange(request)).await {
+        self.send_json(request, "").await
+    }
+
+    /// The same with a body. The session API then answers at once, as it does for connectors.
+    pub async fn send_json(&mut self, request: Request<'_>, body: &str) -> Result<Answer, String> {
+        let answer = match timeout(ANSWER_WITHIN, self.exchange(request, body)).await {
             Ok(answer) => answer,
             Err(_) => Err(format!("no answer within {ANSWER_WITHIN:?}")),
         };
@@ -70,7 +75,7 @@ impl Connection {
         answer
     }
 
-    async fn exchange(&mut self, request: Request<'_>) -> Result<Answer, String> {
+    async fn exchange(&mut self, request: Request<'_>, body: &str) -> Result<Answer, String> {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => self.open().await?,
@@ -88,9 +93,13 @@ impl Connection {
             let _ = write!(self.text, "{name}: {value}\r\n");
         }
         if request.method == "POST" {
-            self.text += "Content-Length: 0\r\n";
+            let _ = write!(self.text, "Content-Length: {}\r\n", body.len());
+        }
+        if !body.is_empty() {
+            self.text += "Prefer: wait=0\r\n";
         }
         self.text += "\r\n";
+        self.text += body;
         let told = |error: std::io::Error| error.kind().to_string();
         stream.write_all(self.text.as_bytes()).await.map_err(told)?;
         self.read.clear();

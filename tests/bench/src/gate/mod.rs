@@ -5,6 +5,7 @@ mod alarm;
 mod arrivals;
 mod browsers;
 mod crowd;
+pub mod day;
 mod gates;
 mod http;
 pub mod https;

@@ -3,7 +3,7 @@
 
 mod rebalance;
 mod report;
-mod reports;
+pub mod reports;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -77,7 +77,7 @@ fn count(most: u64) -> clap::builder::RangedU64ValueParser<u64> {
 
 /// Number of pools, of regions in each pool, and of holders in total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-struct Shape {
+pub struct Shape {
     pools: usize,
     regions: usize,
     holders: usize,

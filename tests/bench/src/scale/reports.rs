@@ -161,26 +161,39 @@ impl Reporter {
             holder.apply(answer);
             return Ok(());
         }
-        let requests = self.holders.iter_mut().map(|it| match renewal(it) {
-            Request::Take(it) => streams::Request::Lease(it),
-            Request::Renew(it) => streams::Request::Renew(it),
-            Request::Return(it) => streams::Request::Return(it),
-        });
-        let requests = Vec::from_iter(requests);
-        let answers = Leases::new(connection).batch(requests).await?;
-        for (holder, answer) in self.holders.iter_mut().zip(answers) {
-            let Response::Renewed(answer) = answer? else {
-                return Err(Status::data_loss("the answer has no queue"));
-            };
-            let queue = answer.queue.unwrap_or_default();
-            self.second = queue.cluster_time_ms / 1_000;
-            holder.apply(Answer::Granted(
-                answer.grant.unwrap_or_default(),
-                queue.rules_revision,
-            ));
-        }
+        let answers = Leases::new(connection)
+            .batch(renewals(&mut self.holders))
+            .await?;
+        let answers = answers.into_iter().collect::<Result<_, _>>()?;
+        self.second = settle(&mut self.holders, answers)?;
         Ok(())
     }
+}
+
+/// Builds the next report of each holder, for one batch.
+pub fn renewals(holders: &mut [Holder]) -> Vec<streams::Request> {
+    Vec::from_iter(holders.iter_mut().map(|it| match renewal(it) {
+        Request::Take(it) => streams::Request::Lease(it),
+        Request::Renew(it) => streams::Request::Renew(it),
+        Request::Return(it) => streams::Request::Return(it),
+    }))
+}
+
+/// Gives each holder its answer, and returns their second of cluster time.
+pub fn settle(holders: &mut [Holder], answers: Vec<Response>) -> Result<u64, Status> {
+    let mut second = 0;
+    for (holder, answer) in holders.iter_mut().zip(answers) {
+        let Response::Renewed(answer) = answer else {
+            return Err(Status::data_loss("the answer has no queue"));
+        };
+        let queue = answer.queue.unwrap_or_default();
+        second = queue.cluster_time_ms / 1_000;
+        holder.apply(Answer::Granted(
+            answer.grant.unwrap_or_default(),
+            queue.rules_revision,
+        ));
+    }
+    Ok(second)
 }
 
 /// Returns the second of the next report. `since_first` is the time since the first report was due.

@@ -1,0 +1,193 @@
+//! One region's pupils. They come in a wave each hour, and most of them never log out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+use tokio::sync::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::HOURS;
+use super::tally::Tally;
+use crate::gate::gates::Gates;
+use crate::gate::http::{Connection, Request, expect};
+use crate::gate::load::home;
+
+pub const SECRET: &str = "a-secret-that-only-this-benchmark-uses";
+const ACQUIRE: &str = "/preau.v1.SessionService/Acquire";
+const RELEASE: &str = "/preau.v1.SessionService/Release";
+/// Sessions are as short as the gates' real timers allow, whatever the length of the day.
+pub const IDLE_S: u32 = 30;
+const PAGES: u32 = 2;
+const PAGE_EVERY_S: u32 = 10;
+/// One in so many pupils logs out, and one in so many comes by the session API.
+const LOGS_OUT: u32 = 3;
+const BY_KEY: u32 = 4;
+/// Share of an hour's pupils who come in its first half.
+const EARLY: f64 = 0.7;
+/// Connections to each listener.
+const CONNECTIONS: usize = 128;
+
+/// Returns a capacity that is too small for each wave, and large enough for its hour.
+pub fn slots_for(sessions: u32, hour: Duration) -> u32 {
+    let stay_s = PAGES * PAGE_EVERY_S + IDLE_S - IDLE_S / LOGS_OUT;
+    let per_second = f64::from(sessions / HOURS) / hour.as_secs_f64();
+    (1.35 * per_second * f64::from(stay_s)).ceil() as u32
+}
+
+/// Returns the hours from the start of the day until a part of its pupils have come.
+fn hours_until(part: f64) -> f64 {
+    let even = part * f64::from(HOURS);
+    let (early, late) = (even.fract().min(EARLY), (even.fract() - EARLY).max(0.0));
+    even.trunc() + (early / EARLY + late / (1.0 - EARLY)) / 2.0
+}
+
+/// The pupils' ways to the gates.
+pub struct Pupils {
+    /// Counts whole visits, and times the requests of pupils who are in.
+    pub tally: Tally,
+    /// For browsers and for the portal. Neighbours lead to different gates.
+    connections: [Vec<Mutex<Connection>>; 2],
+    gates: usize,
+}
+
+/// The part of an answer that both interfaces share.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Standing {
+    state: String,
+    token: Option<String>,
+    ask_in_s: Option<u64>,
+}
+
+struct Pupil {
+    number: u32,
+    token: String,
+}
+
+impl Pupils {
+    pub fn new(gates: &Gates) -> Self {
+        let connect = |addresses: &Vec<String>| {
+            let all = addresses.iter().cycle().take(CONNECTIONS * addresses.len());
+            Vec::from_iter(all.map(|it| Mutex::new(Connection::new(it))))
+        };
+        Self {
+            tally: Tally::default(),
+            connections: [&gates.addresses, &gates.apis].map(connect),
+            gates: gates.addresses.len(),
+        }
+    }
+
+    /// Lets all pupils come, and waits for their last pages.
+    pub async fn come(self: Arc<Self>, count: u32, hour: Duration) {
+        let (began, mut visits) = (Instant::now(), JoinSet::new());
+        for number in 0..count {
+            let hours = hours_until(f64::from(number) / f64::from(count));
+            sleep_until(began + hour.mul_f64(hours)).await;
+            let (this, token) = (Arc::clone(&self), String::new());
+            visits.spawn(async move {
+                let visited = this.visit(Pupil { number, token }).await;
+                this.tally.count(visited.map(|()| 1));
+            });
+            while visits.try_join_next().is_some() {}
+        }
+        visits.join_all().await;
+    }
+
+    async fn visit(&self, mut pupil: Pupil) -> Result<(), String> {
+        loop {
+            let standing = self.ask(&mut pupil, false).await;
+            let standing = standing.map_err(|why| format!("a pupil who waits: {why}"))?;
+            if standing.state == "seated" {
+                break;
+            }
+            sleep(Duration::from_secs(standing.ask_in_s.unwrap_or(0))).await;
+        }
+        for _ in 0..PAGES {
+            sleep(Duration::from_secs(PAGE_EVERY_S.into())).await;
+            let sent = Instant::now();
+            let state = self.ask(&mut pupil, false).await;
+            self.tally.time(sent.elapsed());
+            let state = state.map_or_else(|why| why, |it| it.state);
+            if state != "seated" {
+                return Err(format!("a pupil who is in: {state}"));
+            }
+        }
+        if pupil.number.is_multiple_of(LOGS_OUT) {
+            let left = self.ask(&mut pupil, true).await;
+            left.map_err(|why| format!("a logout: {why}"))?;
+        }
+        Ok(())
+    }
+
+    /// Asks any gate, and like a balancer the next one if that fails. A second round is for
+    /// connections that a restart has closed.
+    async fn ask(&self, pupil: &mut Pupil, leaves: bool) -> Result<Standing, String> {
+        let all = &self.connections[usize::from(pupil.has_key())];
+        let (first, mut answer) = (fastrand::usize(..all.len()), Err(String::new()));
+        for nth in 0..2 * self.gates {
+            let connection = &mut all[(first + nth % self.gates) % all.len()].lock().await;
+            answer = pupil.ask(connection, leaves).await;
+            if answer.is_ok() {
+                break;
+            }
+        }
+        answer?
+    }
+}
+
+impl Pupil {
+    fn has_key(&self) -> bool {
+        self.number.is_multiple_of(BY_KEY)
+    }
+
+    /// The outer error says that another gate may do better.
+    async fn ask(
+        &mut self,
+        connection: &mut Connection,
+        leaves: bool,
+    ) -> Result<Result<Standing, String>, String> {
+        let (user, token) = (format!(r#""user":"{}""#, self.number), &self.token);
+        let (method, path, body) = match (self.has_key(), leaves) {
+            (true, true) => ("POST", RELEASE, format!("{{{user}}}")),
+            (true, false) => ("POST", ACQUIRE, format!(r#"{{{user},"token":"{token}"}}"#)),
+            (false, true) => ("DELETE", "/preau/v1/ticket", String::new()),
+            _ if token.is_empty() => ("POST", "/preau/v1/arrive", String::new()),
+            _ => ("GET", "/preau/v1/ticket", String::new()),
+        };
+        let bearer = format!("Bearer {}", if self.has_key() { SECRET } else { token });
+        let request = Request {
+            method,
+            path,
+            from: home(self.number as usize),
+            header: Some(("Authorization", &bearer)),
+        };
+        let answer = connection.send_json(request, &body).await?;
+        if answer.status == 503 {
+            return Err("all gates are unavailable".into());
+        }
+        Ok(expect(Ok(answer), &[200, 204]).and_then(|it| self.read(&it.body)))
+    }
+
+    fn read(&mut self, body: &[u8]) -> Result<Standing, String> {
+        let body = if body.is_empty() { b"{}" } else { body };
+        let mut standing: Standing = serde_json::from_slice(body).map_err(|it| it.to_string())?;
+        if let Some(token) = standing.token.take() {
+            self.token = token;
+        }
+        Ok(standing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn most_pupils_of_each_hour_come_in_its_first_half() {
+        for (part, hours) in [(0.0, 0.0), (0.07, 0.5), (0.1, 1.0), (0.985, 9.75)] {
+            assert!((hours_until(part) - hours).abs() < 1e-9, "{part}");
+        }
+    }
+}
