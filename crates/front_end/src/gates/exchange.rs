@@ -312,7 +312,7 @@ impl Gate {
         changes.is_complete = reader.is_tracked && reader.changed.is_empty();
     }
 
-    /// Whether an heir would get a slot for each session. Those on the reserve end with this gate.
+    /// Whether an heir would get a slot for each session. An heir inherits no reserve.
     pub(super) fn is_covered(&self, now: Duration) -> bool {
         self.queue.slots.seats.usage().in_use <= self.cover.0 && now < self.cover.1
     }

@@ -108,10 +108,10 @@ impl Gate {
         joining.stopped_epochs.truncate(MAX_GATES);
         for id in self.queue.users.seated_ids() {
             self.queue.records.merge(self.record(id));
-            let is_due = self.is_covered(now) && !self.queue.readers.all_have(id);
-            if let Some((row, _)) = self
-                .row(now, id)
-                .filter(|it| is_due && it.0.record.is_known)
+            if self.is_covered(now)
+                && !self.queue.readers.all_have(id)
+                && let Some((row, _)) = self.row(now, id)
+                && row.record.is_known
             {
                 joining.last_seats.insert(id, (self.issuer, row.seat));
                 self.queue.records.tell(id, |_| true);

@@ -112,7 +112,7 @@ impl Calls {
         let Some(front_end) = self.front_end().await? else {
             return Ok(TouchResponse::default());
         };
-        // A user whom no gate within reach knows may be in behind a cut.
+        // A gate behind a cut may have sessions that the other gates don't know.
         let was_sure = reaches_all(front_end);
         let sessions = self.room.region.touch(front_end, &keys).await;
         tracing::debug!(portal = portal.name, users = keys.len(), "users are active");
