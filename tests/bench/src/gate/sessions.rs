@@ -16,7 +16,7 @@ use crate::figures::Spread;
 use crate::machine::busy_percent;
 use crate::report::{Goal, Report};
 
-const SECRET: &str = "a-secret-that-only-this-benchmark-uses";
+pub const SECRET: &str = "a-secret-that-only-this-benchmark-uses";
 const SLOTS: u32 = 1_000_000;
 const CASES: [&str; 3] = [
     "/preau/auth",

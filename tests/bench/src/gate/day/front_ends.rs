@@ -96,7 +96,7 @@ fn holder(nth: usize) -> Holder {
     )
 }
 
-/// Renewals that a fault has delayed are made up for, so the count is that of a whole day.
+/// Sends a whole day's renewals. After a fault, it catches up on the delayed ones.
 async fn renew(
     mut holders: Vec<Holder>,
     nodes: Nodes,

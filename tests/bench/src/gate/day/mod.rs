@@ -20,10 +20,11 @@ use tls::Files;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::front_ends::FrontEnds;
-use self::pupils::{Pupils, SECRET};
+use self::pupils::Pupils;
 use self::samples::Sample;
 use super::crowd::seat;
 use super::gates::{Gates, write};
+use super::sessions::SECRET;
 use super::{CALM, POOL, REGION};
 use crate::environment::{Environment, Paths, progress};
 use crate::machine::busy_percent;

@@ -13,15 +13,15 @@ use super::tally::Tally;
 use crate::gate::gates::Gates;
 use crate::gate::http::{Connection, Request, expect};
 use crate::gate::load::home;
+use crate::gate::sessions::SECRET;
 
-pub const SECRET: &str = "a-secret-that-only-this-benchmark-uses";
 const ACQUIRE: &str = "/preau.v1.SessionService/Acquire";
 const RELEASE: &str = "/preau.v1.SessionService/Release";
 /// Sessions are as short as the gates' real timers allow, whatever the length of the day.
 pub const IDLE_S: u32 = 30;
 const PAGES: u32 = 2;
 const PAGE_EVERY_S: u32 = 10;
-/// One in so many pupils logs out, and one in so many comes by the session API.
+/// Every third pupil logs out, and every fourth comes by the session API.
 const LOGS_OUT: u32 = 3;
 const BY_KEY: u32 = 4;
 /// Share of an hour's pupils who come in its first half.
@@ -29,7 +29,7 @@ const EARLY: f64 = 0.7;
 /// Connections to each listener.
 const CONNECTIONS: usize = 128;
 
-/// Returns a capacity that is too small for each wave, and large enough for its hour.
+/// Returns a capacity of 1.35 times the mean need. A wave brings 1.4 times the mean arrivals.
 pub fn slots_for(sessions: u32, hour: Duration) -> u32 {
     let stay_s = PAGES * PAGE_EVERY_S + IDLE_S - IDLE_S / LOGS_OUT;
     let per_second = f64::from(sessions / HOURS) / hour.as_secs_f64();

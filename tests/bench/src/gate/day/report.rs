@@ -1,4 +1,4 @@
-//! Plots the day's samples, and compares its afternoon with its morning.
+//! Plots the day's samples, and compares its afternoon with its midday.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! What the processes use at one moment of the day.
+//! Samples the memory, disk use and open files of each process.
 
 use std::path::Path;
 
