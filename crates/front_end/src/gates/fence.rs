@@ -132,9 +132,11 @@ impl Gate {
     pub fn fences_listed(&mut self, now: Duration, cluster_ms: u64, all: &[ListedFence]) -> bool {
         for peer in self.peers.values_mut() {
             let listed = all.iter().find(|listed| listed.lease == peer.lease);
-            if listed.is_some_and(is_reporting) && peer.reports == Reports::Recent {
-                peer.reports = Reports::Timely;
-            }
+            peer.reports = match (peer.reports, listed.is_some_and(is_reporting)) {
+                (Reports::Recent, true) => Reports::Timely,
+                (Reports::Silent, true) => Reports::Replaced,
+                (reports, _) => reports,
+            };
             peer.fence = listed.and_then(|listed| listed.fence.clone());
             if peer.pulled.is_none() {
                 let is_joining = peer.fence.as_ref().is_some_and(|it| it.is_joining);

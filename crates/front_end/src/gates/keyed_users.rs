@@ -31,14 +31,14 @@ impl Gate {
     /// Whether a user may be in at a gate that is out of reach, and still reports to the cluster.
     /// They may show a seat of a `lost` gate, or have entered with another device.
     pub fn is_cut_from(&self, now: Duration, lost: Option<u64>, (key, person): Names) -> bool {
-        let is_alive = |it: &Peer| it.is_awaited() && it.reports == Reports::Timely;
+        let is_alive = |it: &Peer| matches!(it.reports, Reports::Timely | Reports::Replaced);
         let (mut peers, records) = (self.peers().map(|it| it.1), &self.queue.records);
         let by_key = key.iter().flat_map(|it| records.all.range(it.ids()));
         let by_person = person.iter().flat_map(|&it| records.of_person(it));
         let ids = by_key.map(|it| *it.0).chain(by_person);
         let told = ids.filter(|&id| records.get(id).is_known || self.is_let_in(now, id));
         let others = told.filter(|&id| !records.get(id).stay().is_logging_out());
-        peers.any(|it| is_alive(it) && !it.is_reachable())
+        peers.any(|it| is_alive(it) && it.is_awaited() && !it.is_reachable())
             && others.chain(lost).any(|id| self.record(id).end.is_none())
     }
 

@@ -49,6 +49,8 @@ pub enum Reports {
     #[default]
     Recent,
     Silent,
+    /// Its next epoch has just begun, and has yet to send its last seats.
+    Replaced,
     /// It has left its lease to an heir.
     Stopped,
 }
@@ -156,7 +158,7 @@ impl Gate {
             Contact::Lost
         } else if peer.is_reachable() {
             Contact::Reachable
-        } else if peer.reports == Reports::Silent || is_long_ago && cut_off {
+        } else if peer.reports >= Reports::Silent || is_long_ago && cut_off {
             Contact::Lost
         } else if is_long_ago && peer.pulled.is_none() {
             Contact::ByClaim

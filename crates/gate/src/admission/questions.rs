@@ -157,12 +157,11 @@ impl Admission {
         reply
     }
 
-    /// Waits for news from behind a cut. If a named user turns out to be in, it answers again.
+    /// Answers again if news from behind a cut show that a named user is in.
     pub async fn reconsider(&self, user: &mut User, question: &Question, refusal: Reply) -> Reply {
         let Some(front_end) = self.front_end() else {
             return refusal;
         };
-        around_cuts(front_end).await;
         let would_queue = match &refusal.answer {
             Answer::Status(status, _) => status.state.is_queued_here(),
             Answer::Invitation(_) => true,

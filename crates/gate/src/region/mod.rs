@@ -31,7 +31,7 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, passes_anywhere};
+use crate::admission::{Admission, Decision, Question, Reply, around_cuts, passes_anywhere};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -172,13 +172,19 @@ impl Region {
             Some(front_end) => Box::pin(self.route(front_end, user, &question)).await,
             None => self.admission.reply(user, &question).await,
         };
-        if self.is_shared() && user.is_named() && !reply.answer.is_in() {
+        let named = front_end().filter(|_| user.is_named() && !reply.answer.is_in());
+        if let Some(front_end) = named {
+            Box::pin(around_cuts(front_end)).await;
+        }
+        // In this order, because the renewal that ends a cut also brings the user's seat.
+        let is_cut_from_seat = !reply.answer.is_in() && self.is_cut_from_seat(user);
+        if named.is_some() {
             reply = Box::pin(self.admission.reconsider(user, &question, reply)).await;
         }
         let is_void = match question.action() {
             Some(Action::Logout) => self.is_cut(),
             _ if reply.answer.is_in() => false,
-            _ if self.is_cut_from_seat(user) => true,
+            _ if is_cut_from_seat => true,
             // The seat may be unknown here only because this gate is cut off.
             _ if user.shows_seat() && reply.answer.state_name() == State::Checking.name() => {
                 self.is_cut()

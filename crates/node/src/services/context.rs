@@ -165,10 +165,13 @@ impl Context {
         caller: &Caller,
         operation: impl Into<Operation>,
     ) -> Result<Reply, Status> {
-        let outcome = self
-            .replica
-            .propose(self.prepare(caller, operation.into()).await?);
-        match outcome.await {
+        let proposal = self.prepare(caller, operation.into()).await?;
+        self.submit(caller, proposal).await
+    }
+
+    /// Carries out a [prepared](Context::prepare) command.
+    pub async fn submit(&self, caller: &Caller, proposal: Proposal) -> Result<Reply, Status> {
+        match self.replica.propose(proposal).await {
             Ok(outcome) => outcome.map_err(|refusal| self.refused(caller, &refusal)),
             Err(error) => Err(self.request_failed(error)),
         }

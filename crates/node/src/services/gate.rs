@@ -118,12 +118,8 @@ impl Context {
         &self,
         caller: &Caller,
         message: v1::RenewGateRequest,
-        mut fence: Option<Fence>,
+        fence: Option<Fence>,
     ) -> Result<v1::RenewFencedResponse, Status> {
-        let records = fence
-            .as_mut()
-            .map(|it| std::mem::take(&mut it.records))
-            .unwrap_or_default();
         let renew = message.renew.unwrap_or_default();
         let lease = LeaseId(renew.lease_id);
         let gate = GateReport {
@@ -134,7 +130,7 @@ impl Context {
         let renewed = self.renew(caller, renew, Some((gate, fence))).await?;
         let listed = |state: &State| (state.directory(lease), state.fences(lease));
         let (directory, mut fences) = self.replica.with_state(listed);
-        self.relay.exchange(lease, records, &mut fences);
+        self.relay.deliver(lease, &mut fences);
         let mut response = without_fences(v1::RenewGateResponse {
             renew: Some(renewed),
             directory: directory.map(Into::into),

@@ -39,10 +39,19 @@ impl Context {
         &self,
         caller: &Caller,
         message: v1::RenewRequest,
-        gate: Option<GatePart>,
+        mut gate: Option<GatePart>,
     ) -> Result<v1::RenewResponse, Status> {
+        let fence = gate.as_mut().and_then(|it| it.1.as_mut());
+        let records = fence.map(|it| std::mem::take(&mut it.records));
+        let (lease, seq) = (LeaseId(message.lease_id), message.seq);
         let (operation, known) = self.read_renewal(message, gate).await?;
-        let renewed = self.answer_renewal(known, self.propose(caller, operation).await?)?;
+        let records = records.filter(|it| !it.is_empty() && self.rules_of(lease).is_some());
+        let proposal = self.prepare(caller, operation).await?;
+        // This renewal may give a gate an heir, whose own answer must have that gate's last seats.
+        if let Some(records) = records {
+            self.relay.keep(lease, seq, records);
+        }
+        let renewed = self.answer_renewal(known, self.submit(caller, proposal).await?)?;
         let (grant, has_queue) = (renewed.grant.unwrap_or_default(), renewed.queue.is_some());
         self.diagnosis
             .holders
