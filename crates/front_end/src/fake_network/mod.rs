@@ -241,16 +241,6 @@ impl<L: Links> Network<L> {
         let is_connected = host.keeper.status(now, &mut host.gate).connected;
         match host.gate.stop(now, host.has_file, is_connected) {
             StopStep::Wait => {}
-            StopStep::PassOn(by_gate) => {
-                for (issuer, users) in by_gate {
-                    if let Some(to) = self.reach(at, issuer) {
-                        let now = self.clock(to);
-                        for user in users {
-                            self.hosts[to].gate.take_over(now, user);
-                        }
-                    }
-                }
-            }
             StopStep::Return => {
                 Admitter::from(&mut host.gate).end();
                 host.keeper.close(&mut host.gate);

@@ -115,7 +115,7 @@ pub struct Changes {
     /// Waiting users whose polls the recipient must pass on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) void: Vec<u64>,
-    /// The answer to [`Pull::fetch`].
+    /// The answer to [`Pull::fetch`], or waiting users of a gate that retires.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) users: Vec<ForeignToken>,
     #[serde(flatten)]

@@ -40,8 +40,15 @@ impl Gate {
         })
     }
 
-    /// Adds the front of this gate's queue to an answer, and the users that the pull asks for.
+    /// Adds the front of this gate's queue to an answer, and the users that are to move.
     pub(super) fn offer_users(&mut self, now: Duration, pull: &Pull, changes: &mut Changes) {
+        if let Some(peer) = self.peers.get_mut(&pull.from).filter(|_| self.is_retiring) {
+            for id in &pull.taken {
+                peer.bequeathed.remove(id);
+            }
+            changes.users = peer.bequeathed.values().take(MAX_ROWS).copied().collect();
+            return;
+        }
         self.offered
             .take_if(|&mut (to, until)| to == pull.from || now >= until);
         let is_cut_off = self.queue.slots.is_cut_off;

@@ -1,6 +1,5 @@
 //! The steps by which a gate stops: it hands its users and slots over, or keeps its lease.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quota::Fence;
@@ -22,8 +21,6 @@ const NOTICED_WITHIN: Duration = Duration::from_millis(200);
 pub enum StopStep {
     /// Go on serving, and ask again in a moment.
     Wait,
-    /// Pass these waiting users to these gates, and ask again.
-    PassOn(BTreeMap<u32, Vec<ForeignToken>>),
     /// Finish the requests in progress, and return the lease.
     Return,
     /// Finish the requests in progress, and leave the lease in its file for the next process.
@@ -37,7 +34,8 @@ impl Gate {
         let since = *self.stopping.get_or_insert(now);
         let is_late = now >= since + STEP_WITHIN;
         if self.is_retiring {
-            let is_done = now >= since + NOTICED_WITHIN && self.is_copied();
+            let has_users = self.readers().any(|it| !it.0.bequeathed.is_empty());
+            let is_done = now >= since + NOTICED_WITHIN && self.is_copied() && !has_users;
             return match is_done || is_late {
                 true => StopStep::Return,
                 false => StopStep::Wait,
@@ -74,13 +72,12 @@ impl Gate {
             (false, false) => return StopStep::Return,
             (true, _) => self.stopping = Some(now),
         }
-        let mut by_gate = BTreeMap::<_, Vec<_>>::new();
         for user in self.retire() {
-            if let Some(home) = self.home(user.id) {
-                by_gate.entry(home).or_default().push(user);
+            if let Some(home) = self.home(user.id).and_then(|it| self.peers.get_mut(&it)) {
+                home.bequeathed.insert(user.id, user);
             }
         }
-        StopStep::PassOn(by_gate)
+        StopStep::Wait
     }
 
     fn heirs(&self) -> impl Iterator<Item = &Peer> {

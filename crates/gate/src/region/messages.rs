@@ -10,8 +10,8 @@ use front_end::gates::Stamp;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::Region;
 use super::routing::Target;
+use super::{Region, legacy};
 use crate::admission::{Question, Reply, Standing};
 use crate::request::identity::Person;
 use crate::request::{PortalRequest, User};
@@ -49,7 +49,7 @@ pub enum Message<'a> {
     GiveUp(Person, u64),
     /// Asks whether a request without a cookie is from a browser that is in.
     Vouch(Cow<'a, User>, Cow<'a, PortalRequest>),
-    /// Passes on waiting users, because the sender retires.
+    /// From releases up to 0.3.0: passes on waiting users, because the sender retires.
     TakeOver(Cow<'a, [ForeignToken]>),
     /// Says that the users with these keys are active, and asks for their sessions.
     Touch(Cow<'a, [UserKey]>),
@@ -153,20 +153,14 @@ impl Region {
                 let standing = standing.or(intent.map(|_| Standing::INTENDED));
                 standing.map_or(Response::No, Response::Standing)
             }
-            Message::GiveUp(_, id) => yes_if(peers.with(|gate, now| gate.leave(now, id))),
             Message::Vouch(user, wanted) => {
                 yes_if(admission.is_of_seated_device(front_end, &user, &wanted))
-            }
-            Message::TakeOver(users) => {
-                peers.take_over(&users);
-                Response::Yes
             }
             Message::Touch(keys) => {
                 Response::Sessions(keys.iter().map(|&key| front_end.touch(key)).collect())
             }
-            Message::Release(key) => {
-                front_end.leave_by_key(key);
-                Response::Yes
+            Message::GiveUp(..) | Message::TakeOver(_) | Message::Release(_) => {
+                yes_if(legacy::obey(front_end, &message))
             }
             Message::Batch(_) | Message::Stamped(..) | Message::StandingOf { .. } => Response::No,
         }

@@ -10,13 +10,12 @@ mod batches;
 mod golden;
 mod intents;
 mod keyed_users;
+mod legacy;
 mod messages;
 mod pulls;
 mod routing;
 mod transport;
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,7 +23,6 @@ use std::time::{Duration, Instant};
 
 use client::FrontEnd;
 use client::peers::Peer;
-use client::queue::ForeignToken;
 use client::tokens::unverified_id;
 use front_end::gates::{Gate, Obstacle, Owner, StopStep};
 use futures_util::future::join_all;
@@ -49,10 +47,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 const CALL_TIMEOUT: Duration = Duration::from_millis(4_700);
 /// Time after the start for which requests wait for the first lease.
 const LEASE_WITHIN: Duration = Duration::from_secs(2);
-/// Longest time for which a gate that stops passes on its users.
-const RETIRE_WITHIN: Duration = Duration::from_secs(5);
-/// Waiting users in one message.
-const USERS_PER_MESSAGE: usize = 4_096;
 
 /// Answers questions about any user of the region.
 #[derive(Debug)]
@@ -223,31 +217,15 @@ impl Region {
             let step = |gate: &mut Gate, now| gate.stop(now, has_lease_file, is_connected);
             match front_end.peers().with(step) {
                 StopStep::Wait => sleep(LOOK_EVERY).await,
-                StopStep::PassOn(by_gate) => self.pass_on_users(front_end, &by_gate).await,
                 StopStep::Return => {
                     if !front_end.peers().is_copied() {
                         tracing::warn!("the other gates lack some seats, whose users queue first");
                     }
+                    tracing::info!("returning the lease; the other gates, if any, have its users");
                     return true;
                 }
                 StopStep::KeepLease => return false,
             }
-        }
-    }
-
-    async fn pass_on_users(&self, front_end: &FrontEnd, users: &BTreeMap<u32, Vec<ForeignToken>>) {
-        let waiting: usize = users.values().map(Vec::len).sum();
-        tracing::info!(waiting, "handing users and slots over to the other gates");
-        let passed = users.iter().map(async |(&gate, users)| {
-            for users in users.chunks(USERS_PER_MESSAGE) {
-                let message = Message::TakeOver(Cow::Borrowed(users));
-                self.call(front_end, gate, message).await?;
-            }
-            Some(())
-        });
-        let passed = timeout(RETIRE_WITHIN, join_all(Vec::from_iter(passed)));
-        if passed.await.is_err() {
-            tracing::warn!("the other gates take over the remaining users at their next request");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Carries sealed messages to other gates, over HTTP to the address at which they serve users.
 
+use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::peers::{Peer, Peers};
 use futures_util::future::BoxFuture;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio_rustls::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
@@ -48,7 +49,9 @@ pub struct Http(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
         let sent = self.0.request(request.map(Body::from));
-        Box::pin(async { Ok(sent.await.map_err(|it| it.to_string())?.map(Body::new)) })
+        // The error's own text names only its kind.
+        let cause = |it: legacy::Error| it.source().unwrap_or(&it).to_string();
+        Box::pin(async move { Ok(sent.await.map_err(cause)?.map(Body::new)) })
     }
 }
 
