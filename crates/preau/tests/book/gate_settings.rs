@@ -146,10 +146,14 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
             default => has(1, &default.to_string()),
         }
     }
+}
 
+#[test]
+fn gate_reference_has_the_limit_of_users() {
+    let page = page("reference/gate-limits");
     let users = preau::test_support::thousands(client::queue::MAX_USERS as u64);
     let row = format!("| users at one gate, waiting and in | {users} |");
-    assert!(page.text.contains(&row), "reference/gate.md: {row}");
+    assert!(page.text.contains(&row), "reference/gate-limits.md: {row}");
 }
 
 /// The packaged file is valid with all of its examples, and each lease file can be written.

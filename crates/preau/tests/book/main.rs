@@ -81,7 +81,11 @@ fn configuration_files_in_the_book_are_valid() {
     assert!(check("reference/node", &node) > 0);
     let budget = |text: &str| preau::fuzzing::budget(text).map(drop);
     assert!(check("reference/budget-file", &budget) > 0);
-    check("reference/gate", &gate_settings::check_file);
+    for page in pages() {
+        if page.name.starts_with("reference/gate") {
+            check(&page.name, &gate_settings::check_file);
+        }
+    }
 }
 
 #[test]
