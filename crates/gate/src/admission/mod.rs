@@ -2,28 +2,11 @@
 //! way into the gate asks here, so that a user gets the same answer whichever way they come.
 
 mod answer;
-mod arrivals;
-mod classes;
-mod credentials;
-mod decision;
-mod devices;
+mod deciding;
 mod hints;
-mod invitations;
-mod keyed_hash;
-mod late_work;
-mod lending;
-mod logouts;
-mod observed_speed;
-mod observer;
-mod overtime;
-mod places;
+mod observing;
 mod polls;
-mod portal;
 mod proof_of_work;
-mod questions;
-mod status_cache;
-mod statuses;
-mod token_map;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -46,24 +29,24 @@ use crate::rate_limits::{AddressLimiter, RateLimiter};
 use crate::request::User;
 use crate::request::identity::Person;
 use crate::user_status::{State, UserStatus};
+use deciding::invitations::RedeemedInvitations;
+use deciding::lending::Lender;
+use deciding::places::PersonPlaces;
+use deciding::token_map::TokenMap;
 use hints::Hints;
-use invitations::RedeemedInvitations;
-use lending::Lender;
-use places::PersonPlaces;
-use polls::PollSchedule;
+use polls::schedule::PollSchedule;
+use polls::statuses::Statuses;
 use proof_of_work::ProofOfWork;
-use statuses::Statuses;
-use token_map::TokenMap;
 
 pub use answer::{Answer, TokenChange};
-pub use decision::{Basis, Decision};
-pub use lending::HOLD;
-pub use logouts::around_cuts;
-pub use observer::{Observed, Observer};
-pub use overtime::passes_anywhere;
-pub use polls::max_pause_s;
-pub use questions::{Question, Reply, Standing};
-pub use status_cache::{CachedStatus, Openings, StatusCache};
+pub use deciding::decision::{Basis, Decision};
+pub use deciding::lending::HOLD;
+pub use deciding::logouts::around_cuts;
+pub use deciding::overtime::passes_anywhere;
+pub use deciding::questions::{Question, Reply, Standing};
+pub use observing::observer::{Observed, Observer};
+pub use polls::schedule::max_pause_s;
+pub use polls::status_cache::{CachedStatus, Openings, StatusCache};
 
 /// Longest time that a request with a seat from before a restart is held, until the coordinator confirms the seat.
 /// Proxies wait longer than this for an answer.
@@ -99,7 +82,7 @@ pub struct Admission {
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
     hints: Hints,
-    devices: devices::Devices,
+    devices: deciding::devices::Devices,
     lender: Lender,
     grace: Grace,
     /// Whether rules name the requests that start a clock, so that the gate needn't guess.
@@ -190,7 +173,7 @@ impl Admission {
             ended_seats: TokenMap::default(),
             by_credential: TokenMap::default(),
             hints: Hints::default(),
-            devices: devices::Devices::default(),
+            devices: deciding::devices::Devices::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
             has_start_rules: AtomicBool::new(false),

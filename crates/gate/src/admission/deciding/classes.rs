@@ -3,7 +3,7 @@
 use client::queue::NoEntry;
 use client::{FrontEnd, QueueAnswer};
 
-use super::{Admission, retry_while};
+use crate::admission::{Admission, retry_while};
 use crate::problems::Level::Warning;
 use crate::request::User;
 
@@ -17,7 +17,7 @@ impl Admission {
 
     /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as
     /// it is.
-    pub(super) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
+    pub(in crate::admission) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
         let proof = user.pass.as_ref();
         let pass = proof.and_then(|proof| front_end.pass_class(proof));
         let by_portal = || user.key.and(user.class.clone());
@@ -43,7 +43,7 @@ impl Admission {
     }
 
     /// Returns the class in which a user would arrive. The pool has it.
-    pub(super) fn arrival_class(&self, front_end: &FrontEnd, user: &User) -> String {
+    pub(in crate::admission) fn arrival_class(&self, front_end: &FrontEnd, user: &User) -> String {
         let class = self.class(front_end, user);
         let class = class.unwrap_or_else(|| self.usual_class(user));
         if front_end.best_class(std::iter::once(&class)).is_some() {
@@ -58,7 +58,7 @@ impl Admission {
     }
 
     /// Gives a user a session or a place in the queue.
-    pub(super) fn queue_by_class(
+    pub(in crate::admission) fn queue_by_class(
         &self,
         front_end: &FrontEnd,
         user: &User,

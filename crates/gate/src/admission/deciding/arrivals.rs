@@ -6,7 +6,7 @@ use client::queue::NoEntry;
 use client::{FrontEnd, QueueAnswer};
 
 use super::lending::HOLD;
-use super::{Activity, Admission, Answer, Found, redemption_id};
+use crate::admission::{Activity, Admission, Answer, Found, redemption_id};
 use crate::request::User;
 
 impl Admission {
@@ -33,7 +33,12 @@ impl Admission {
     }
 
     /// Gives a user a place if they have none, and waits for a slot that may be moments away.
-    pub(super) async fn enter(&self, user: &User, found: Found, deadline: Instant) -> Answer {
+    pub(in crate::admission) async fn enter(
+        &self,
+        user: &User,
+        found: Found,
+        deadline: Instant,
+    ) -> Answer {
         let shown = match &found {
             Found::Place(_, token) => Some(token.clone()),
             _ => None,
@@ -110,14 +115,19 @@ impl Admission {
             })
     }
 
-    pub(super) fn remember_new(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
+    pub(in crate::admission) fn remember_new(
+        &self,
+        front_end: &FrontEnd,
+        user: &User,
+        answer: &Answer,
+    ) {
         if let (Some(person), Some(token)) = (&user.person, answer.new_token()) {
             self.remember(front_end, person, token);
         }
     }
 
     /// Counts a newcomer, and returns whether they have done the work that is wanted now.
-    pub(super) fn admits_newcomer(&self, invitation: &str, user: &User) -> bool {
+    pub(in crate::admission) fn admits_newcomer(&self, invitation: &str, user: &User) -> bool {
         let (work, now) = (user.work.as_deref(), self.started.elapsed());
         let is_wanted = self
             .front_end
@@ -128,7 +138,7 @@ impl Admission {
     }
 
     /// Refuses a user without a ticket or a seat if too many come from the same address.
-    pub(super) fn limit_strangers(&self, user: &User, found: Found) -> Found {
+    pub(in crate::admission) fn limit_strangers(&self, user: &User, found: Found) -> Found {
         if let Found::Invitation(..) | Found::Nothing = found
             && let Err(wait) = self.count_stranger(user)
         {
@@ -137,7 +147,7 @@ impl Admission {
         found
     }
 
-    pub(super) fn count_stranger(&self, user: &User) -> Result<(), Duration> {
+    pub(in crate::admission) fn count_stranger(&self, user: &User) -> Result<(), Duration> {
         let count = |address| self.new_users.acquire(address, self.started.elapsed());
         user.address.map_or(Ok(()), count)
     }

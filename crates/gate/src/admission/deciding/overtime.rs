@@ -4,8 +4,8 @@ use client::FrontEnd;
 use client::tokens::unverified_id;
 use front_end::queue::{LOGOUT_PAGE_S, Phase, Step};
 
-use super::hints::Hint;
-use super::{Activity, Admission, Answer, Found};
+use crate::admission::hints::Hint;
+use crate::admission::{Activity, Admission, Answer, Found};
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
 
@@ -17,7 +17,7 @@ const LOGOUT_PAUSE_S: u32 = 5;
 impl Admission {
     /// Finds the place of a user who asks for the portal. A session that has had its time
     /// ends here. If it goes on, the request passes: a refusal would free no slot.
-    pub(super) async fn find_for(
+    pub(in crate::admission) async fn find_for(
         &self,
         user: &User,
         wanted: &PortalRequest,
@@ -44,7 +44,7 @@ impl Admission {
     }
 
     /// Notes a request that passes on a session.
-    pub(super) fn note_request(
+    pub(in crate::admission) fn note_request(
         &self,
         front_end: &FrontEnd,
         id: u64,
@@ -84,7 +84,7 @@ impl Admission {
     }
 
     /// Tells a user who has logged out that their session is over. Only the portal's pages go on.
-    pub(super) fn hide_logout(&self, found: Found) -> Found {
+    pub(in crate::admission) fn hide_logout(&self, found: Found) -> Found {
         let is_ending =
             matches!(&found, Found::Place(Answer::Status(it, _), _) if it.state == State::Ending);
         let ending = self

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quota::limits::DEFAULT_SLOW_MS;
 
-use super::Admission;
+use crate::admission::Admission;
 
 impl Admission {
     /// Counts the portal's answer to a user who opened a page. Of each user, it counts at most one per second, so that no

@@ -5,13 +5,13 @@ use client::{FrontEnd, QueueAnswer, clock};
 use front_end::gates::OVERDUE;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::hints::Hint;
-use super::{Admission, CONFIRM_EVERY, retry_while};
+use crate::admission::hints::Hint;
+use crate::admission::{Admission, CONFIRM_EVERY, retry_while};
 use crate::request::User;
 
 impl Admission {
     /// Gives up the place or session of a token, and returns whether it is gone.
-    pub(super) async fn give_up(&self, front_end: &FrontEnd, token: &str) -> bool {
+    pub(in crate::admission) async fn give_up(&self, front_end: &FrontEnd, token: &str) -> bool {
         let id = unverified_id(token).unwrap_or(0);
         let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
         let has_left = match retry_while(is_pending, || front_end.poll(token)).await {
@@ -25,7 +25,7 @@ impl Admission {
     }
 
     /// Ends the session of a user's seat, which may be at a gate that is out of reach.
-    pub(super) async fn log_out_unseen(&self, front_end: &FrontEnd, user: &User) {
+    pub(in crate::admission) async fn log_out_unseen(&self, front_end: &FrontEnd, user: &User) {
         let id = user.tokens.first().and_then(|it| front_end.id(it).ok());
         let is_open = |id| front_end.peers().with(|it, _| it.record(id).end.is_none());
         if let Some(id) = id.filter(|&id| is_open(id) && bury(front_end, id)) {
@@ -34,12 +34,12 @@ impl Admission {
     }
 
     /// Notes that the logout of a user without a session passes.
-    pub(super) fn note_logout(&self, user: &User) {
+    pub(in crate::admission) fn note_logout(&self, user: &User) {
         news_of(user).inspect(|&hint| self.hints.set(hint, 1));
     }
 
     /// Whether the user has yet to learn of that.
-    pub(super) fn take_logout(&self, user: &User) -> bool {
+    pub(in crate::admission) fn take_logout(&self, user: &User) -> bool {
         news_of(user).and_then(|it| self.hints.take(it)).is_some()
     }
 

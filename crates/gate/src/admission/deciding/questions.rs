@@ -8,7 +8,7 @@ use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
 use super::late_work::begins_work;
-use super::{Activity, Admission, Answer, Basis, Decision, around_cuts};
+use crate::admission::{Activity, Admission, Answer, Basis, Decision, around_cuts};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 

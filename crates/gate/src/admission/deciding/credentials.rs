@@ -2,12 +2,16 @@
 
 use client::tokens::unverified_id;
 
-use super::{Admission, Answer};
+use crate::admission::{Admission, Answer};
 use crate::request::{PortalRequest, RequestKind, User};
 
 impl Admission {
     /// Returns the token that is kept for a user's credential, and gives it to an app without one.
-    pub(super) fn add_kept_token(&self, user: &mut User, wanted: &PortalRequest) -> Option<String> {
+    pub(in crate::admission) fn add_kept_token(
+        &self,
+        user: &mut User,
+        wanted: &PortalRequest,
+    ) -> Option<String> {
         let kept = self.by_credential.get(user.credential?)?;
         // A browser that has to wait needs a cookie of its own, for the waiting page's polls.
         let is_seated = || {
@@ -21,7 +25,12 @@ impl Admission {
     }
 
     /// Keeps the token of an answer, unless another request has replaced `kept` meanwhile.
-    pub(super) fn keep_token(&self, user: &User, kept: Option<String>, answer: &Answer) {
+    pub(in crate::admission) fn keep_token(
+        &self,
+        user: &User,
+        kept: Option<String>,
+        answer: &Answer,
+    ) {
         let Some(credential) = user.credential else {
             return;
         };

@@ -10,10 +10,10 @@ use client::queue::{Place, Session};
 use client::tokens::TOKEN_LIFE_S;
 use quota::Mode;
 
-use super::answer::{Answer, TokenChange};
-use super::polls::PollSchedule;
-use super::proof_of_work::challenge;
+use super::schedule::PollSchedule;
 use super::status_cache::StatusCache;
+use crate::admission::answer::{Answer, TokenChange};
+use crate::admission::proof_of_work::challenge;
 use crate::rate_limits::RateLimiter;
 use crate::user_status::{PassForm, State, UserStatus};
 

@@ -9,9 +9,9 @@ use api::v1::Observation;
 use client::tokens::TOKEN_LIFE_S;
 use front_end::queue::{LOGOUT_PAGE_S, Step};
 
-use super::answer::{Answer, TokenChange};
-use super::hints::{Hint, Hints};
 use super::observed_speed::ObservedSpeed;
+use crate::admission::answer::{Answer, TokenChange};
+use crate::admission::hints::{Hint, Hints};
 use crate::config::{Action, Trial};
 use crate::path_log::PathLog;
 use crate::request::{PortalRequest, RequestKind, User};
@@ -100,14 +100,14 @@ impl Observer {
     }
 
     /// Counts an answer of the portal.
-    pub(super) fn count_answer(&self, is_slow: bool) {
+    pub(in crate::admission) fn count_answer(&self, is_slow: bool) {
         let sessions = &mut *self.lock();
         let (now_s, open) = (self.started.elapsed().as_secs(), sessions.ends.len() as u64);
         sessions.speed.count(now_s, open, is_slow);
     }
 
     /// Counts a request, and returns the answer that lets it through.
-    pub(super) fn observe(&self, user: &User, wanted: &PortalRequest) -> Answer {
+    pub(in crate::admission) fn observe(&self, user: &User, wanted: &PortalRequest) -> Answer {
         let device = Hint::Seat {
             device: user.device,
         };
@@ -164,7 +164,7 @@ impl Observer {
     }
 
     /// Counts activity that a page or an app reports to the gate itself.
-    pub(super) fn touch(&self, user: &User) {
+    pub(in crate::admission) fn touch(&self, user: &User) {
         let mut sessions = self.lock();
         if let Some(id) = self.id(user, &mut sessions) {
             sessions.extend(id, self.idle_end_s());
@@ -172,7 +172,7 @@ impl Observer {
     }
 
     /// Ends a user's session.
-    pub(super) fn leave(&self, user: &User) {
+    pub(in crate::admission) fn leave(&self, user: &User) {
         let mut sessions = self.lock();
         if let Some(id) = self.id(user, &mut sessions) {
             sessions.end(id);
@@ -180,7 +180,7 @@ impl Observer {
     }
 
     /// Tells a user that they are in, and gives a token to one who has none.
-    pub(super) fn answer(user: &User) -> Answer {
+    pub(in crate::admission) fn answer(user: &User) -> Answer {
         let change = match user.tokens.is_empty() {
             true => TokenChange::Replace {
                 token: format!("{TOKEN_START}{:016x}", fastrand::u64(..)),

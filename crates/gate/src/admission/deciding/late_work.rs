@@ -7,9 +7,9 @@ use client::tokens::{Kind, unverified_id};
 use client::{FrontEnd, UserKey};
 use front_end::queue::Step;
 
-use super::hints::Hint;
 use super::lending::Borrowed;
-use super::{Admission, redemption_id};
+use crate::admission::hints::Hint;
+use crate::admission::{Admission, redemption_id};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 
@@ -18,7 +18,7 @@ const MAX_REPEATS: u64 = 7;
 
 impl Admission {
     /// Lends the next free slot to a late submission, if it comes in time.
-    pub(super) async fn lend_late(
+    pub(in crate::admission) async fn lend_late(
         &self,
         front_end: &FrontEnd,
         user: &User,
@@ -37,7 +37,7 @@ impl Admission {
 
     /// Lets a user's new ticket stand for their ended seat with this id: who joins the queue again
     /// from a page may still save that page.
-    pub(super) fn pass_on_late_seat(&self, user: &User, id: u64, ticket: &str) {
+    pub(in crate::admission) fn pass_on_late_seat(&self, user: &User, id: u64, ticket: &str) {
         let mut seats = user
             .tokens
             .iter()
@@ -50,13 +50,17 @@ impl Admission {
     }
 
     /// Whether a refused submission may still get a slot if its client keeps its token.
-    pub(super) fn may_submit_late(&self, user: &User, wanted: &PortalRequest) -> bool {
+    pub(in crate::admission) fn may_submit_late(
+        &self,
+        user: &User,
+        wanted: &PortalRequest,
+    ) -> bool {
         let both = self.front_end.get().zip(self.late_seat(user, wanted));
         both.is_some_and(|(front_end, seat)| front_end.may_lend_late(&seat))
     }
 
     /// Counts a redirect that lets a script's submission wait longer; `false` after too many.
-    pub(super) fn count_repeat(&self, user: &User, wanted: &PortalRequest) -> bool {
+    pub(in crate::admission) fn count_repeat(&self, user: &User, wanted: &PortalRequest) -> bool {
         let Some(seat) = &self
             .late_seat(user, wanted)
             .filter(|_| wanted.is_same_origin)
@@ -72,7 +76,7 @@ impl Admission {
 
     /// Whether the user has yet to learn that their form reached the portal after the session's
     /// end.
-    pub(super) fn take_delivery(&self, user: &User) -> bool {
+    pub(in crate::admission) fn take_delivery(&self, user: &User) -> bool {
         let seat = self.last_seat(user);
         seat.is_some_and(|seat| self.hints.take(Hint::Delivered { seat: &seat }).is_some())
     }

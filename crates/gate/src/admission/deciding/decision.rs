@@ -9,9 +9,9 @@ use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::hints::Hint;
 use super::lending::{Borrowed, HOLD};
-use super::{Activity, Admission, Answer, CONFIRM_WITHIN, Found};
+use crate::admission::hints::Hint;
+use crate::admission::{Activity, Admission, Answer, CONFIRM_WITHIN, Found};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};

@@ -1,0 +1,16 @@
+//! Decides whether a request passes, and gives out places, sessions and loans.
+
+mod arrivals;
+mod classes;
+mod credentials;
+pub mod decision;
+pub mod devices;
+pub mod invitations;
+mod keyed_hash;
+mod late_work;
+pub mod lending;
+pub mod logouts;
+pub mod overtime;
+pub mod places;
+pub mod questions;
+pub mod token_map;
