@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use plotters::coord::Shift;
 use plotters::prelude::*;
-use sim::page::{Area, COLOURS, Drawn, FONT, svg};
 
 use super::events::Event;
 use super::figures::{Figures, Minute};
@@ -19,6 +19,11 @@ const MARK_PX: i32 = 44;
 /// A capacity above this many times the most sessions would flatten their line, and isn't drawn.
 const MAX_HEADROOM: u64 = 10;
 const DAY_S: i64 = 86_400;
+const FONT: &str = "sans-serif";
+/// Colours that colour-blind readers can tell apart (Okabe and Ito).
+const BLUE: RGBColor = RGBColor(0, 114, 178);
+const GREEN: RGBColor = RGBColor(0, 158, 115);
+const ORANGE: RGBColor = RGBColor(213, 94, 0);
 
 /// A line of a chart.
 #[derive(Clone, Copy)]
@@ -55,20 +60,24 @@ impl Charts {
             let names: Vec<&str> = lines.iter().map(|line| line.name).collect();
             let label = language.labelled(language.pick("Graphique", "Chart"), &names.join(", "));
             for (class, width, height) in SIZES {
-                let image = svg(width, height, |area| {
-                    chart(minutes, events, lines, unit, language, area)
-                })?;
+                let mut image = String::new();
+                let area = SVGBackend::with_string(&mut image, (width, height)).into_drawing_area();
+                chart(minutes, events, lines, unit, language, &area)?;
+                area.present()?;
+                drop(area);
+                // Without a fixed size, the image scales with the page.
+                let fixed = format!(r#"<svg width="{width}" height="{height}""#);
                 let tag = format!(r#"<svg class="{class}" role="img" aria-label="{label}""#);
-                html += &image.replacen("<svg", &tag, 1);
+                html += &image.replacen(&fixed, &tag, 1);
             }
             Ok::<_, Box<dyn std::error::Error>>(Some(html))
         };
-        let line = |french, english, colour: usize, value| Line {
+        let line = |french, english, colour, value| Line {
             name: language.pick(french, english),
-            colour: COLOURS[colour],
+            colour,
             value,
         };
-        let mut sessions = vec![line("sessions ouvertes", "open sessions", 2, |m| {
+        let mut sessions = vec![line("sessions ouvertes", "open sessions", GREEN, |m| {
             Some(m.in_use as f64)
         })];
         let most = minutes.iter().map(|m| m.in_use).max().unwrap_or(0);
@@ -76,24 +85,29 @@ impl Charts {
         if limits.any(|slots| (1..=most.saturating_mul(MAX_HEADROOM)).contains(&slots)) {
             sessions.insert(
                 0,
-                line("capacité", "capacity", 6, |m| Some(m.limit()? as f64)),
+                line("capacité", "capacity", BLACK, |m| Some(m.limit()? as f64)),
             );
         }
         Ok(Self {
             sessions: draw("sessions", &sessions)?,
             waiting: draw(
                 language.pick("personnes", "people"),
-                &[line("personnes en attente", "people waiting", 4, |m| {
-                    Some(m.waiting as f64)
-                })],
+                &[line(
+                    "personnes en attente",
+                    "people waiting",
+                    ORANGE,
+                    |m| Some(m.waiting as f64),
+                )],
             )?,
             waits: draw(
                 "minutes",
                 &[
-                    line("attente annoncée", "announced wait", 0, |m| {
+                    line("attente annoncée", "announced wait", BLUE, |m| {
                         wait(m, m.told_s)
                     }),
-                    line("attente réelle", "real wait", 4, |m| wait(m, m.waited_s)),
+                    line("attente réelle", "real wait", ORANGE, |m| {
+                        wait(m, m.waited_s)
+                    }),
                 ],
             )?,
         })
@@ -138,8 +152,8 @@ fn chart(
     lines: &[Line],
     unit: &str,
     language: Language,
-    area: &Area<'_>,
-) -> Drawn {
+    area: &DrawingArea<SVGBackend<'_>, Shift>,
+) -> Result<(), Box<dyn std::error::Error>> {
     let (Some(first), Some(last)) = (minutes.first(), minutes.last()) else {
         return Ok(());
     };
