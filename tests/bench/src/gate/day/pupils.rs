@@ -29,11 +29,11 @@ const EARLY: f64 = 0.7;
 /// Connections to each listener.
 const CONNECTIONS: usize = 128;
 
-/// Returns a capacity of 1.35 times the mean need. A wave brings 1.4 times the mean arrivals.
+/// Returns 1.2 times the mean need. A wave brings 1.4 times the mean arrivals, so pupils queue.
 pub fn slots_for(sessions: u32, hour: Duration) -> u32 {
     let stay_s = PAGES * PAGE_EVERY_S + IDLE_S - IDLE_S / LOGS_OUT;
     let per_second = f64::from(sessions / HOURS) / hour.as_secs_f64();
-    (1.35 * per_second * f64::from(stay_s)).ceil() as u32
+    (1.2 * per_second * f64::from(stay_s)).ceil() as u32
 }
 
 /// Returns the hours from the start of the day until a part of its pupils have come.
@@ -96,6 +96,7 @@ impl Pupils {
     }
 
     async fn visit(&self, mut pupil: Pupil) -> Result<(), String> {
+        let came = Instant::now();
         loop {
             let standing = self.ask(&mut pupil, false).await;
             let standing = standing.map_err(|why| format!("a pupil who waits: {why}"))?;
@@ -104,6 +105,7 @@ impl Pupils {
             }
             sleep(Duration::from_secs(standing.ask_in_s.unwrap_or(0))).await;
         }
+        self.tally.note_wait(came.elapsed());
         for _ in 0..PAGES {
             sleep(Duration::from_secs(PAGE_EVERY_S.into())).await;
             let sent = Instant::now();

@@ -60,6 +60,14 @@ pub fn fill(
         thousands(slots.into()),
         samples.last().map_or(0, |it| it.snapshots),
     ));
+    let cpu_s = |nth: usize| Some(samples.last()?.processes[nth]?.cpu_s);
+    let [node, gate] = [0, 3].map(|nth| cpu_s(nth).unwrap_or(f64::NAN));
+    report.findings.push(format!(
+        "{} pupils queued, for at most {} s. Node 1 took {node:.0} s of processor time, and gate 1 \
+         {gate:.0} s.",
+        thousands(visits.queued),
+        visits.longest_wait_s,
+    ));
     let errors = renewals.errors.iter().chain(&visits.errors);
     let errors = errors.map(|(why, times)| format!("FAILED {times} times: {why}"));
     report.findings.extend(errors);

@@ -18,6 +18,9 @@ pub struct Tally(Mutex<(Latencies, Totals)>);
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Totals {
     pub done: u64,
+    /// Pupils who waited for a second or more, and the longest wait.
+    pub queued: u64,
+    pub longest_wait_s: u64,
     /// Failures, by their message.
     pub errors: BTreeMap<String, u64>,
 }
@@ -25,6 +28,12 @@ pub struct Totals {
 impl Tally {
     pub fn time(&self, took: Duration) {
         self.lock().0.add(micros(took));
+    }
+
+    pub fn note_wait(&self, wait: Duration) {
+        let totals = &mut self.lock().1;
+        totals.queued += u64::from(wait.as_secs() > 0);
+        totals.longest_wait_s = totals.longest_wait_s.max(wait.as_secs());
     }
 
     pub fn count(&self, outcome: Result<u64, String>) {
