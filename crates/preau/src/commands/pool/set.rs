@@ -31,9 +31,10 @@ pub struct Args {
     capacity: Option<u64>,
     /// Lifetime of a lease without renewal, 1,000 to 3,600,000 milliseconds [new pool: 1,500,000, which is 25 minutes].
     ///
-    /// Front-ends renew their leases once a second. One that can't reach the cluster keeps its users in, and admits others
-    /// as they leave, for as long as its lease lives. One that dies blocks its slots for as long, unless someone says that
-    /// it has stopped: `preau holder remove NAME --stopped`.
+    /// A front-end that can't reach the cluster serves on for this long, and one that dies blocks
+    /// its slots for as long. `preau holder remove NAME --stopped` frees them at once. Among
+    /// several gates, fencing comes first: a dead gate's slots pass to another one in seconds,
+    /// and a gate that is cut off from both the cluster and its peers pauses.
     #[arg(long, value_name = "MS", value_parser = whole::<u64>(TTL_MS))]
     ttl_ms: Option<u64>,
     /// Largest difference between the rates of two clocks, 0 to 200,000 parts per million [new pool: 10,000].
