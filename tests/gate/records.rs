@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use testkit::network::{Links, Proxies};
+use testkit::network::{Links, NODES, Proxies};
 use testkit::{Cluster, eventually};
 use tokio::time::{sleep, sleep_until};
 
@@ -14,7 +14,8 @@ use crate::session_api::{acquire, call, get_in, post, release};
 use crate::site::{POOL, Site, caller, server};
 
 async fn start(pool: &str) -> (Site, Proxies) {
-    let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
+    let (mut cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
+    cluster.move_behind(&proxies).await;
     let settings = format!(
         "drain_s = 0\n{}",
         settings(&cluster, "", &[("portal", PORTAL.into())])
@@ -171,6 +172,9 @@ async fn user_who_has_entered_behind_a_cut_never_has_to_wait_without_a_token() {
     get_in(&site, 0, "bob").await;
     site.cluster
         .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    // The other gates then hear of its new lease well before they get its last seats.
+    let (gate, delay) = (caller(0)..=caller(0), Duration::from_millis(300));
+    proxies.links.delay(gate, NODES, delay, Duration::ZERO);
     sleep(Duration::from_secs(3)).await;
     let (port, secret) = (site.gate(1).api_port, format!("portal-{SECRET}"));
     let first_answer = eventually("the gate can tell", || async {

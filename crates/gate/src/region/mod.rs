@@ -221,7 +221,6 @@ impl Region {
                     if !front_end.peers().is_copied() {
                         tracing::warn!("the other gates lack some seats, whose users queue first");
                     }
-                    tracing::info!("returning the lease; the other gates, if any, have its users");
                     return true;
                 }
                 StopStep::KeepLease => return false,
