@@ -199,6 +199,10 @@ pub const ALL: &[Bug] = &[
         "unready-early",
         "a gate that is cut off refuses users before its fence has run out",
     ),
+    bug(
+        "second-turn-anew",
+        "a page that closes during its turn holds a slot for a second turn",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

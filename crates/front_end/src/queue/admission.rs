@@ -195,7 +195,16 @@ impl Queue {
         self.users.clear_deadline(at);
         self.waits.accuracy.count(&self.users[at], now_s);
         self.users[at].state = State::Called;
-        self.set_poll_deadline(at, now_s);
+        // Otherwise a page that closes during its first turn would hold the slot for two.
+        let is_second = self.users[at].has_missed && !mutation::on("second-turn-anew");
+        self.set_poll_deadline(
+            at,
+            if is_second {
+                self.users[at].seen
+            } else {
+                now_s
+            },
+        );
         self.events.push(Event::Called(self.users.user(at)));
     }
 

@@ -109,6 +109,14 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "11 of 10 in use",
         },
     ),
+    (
+        "second-turn-anew",
+        Finder::Test {
+            program: FRONT_END,
+            name: "queue::tests::turns::page_that_closes_during_its_turn_gets_no_whole_second_one",
+            text: "the slot frees late",
+        },
+    ),
     ("free-unacknowledged", gates(1, 7, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),

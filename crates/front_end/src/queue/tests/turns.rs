@@ -58,3 +58,21 @@ fn user_who_comes_back_in_time_enters() {
     assert_eq!(enter_within_s(queue.peek(at(140), away.id)), Some(10));
     assert!(matches!(queue.poll(at(149), away.id), UserState::Seated(_)));
 }
+
+#[test]
+fn page_that_closes_during_its_turn_gets_no_whole_second_one() {
+    let settings = Settings {
+        poll_timeout_s: Some(100),
+        ..quiet()
+    };
+    let mut queue = queue(settings, &open(0, 1));
+    let seated = expect_seated(queue.arrive(at(0), 0));
+    let away = expect_waiting(queue.arrive(at(1), 0));
+    queue.leave(at(10), seated.id);
+    queue.peek(at(20), away.id);
+    let is_free = |&t: &_| {
+        queue.tick(at(t));
+        queue.in_use() == 0
+    };
+    assert_eq!((21..300).find(is_free), Some(120), "the slot frees late");
+}
