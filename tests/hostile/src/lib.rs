@@ -19,6 +19,7 @@ mod gate;
 mod gates;
 mod log;
 mod messages;
+mod past_days;
 mod snapshot;
 mod tokens;
 
@@ -66,6 +67,7 @@ targets! {
     calls in gate, 600 changes: "Calls of the session API, as JSON.";
     identity in gate, 600 changes: "Identity tokens of a login service, and its published keys.";
     directory in directory, 60 changes: "A damaged or fabricated data directory.";
+    past_days in past_days, 600 changes: "The past days from which forecasts start.";
 }
 
 /// Returns the input as text if it is valid UTF-8.
