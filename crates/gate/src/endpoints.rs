@@ -2,13 +2,14 @@
 //!
 //! A seated user's request skips the router, and stays on the thread of its connection. The gate
 //! reads its cookie, finds the seat in a table, and answers nginx or asks the portal.
+//! Polls skip the router too, because its layers allocate for each request.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::body::{Body, HttpBody as _};
-use axum::extract::ConnectInfo;
+use axum::extract::{ConnectInfo, State};
 use axum::http::header::SET_COOKIE;
 use axum::http::{Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -18,8 +19,8 @@ use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
-use crate::request::{RequestKind, Target, host, is_from_balancer, peer};
-use crate::routes::{self, auth};
+use crate::request::{RequestKind, Target, host, is_from_balancer, is_speculation, peer};
+use crate::routes::{self, auth, browser};
 use crate::server::{Handler, discard_body};
 use crate::trials::TRIAL;
 use crate::waiting_room::WaitingRoom;
@@ -75,7 +76,14 @@ impl Handler for Endpoints {
             }
             _ => {
                 let may_retry = is_from_balancer(request.headers());
-                room.unless_cut(self.router.answer(request, &()).await, may_retry)
+                let is_poll = path == browser::POLL_PATH && request.method() == Method::GET;
+                let response = if is_poll && !is_speculation(request.headers()) {
+                    let parts = request.into_parts().0;
+                    Box::pin(browser::poll(State(Arc::clone(room)), parts)).await
+                } else {
+                    self.router.answer(request, &()).await
+                };
+                room.unless_cut(response, may_retry)
             }
         };
         if let Some(stamp) = stamp {

@@ -28,6 +28,7 @@ use crate::trials::{TRIAL, TRIAL_LIFE};
 use crate::user_status::{self, PassForm, UserStatus};
 use crate::waiting_room::WaitingRoom;
 
+pub const POLL_PATH: &str = "/preau/turn";
 const SESSION_PATH: &str = "/preau/session";
 const PASS_PATH: &str = "/preau/pass";
 /// Path to which browsers without a cookie come back with one.
@@ -40,7 +41,7 @@ const TRIAL_WAIT_S: u32 = 8;
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
         .route(ENTER_PATH, get(enter))
-        .route("/preau/turn", get(poll))
+        .route(POLL_PATH, get(poll))
         .route("/preau/leave", post(leave))
         .route("/preau/again", post(queue_again))
         .route(PASS_PATH, get(take_pass).post(take_pass))
@@ -142,7 +143,7 @@ struct PollBody {
 }
 
 /// Answers a poll of the page with the user's status as text.
-async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
+pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
     let mut user = User {
         class: room.requests.load().class(&parts.headers, parameters.to()),

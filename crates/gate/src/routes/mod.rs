@@ -3,7 +3,7 @@
 pub mod admin;
 pub mod api;
 pub mod auth;
-mod browser;
+pub mod browser;
 pub mod ext_authz;
 pub mod link;
 mod openapi;
