@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use rustix::process::Signal;
 use testkit::network::{Links, NODES, Proxies};
 use testkit::{Cluster, eventually};
 use tokio::time::{sleep, sleep_until};
@@ -185,4 +186,25 @@ async fn user_who_has_entered_behind_a_cut_never_has_to_wait_without_a_token() {
     });
     let answer: serde_json::Value = serde_json::from_slice(&first_answer.await).unwrap();
     assert_eq!(answer["admitted"], true, "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: polls through a gate's stop"]
+async fn waiting_users_without_tokens_keep_one_place_while_their_gate_stops() {
+    let (site, _proxies) = start("").await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    sleep(Duration::from_secs(3)).await;
+    let users = Vec::from_iter((0..20).map(|nth| format!("user-{nth}")));
+    let places_at = async |gate| {
+        let answers = join_all(users.iter().map(|user| acquire(&site, gate, user))).await;
+        Vec::from_iter(answers.iter().map(|it| id(it["token"].as_str().unwrap())))
+    };
+    let places = places_at(0).await;
+    site.signal_gate(0, Signal::TERM);
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_secs(4) {
+        assert_eq!(places_at(1).await, places);
+        assert_eq!(places_at(2).await, places);
+    }
 }

@@ -73,11 +73,15 @@ impl Service {
             Some(front_end) => self.room.region.stop(front_end, has_file).await,
             None => !has_file,
         };
+        let front_end = self.room.admission.front_end();
+        let has_heir = front_end.is_some_and(|it| it.peers().has_heir());
         self.tasks.stop().await;
         if returns {
             let returned = timeout(RETURNED_WITHIN, self.room.admission.hand_over());
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");
+            } else if has_heir {
+                tracing::info!("the other gates have this one's users and slots");
             }
         } else if self
             .room

@@ -12,7 +12,7 @@ use super::messages::{Changes, MAX_ROWS, Pull, Stage};
 use super::promises::PROMISE;
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::records::{End, Record};
-use crate::queue::{Hold, LOGOUT_PAGE_S, Step, ms};
+use crate::queue::{ForeignToken, Hold, LOGOUT_PAGE_S, Step, ms};
 
 /// The first protocol in which a pull carries polls: that of 0.3.0.
 pub const POLLS: u8 = 1;
@@ -182,6 +182,18 @@ impl Gate {
             .iter()
             .filter(|it| self.joining.is_some() && it.is_logged_out());
         fence.left = left.take(MAX_FENCE_LOGOUTS).map(|it| it.id).collect();
+    }
+
+    /// Stops taking users, and gives up those without a session. A program that was written for
+    /// those releases passes them on by itself.
+    pub fn retire(&mut self) -> Vec<ForeignToken> {
+        self.is_retiring = true;
+        self.queue.stop();
+        let waiting = Vec::from_iter(self.unseated());
+        for user in &waiting {
+            self.queue.hand_over(user.id);
+        }
+        waiting
     }
 
     /// Whether a question has yet to expire. 0.3.0 has no stamps, and dates only questions.

@@ -42,11 +42,9 @@ impl Gate {
 
     /// Adds the front of this gate's queue to an answer, and the users that are to move.
     pub(super) fn offer_users(&mut self, now: Duration, pull: &Pull, changes: &mut Changes) {
-        if let Some(peer) = self.peers.get_mut(&pull.from).filter(|_| self.is_retiring) {
-            for id in &pull.taken {
-                peer.bequeathed.remove(id);
-            }
-            changes.users = peer.bequeathed.values().take(MAX_ROWS).copied().collect();
+        if self.is_retiring {
+            let is_theirs = |it: &ForeignToken| self.home(it.id) == Some(pull.from);
+            changes.users = self.unseated().filter(is_theirs).take(MAX_ROWS).collect();
             return;
         }
         self.offered

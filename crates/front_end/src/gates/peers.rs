@@ -8,7 +8,6 @@ use quota::{Fence, LeaseId};
 
 use super::Gate;
 use super::messages::{Curve, Presence, Stage, Version};
-use crate::queue::ForeignToken;
 use crate::queue::readers::OVERDUE;
 
 /// After this time without a report, the cluster too goes on without a gate.
@@ -34,8 +33,6 @@ pub struct Peer {
     pub last_pull: Version,
     /// Its users whom this gate has taken over, for the next pull.
     pub taken: BTreeSet<u64>,
-    /// The waiting users that this gate leaves to it, until a pull says that they are taken.
-    pub bequeathed: BTreeMap<u64, ForeignToken>,
     /// Its users whose polls this gate has answered, with their arrival seconds.
     pub polled: BTreeMap<u64, u32>,
     /// After a restart: the next of this gate's own seats to fetch from it.

@@ -34,7 +34,7 @@ impl Gate {
         let since = *self.stopping.get_or_insert(now);
         let is_late = now >= since + STEP_WITHIN;
         if self.is_retiring {
-            let has_users = self.readers().any(|it| !it.0.bequeathed.is_empty());
+            let has_users = self.has_heir() && self.unseated().next().is_some();
             let is_done = now >= since + NOTICED_WITHIN && self.is_copied() && !has_users;
             return match is_done || is_late {
                 true => StopStep::Return,
@@ -72,10 +72,11 @@ impl Gate {
             (false, false) => return StopStep::Return,
             (true, _) => self.stopping = Some(now),
         }
-        for user in self.retire() {
-            if let Some(home) = self.home(user.id).and_then(|it| self.peers.get_mut(&it)) {
-                home.bequeathed.insert(user.id, user);
-            }
+        // Users stay until a pull has taken them, so that a search always finds their place.
+        self.is_retiring = true;
+        self.queue.stop();
+        for at in Vec::from_iter(self.queue.users.indices()) {
+            self.queue.requeue(at);
         }
         StopStep::Wait
     }
@@ -121,17 +122,10 @@ impl Gate {
         self.readers().all(|(_, has_all)| has_all)
     }
 
-    /// Stops taking users, and gives up those without a session. Returns them for other gates.
-    pub fn retire(&mut self) -> Vec<ForeignToken> {
-        self.is_retiring = true;
-        self.queue.stop();
-        let users = self.queue.users.indices().map(|at| self.queue.users[at]);
+    /// Returns the users without a session or a loan.
+    pub(super) fn unseated(&self) -> impl Iterator<Item = ForeignToken> {
+        let users = self.queue.users.indices().map(|at| &self.queue.users[at]);
         let waiting = users.filter(|user| user.state != State::Seated && !user.is_loan);
-        let waiting = waiting.map(|user| ForeignToken::of(&user, self.issuer));
-        let waiting: Vec<_> = waiting.collect();
-        for user in &waiting {
-            self.queue.hand_over(user.id);
-        }
-        waiting
+        waiting.map(|user| ForeignToken::of(user, self.issuer))
     }
 }
