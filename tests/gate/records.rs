@@ -27,6 +27,14 @@ async fn start(pool: &str) -> (Site, Proxies) {
     (site, proxies)
 }
 
+async fn start_paused() -> (Site, Proxies) {
+    let (site, proxies) = start("").await;
+    site.cluster
+        .run(&["pool", "pause", POOL, "--reason", "Test."]);
+    sleep(Duration::from_secs(3)).await;
+    (site, proxies)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for an idle limit"]
 async fn silent_users_slots_free_on_time_after_their_gates_stop_or_die() {
@@ -191,10 +199,7 @@ async fn user_who_has_entered_behind_a_cut_never_has_to_wait_without_a_token() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: polls through a gate's stop"]
 async fn waiting_users_without_tokens_keep_one_place_while_their_gate_stops() {
-    let (site, _proxies) = start("").await;
-    site.cluster
-        .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    sleep(Duration::from_secs(3)).await;
+    let (site, _proxies) = start_paused().await;
     let users = Vec::from_iter((0..20).map(|nth| format!("user-{nth}")));
     let places_at = async |gate| {
         let answers = join_all(users.iter().map(|user| acquire(&site, gate, user))).await;
@@ -207,4 +212,28 @@ async fn waiting_users_without_tokens_keep_one_place_while_their_gate_stops() {
         assert_eq!(places_at(1).await, places);
         assert_eq!(places_at(2).await, places);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: logouts through a gate's stop"]
+async fn release_ends_a_place_that_is_on_its_way_to_another_gate() {
+    let (site, proxies) = start_paused().await;
+    let users = Vec::from_iter((0..200).map(|nth| format!("user-{nth}")));
+    join_all(users.iter().map(|user| acquire(&site, 0, user))).await;
+    // Logouts then reach the third gate before their users do.
+    let (from, to) = (server(0)..=server(0), caller(2)..=caller(2));
+    let delay = Duration::from_millis(200);
+    proxies.links.delay(from, to, delay, Duration::ZERO);
+    site.signal_gate(0, Signal::TERM);
+    let releases = (0..).zip(&users[1..]).map(async |(nth, user)| {
+        sleep(Duration::from_millis(10 * nth)).await;
+        release(&site, 1, user).await;
+    });
+    join_all(releases).await;
+    eventually("only the first user waits", || async {
+        let waiting = join_all([1, 2].map(|gate| site.metric_at(gate, "queue_users"))).await;
+        let is_one = waiting.contains(&Some(0)) && waiting.contains(&Some(1));
+        is_one.then_some(()).ok_or(format!("{waiting:?}"))
+    })
+    .await;
 }

@@ -278,7 +278,8 @@ impl Gate {
     /// Puts what a reader lacks into the answer.
     fn fill(&self, now: Duration, reader: &mut Reader, changes: &mut Changes) {
         changes.resets = !reader.is_reset;
-        if ms(now) >= reader.told_waiting_ms + TELL_WAITING_MS {
+        let users_move = self.is_retiring || self.awaits_return();
+        if users_move || ms(now) >= reader.told_waiting_ms + TELL_WAITING_MS {
             reader.told_waiting_ms = ms(now);
             changes.waiting = Some(self.queue.users.waiting.iter().map(curve).collect());
         }

@@ -112,10 +112,12 @@ impl Region {
         if mutation::on("release-by-key") {
             self.call_all(front_end, &Message::Release(key)).await;
         }
+        let mut is_first = true;
         let lacks_answer = loop {
-            let mut answered = Vec::new();
+            let (mut answered, mut may_move) = (Vec::new(), false);
             for (gate, place) in self.call_in_batch(None, Message::StandingOf { key }).await {
                 answered.push(gate);
+                may_move |= matches!(place, Response::Standing(it) if it == Standing::INTENDED);
                 if let Response::Standing(place) = place
                     && place != Standing::INTENDED
                     && !ids.contains(&place.id)
@@ -124,6 +126,10 @@ impl Region {
                     ids.push(place.id);
                     came_s = came_s.max(Some(place.second));
                 }
+            }
+            if std::mem::take(&mut is_first) && may_move && ids.is_empty() {
+                ids = peers.with(|gate, now| gate.release(now, key)).0;
+                continue;
             }
             match peers.with(|gate, now| gate.lacks_answer(now, &answered, came_s)) {
                 // After this wait, the key's tombstone covers all sessions from before the call.

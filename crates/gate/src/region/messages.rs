@@ -150,6 +150,8 @@ impl Region {
                 // The intent first: it ends only after the place has begun.
                 let intent = user.key.filter(|&key| self.intents.contains(key));
                 let standing = admission.standing(front_end, &user);
+                // The sender searches again: the next gate may have got the user after its answer.
+                let intent = intent.or(user.key.filter(|_| peers.with(|it, _| it.is_retiring())));
                 let standing = standing.or(intent.map(|_| Standing::INTENDED));
                 standing.map_or(Response::No, Response::Standing)
             }

@@ -93,7 +93,7 @@ pub struct Standing {
 }
 
 impl Standing {
-    /// A place that the gate is about to give. Every real one is better.
+    /// A place that the gate is about to give, or may have passed on. Every real one is better.
     pub const INTENDED: Self = Self {
         waits: true,
         second: u32::MAX,
