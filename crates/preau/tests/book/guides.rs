@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use testkit::Process;
 use testkit::paths::repository;
 
-use crate::pages::page;
+use crate::pages::{README, page};
 
 const TUTORIAL: &str = "tutorial";
 const SCHOOL: &str = "how-to/school";
@@ -133,6 +133,12 @@ const START: Duration = Duration::from_secs(1_200);
 #[ignore = "long: compiles the demo and runs it"]
 fn tutorial_works_as_printed() {
     run("tutorial_works_as_printed", &[TUTORIAL]);
+}
+
+#[test]
+#[ignore = "long: compiles the demo and runs it"]
+fn readme_works_as_printed() {
+    run("readme_works_as_printed", &[README]);
 }
 
 #[test]
@@ -380,7 +386,7 @@ impl Machine {
                 command.env_remove(&*variable);
             }
         }
-        let home = if page == TUTORIAL {
+        let home = if [TUTORIAL, README].contains(&page) {
             repository().to_owned()
         } else {
             command.env("HOME", dir.join("home"));

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// Name of the README's section with the three uses. `.ci/run` has its other commands.
+pub const README: &str = "README";
 const BEGIN: &str = "<!-- generated: ";
 const END: &str = "<!-- end -->";
 
@@ -48,6 +50,13 @@ pub fn pages() -> Vec<Page> {
 
 /// Returns the page with this name.
 pub fn page(name: &str) -> Page {
+    if name == README {
+        let path = testkit::paths::repository().join("README.md");
+        let text = fs::read_to_string(&path).unwrap();
+        let uses = text.split("\n## ").find(|it| it.starts_with("Three uses"));
+        let (name, text) = (name.to_owned(), uses.unwrap().to_owned());
+        return Page { path, name, text };
+    }
     let page = pages().into_iter().find(|page| page.name == name);
     page.unwrap_or_else(|| panic!("docs/src/{name}.md does not exist"))
 }
