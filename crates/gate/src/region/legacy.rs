@@ -11,7 +11,7 @@ pub fn obey(front_end: &FrontEnd, message: &Message<'_>) -> bool {
     match message {
         Message::GiveUp(_, id) => return peers.with(|gate, now| gate.leave(now, *id)),
         Message::TakeOver(users) => peers.take_over(users),
-        Message::Release(key) => _ = front_end.leave_by_key(*key),
+        Message::Release(key) => front_end.leave_by_key(*key),
         _ => return false,
     }
     true
