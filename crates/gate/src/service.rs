@@ -81,7 +81,7 @@ impl Service {
             if returned.await.is_err() {
                 tracing::warn!("no node answers, so the lease is not returned and has to expire");
             } else if has_heir {
-                tracing::info!("the other gates have this one's users and slots");
+                tracing::info!("the other gates have this one's slots");
             }
         } else if self
             .room

@@ -104,7 +104,8 @@ pub struct Gate {
     list_age: ListAge,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
-    is_retiring: bool,
+    /// Whether the gate is passing its users on.
+    pub is_retiring: bool,
     /// Whether the gate has stopped acting for other gates.
     pub is_gone: bool,
     /// Whether the next report should go out early.

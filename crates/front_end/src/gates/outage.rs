@@ -78,10 +78,6 @@ impl Gate {
     pub(super) fn take_offered(&mut self, now: Duration, users: &[ForeignToken]) {
         for &user in users.iter().take(MAX_ROWS) {
             self.add_taken(now, user);
-            // Their logout may have overtaken them.
-            if self.record(user.id).is_logged_out() {
-                self.queue.leave(now, user.id);
-            }
         }
         self.queue.calls.next_elsewhere = self.heads_elsewhere().first().map(|it| it.0);
         self.queue.call_waiting(now);

@@ -34,9 +34,7 @@ impl Gate {
         let since = *self.stopping.get_or_insert(now);
         let is_late = now >= since + STEP_WITHIN;
         if self.is_retiring {
-            let has_users = self.has_heir() && self.unseated().next().is_some();
-            let is_done = now >= since + NOTICED_WITHIN && self.is_copied() && !has_users;
-            return match is_done || is_late {
+            return match is_late || now >= since + NOTICED_WITHIN && self.has_passed_on() {
                 true => StopStep::Return,
                 false => StopStep::Wait,
             };
@@ -102,9 +100,9 @@ impl Gate {
         }
     }
 
-    /// Whether this gate is passing its users on.
-    pub fn is_retiring(&self) -> bool {
-        self.is_retiring
+    /// Whether the gates that answer have all seats and waiting users of this one.
+    pub fn has_passed_on(&self) -> bool {
+        self.is_copied() && !(self.has_heir() && self.unseated().next().is_some())
     }
 
     /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.

@@ -142,7 +142,9 @@ impl Gate {
         if let Some(peer) = self.peers.get_mut(&token.issuer) {
             peer.taken.insert(token.id);
         }
-        Some(at)
+        // Their logout may have overtaken them.
+        let has_left = self.record(token.id).is_logged_out() && self.queue.leave(now, token.id);
+        (!has_left).then_some(at)
     }
 
     fn add_foreign(&mut self, now: Duration, token: ForeignToken) -> Option<u32> {

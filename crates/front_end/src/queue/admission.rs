@@ -197,14 +197,8 @@ impl Queue {
         self.users[at].state = State::Called;
         // Otherwise a page that closes during its first turn would hold the slot for two.
         let is_second = self.users[at].has_missed && !mutation::on("second-turn-anew");
-        self.set_poll_deadline(
-            at,
-            if is_second {
-                self.users[at].seen
-            } else {
-                now_s
-            },
-        );
+        let seen_s = self.users[at].seen;
+        self.set_poll_deadline(at, if is_second { seen_s } else { now_s });
         self.events.push(Event::Called(self.users.user(at)));
     }
 

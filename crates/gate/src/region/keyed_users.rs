@@ -73,7 +73,7 @@ impl Region {
             match self.places(front_end, user).await.first() {
                 Some((Standing::INTENDED, _)) => *intent = None,
                 Some(&(_, gate)) => return Target::surely(gate),
-                None if peers.with(|it, _| it.is_retiring()) => break,
+                None if peers.with(|it, _| it.is_retiring) => break,
                 None => return Target::surely(None),
             }
             sleep(Duration::from_millis(fastrand::u64(..most_ms))).await;
@@ -112,24 +112,18 @@ impl Region {
         if mutation::on("release-by-key") {
             self.call_all(front_end, &Message::Release(key)).await;
         }
-        let mut is_first = true;
+        let user = User {
+            key: Some(key),
+            ..User::default()
+        };
         let lacks_answer = loop {
-            let (mut answered, mut may_move) = (Vec::new(), false);
-            for (gate, place) in self.call_in_batch(None, Message::StandingOf { key }).await {
-                answered.push(gate);
-                may_move |= matches!(place, Response::Standing(it) if it == Standing::INTENDED);
-                if let Response::Standing(place) = place
-                    && place != Standing::INTENDED
-                    && !ids.contains(&place.id)
-                {
+            let (answered, places) = self.search(front_end, &user).await;
+            for (place, _) in places {
+                if place != Standing::INTENDED && !ids.contains(&place.id) {
                     peers.with(|gate, now| gate.log_out(now, place.id));
                     ids.push(place.id);
                     came_s = came_s.max(Some(place.second));
                 }
-            }
-            if std::mem::take(&mut is_first) && may_move && ids.is_empty() {
-                ids = peers.with(|gate, now| gate.release(now, key)).0;
-                continue;
             }
             match peers.with(|gate, now| gate.lacks_answer(now, &answered, came_s)) {
                 // After this wait, the key's tombstone covers all sessions from before the call.

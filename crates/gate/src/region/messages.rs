@@ -43,7 +43,7 @@ pub enum Message<'a> {
     Knows(u64),
     /// Asks whether the gate keeps slots for users from before its restart.
     AwaitsSeats,
-    /// Asks for the place of a user's person or credential at the gate.
+    /// Asks for the place of a user's person or credential. `Yes` says that it may have moved.
     Standing(Cow<'a, User>),
     /// From releases up to 0.3.0: says that a person has a better place than the one with this id.
     GiveUp(Person, u64),
@@ -137,7 +137,7 @@ impl Region {
                 let mut reply = self.ask_at(front_end, to, &mut user, &question).await;
                 // The sender has yet to hear that this gate gives no more places.
                 let is_refused = reply.answer.state_name() == State::NoEntry.name();
-                if is_refused && peers.with(|it, _| it.is_retiring()) {
+                if is_refused && peers.with(|it, _| it.is_retiring) {
                     return Response::No;
                 }
                 reply.basis.detach();
@@ -150,10 +150,9 @@ impl Region {
                 // The intent first: it ends only after the place has begun.
                 let intent = user.key.filter(|&key| self.intents.contains(key));
                 let standing = admission.standing(front_end, &user);
-                // The sender searches again: the next gate may have got the user after its answer.
-                let intent = intent.or(user.key.filter(|_| peers.with(|it, _| it.is_retiring())));
                 let standing = standing.or(intent.map(|_| Standing::INTENDED));
-                standing.map_or(Response::No, Response::Standing)
+                let may_have_moved = || yes_if(peers.with(|it, _| it.is_retiring));
+                standing.map_or_else(may_have_moved, Response::Standing)
             }
             Message::Vouch(user, wanted) => {
                 yes_if(admission.is_of_seated_device(front_end, &user, &wanted))

@@ -215,15 +215,13 @@ impl Region {
         loop {
             let is_connected = front_end.status().lease.connected;
             let step = |gate: &mut Gate, now| gate.stop(now, has_lease_file, is_connected);
-            match front_end.peers().with(step) {
-                StopStep::Wait => sleep(LOOK_EVERY).await,
-                StopStep::Return => {
-                    if !front_end.peers().is_copied() {
-                        tracing::warn!("the other gates lack some seats, whose users queue first");
-                    }
+            match (front_end.peers()).with(|gate, now| (step(gate, now), gate.has_passed_on())) {
+                (StopStep::Wait, _) => sleep(LOOK_EVERY).await,
+                (StopStep::Return, false) => {
+                    tracing::warn!("the other gates lack some users, until their next request");
                     return true;
                 }
-                StopStep::KeepLease => return false,
+                (step, _) => return step == StopStep::Return,
             }
         }
     }

@@ -20,6 +20,9 @@ const MOVING_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from
 /// No try begins later, because a gate may hold the request on top of that.
 const MOVING_WITHIN: Duration = Duration::from_millis(1_200);
 
+/// A place, and its gate unless that is this one.
+type Place = (Standing, Option<u32>);
+
 /// The gate to ask about a user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Target {
@@ -140,7 +143,7 @@ impl Region {
                 places.first().map_or(peers.home(key), |it| it.1)
             }
             Some(key) => peers.home(key),
-            None if peers.with(|it, _| it.is_retiring()) => peers.home(fastrand::u64(..)),
+            None if peers.with(|it, _| it.is_retiring) => peers.home(fastrand::u64(..)),
             None => None,
         };
         // The home gate may remember a place that has moved since.
@@ -200,24 +203,30 @@ impl Region {
         Some(reply)
     }
 
-    /// Returns the places of a user's person or credential with their gates, the best first.
-    pub(super) async fn places(
-        &self,
-        front_end: &FrontEnd,
-        user: &User,
-    ) -> Vec<(Standing, Option<u32>)> {
+    /// Returns the other gates that answer, and the places of a user there and here.
+    pub(super) async fn search(&self, front_end: &FrontEnd, user: &User) -> (Vec<u32>, Vec<Place>) {
         let is_nameless = user.person.is_none() && user.credential.is_none();
         let ask = match user.key.filter(|_| is_nameless) {
             Some(key) => Message::StandingOf { key },
             None => Message::Standing(Cow::Owned(user.clone().without_tokens())),
         };
-        let responses = self.call_in_batch(None, ask).await.into_iter();
-        let others = responses.filter_map(|(gate, response)| match response {
-            Response::Standing(standing) => Some((standing, Some(gate))),
+        let mut responses = self.call_in_batch(None, ask.clone()).await;
+        // A gate that retires may have passed the user on to one that had answered already.
+        if first_to_agree(&responses).is_some() {
+            responses = self.call_in_batch(None, ask).await;
+        }
+        let others = responses.iter().filter_map(|it| match it.1 {
+            Response::Standing(standing) => Some((standing, Some(it.0))),
             _ => None,
         });
         let own = self.admission.standing(front_end, user);
-        let mut places: Vec<_> = others.chain(own.map(|own| (own, None))).collect();
+        let places = others.chain(own.map(|own| (own, None))).collect();
+        (responses.iter().map(|it| it.0).collect(), places)
+    }
+
+    /// Returns the places of a user's key, person or credential, the best first.
+    pub(super) async fn places(&self, front_end: &FrontEnd, user: &User) -> Vec<Place> {
+        let (_, mut places) = self.search(front_end, user).await;
         // Another gate may have yet to hear of a logout.
         let peers = front_end.peers();
         places.retain(|(it, _)| !peers.with(|gate, _| gate.record(it.id).is_logged_out()));
@@ -227,11 +236,7 @@ impl Region {
 
     /// Gives up all but the best place of a user, and returns that one. Each gate remembers a new
     /// place before it looks for others, so of two at once, one sees the other.
-    pub(super) async fn keep_one_place(
-        &self,
-        front_end: &FrontEnd,
-        user: &User,
-    ) -> Option<(Standing, Option<u32>)> {
+    pub(super) async fn keep_one_place(&self, front_end: &FrontEnd, user: &User) -> Option<Place> {
         let mut places = self.places(front_end, user).await;
         places.retain(|it| it.0 != Standing::INTENDED);
         let best = *places.first()?;
