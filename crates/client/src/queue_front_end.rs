@@ -402,7 +402,7 @@ impl FrontEnd {
 
     /// Returns the handle by which a [gate](crate::Builder::gate_address) talks to the others.
     pub fn peers(&self) -> Peers<'_> {
-        Peers::new(&self.queue)
+        Peers(&self.queue)
     }
 
     /// The front-end's name as a holder of leases.

@@ -172,6 +172,7 @@ impl Gate {
     }
 
     fn is_unused(&self, id: u64) -> bool {
-        !self.knows(id) && !self.holds(id) && !self.queue.records.all.contains_key(&id)
+        let queue = &self.queue;
+        !self.knows(id) && !queue.readers.holds(id) && !queue.records.all.contains_key(&id)
     }
 }

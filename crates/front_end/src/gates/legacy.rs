@@ -196,6 +196,11 @@ impl Gate {
         waiting
     }
 
+    /// Whether the slot of an ended session is held back.
+    pub fn holds(&self, id: u64) -> bool {
+        self.queue.readers.holds(id)
+    }
+
     /// Whether a question has yet to expire. 0.3.0 has no stamps, and dates only questions.
     pub(super) fn is_fresh(&self, now: Duration, sent_ms: u64) -> bool {
         ms(now).saturating_sub(sent_ms) < ms(PULL_TIMEOUT)

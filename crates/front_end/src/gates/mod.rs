@@ -148,11 +148,6 @@ impl Gate {
         self.queue.readers.held()
     }
 
-    /// Whether the slot of an ended session is held back.
-    pub fn holds(&self, id: u64) -> bool {
-        self.queue.readers.holds(id)
-    }
-
     /// Whether the next report should go out early.
     pub fn should_report_early(&self) -> bool {
         self.queue.should_report_early() || self.is_urgent || self.awaits_return()
@@ -303,7 +298,7 @@ impl Gate {
         stopped.extend(unlisted.map(|(&issuer, _)| issuer));
         for issuer in stopped {
             self.unlisted_since(issuer, Duration::ZERO);
-            self.promises.forget(issuer);
+            self.promises.pledges.remove(&issuer);
             let free = self.queue.readers.remove(now, issuer);
             self.queue.slots.seats.release_many(free);
         }

@@ -79,9 +79,11 @@ impl Gate {
         self.write(now, tombstone, None);
     }
 
-    /// Whether records reach every front-end of the region. Others know only claims.
-    pub fn shares_records(&self) -> bool {
-        self.queue.claims.is_among_gates && self.peers().any(|it| it.1.pulled.is_some())
+    /// Logs out if records reach every front-end, and returns whether it has. Others know claims.
+    pub fn bury(&mut self, now: Duration, id: u64) -> bool {
+        let has_met = self.peers().any(|it| it.1.pulled.is_some());
+        let is_shared = has_met && self.queue.claims.is_among_gates;
+        is_shared.then(|| self.log_out(now, id)).is_some()
     }
 
     /// Notes whose place or session this is. Their other devices find a session at any gate.

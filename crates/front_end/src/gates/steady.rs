@@ -62,12 +62,10 @@ impl Gate {
     pub fn horizon(&self) -> Horizon {
         let lapse = Some(&self.queue.lapse).filter(|it| !it.is_empty());
         let lapse = lapse.map_or(Duration::MAX, |it| it.start);
-        let copies_ms = self.copies.0.values().map(|it| it.until_ms);
+        let copies_ms = self.copies.0.values().map(|it| it.until_ms).min();
         Horizon {
             own: lapse.min(self.queue.slots.deadline),
-            copies: copies_ms
-                .map(Duration::from_millis)
-                .fold(lapse, Duration::min),
+            copies: copies_ms.map_or(lapse, |it| lapse.min(Duration::from_millis(it))),
         }
     }
 

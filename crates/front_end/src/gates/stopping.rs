@@ -80,9 +80,8 @@ impl Gate {
     }
 
     fn heirs(&self) -> impl Iterator<Item = &Peer> {
-        self.readers()
-            .map(|it| it.0)
-            .filter(|it| it.said.stage == Stage::Serving)
+        let readers = self.readers().map(|it| it.0);
+        readers.filter(|it| it.said.stage == Stage::Serving)
     }
 
     /// Whether this gate stops, and knows of one that doesn't.

@@ -4,6 +4,10 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use client::tokens::unverified_id;
+
+use crate::request::User;
+
 /// Each cell has 16 bytes, so that the table takes 4 MiB.
 const CELLS: usize = 1 << 18;
 
@@ -22,6 +26,13 @@ pub enum Hint<'a> {
     Delivered { seat: &'a str },
     /// A logout of the user with this id has reached the portal, without a session.
     LoggedOut { id: u64 },
+}
+
+impl Hint<'_> {
+    /// Returns the subject of a user's logout, if they show a token.
+    pub fn logout_of(user: &User) -> Option<Self> {
+        unverified_id(user.tokens.first()?).map(|id| Self::LoggedOut { id })
+    }
 }
 
 /// A cache in which each hint has one cell, where another hint can replace it.

@@ -50,8 +50,8 @@ impl Region {
                     }
                 }
                 let is_late = leased.get_or_insert_with(Instant::now).elapsed() >= WARM_WITHIN;
-                self.is_warm
-                    .fetch_or(is_late || peers.has_all_copies(), Relaxed);
+                let is_warm = is_late || peers.has_all_copies();
+                self.is_warm.fetch_or(is_warm, Relaxed);
             }
             sleep(LOOK_EVERY).await;
         }

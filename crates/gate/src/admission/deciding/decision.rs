@@ -214,7 +214,7 @@ impl Admission {
         }
         // A pupil who can't log out leaves their account open on a shared computer.
         if wanted.is_logout_page {
-            self.note_logout(user);
+            Hint::logout_of(user).inspect(|&hint| self.hints.set(hint, 1));
             return Decision::pass(Basis::Bypass);
         }
         if let Some(slot) = self.lend_late(front_end, user, wanted, deadline).await {

@@ -5,7 +5,6 @@ use client::{FrontEnd, QueueAnswer, clock};
 use front_end::gates::OVERDUE;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::admission::hints::Hint;
 use crate::admission::{Admission, CONFIRM_EVERY, retry_while};
 use crate::request::User;
 
@@ -15,7 +14,7 @@ impl Admission {
         let id = unverified_id(token).unwrap_or(0);
         let is_pending = |answer: &_| matches!(answer, Ok(QueueAnswer::Checking));
         let has_left = match retry_while(is_pending, || front_end.poll(token)).await {
-            Ok(QueueAnswer::Checking) => bury(front_end, id),
+            Ok(QueueAnswer::Checking) => front_end.peers().with(|it, now| it.bury(now, id)),
             Ok(_) => front_end.leave(token).is_ok(),
             Err(TokenError::NotYet) => false,
             Err(TokenError::AlreadyUsed) => !self.status_cache.is_stranded(),
@@ -27,20 +26,11 @@ impl Admission {
     /// Ends the session of a user's seat, which may be at a gate that is out of reach.
     pub(in crate::admission) async fn log_out_unseen(&self, front_end: &FrontEnd, user: &User) {
         let id = user.tokens.first().and_then(|it| front_end.id(it).ok());
-        let is_open = |id| front_end.peers().with(|it, _| it.record(id).end.is_none());
-        if let Some(id) = id.filter(|&id| is_open(id) && bury(front_end, id)) {
+        let peers = front_end.peers();
+        let bury = |id| peers.with(|it, now| it.record(id).end.is_none() && it.bury(now, id));
+        if let Some(id) = id.filter(|&id| bury(id)) {
             self.spread(front_end, id).await;
         }
-    }
-
-    /// Notes that the logout of a user without a session passes.
-    pub(in crate::admission) fn note_logout(&self, user: &User) {
-        news_of(user).inspect(|&hint| self.hints.set(hint, 1));
-    }
-
-    /// Whether the user has yet to learn of that.
-    pub(in crate::admission) fn take_logout(&self, user: &User) -> bool {
-        news_of(user).and_then(|it| self.hints.take(it)).is_some()
     }
 
     /// Sends a session's record now. Returns `false` if this gate turns out to be cut off.
@@ -67,18 +57,4 @@ pub async fn around_cuts(front_end: &FrontEnd) {
     {
         sleep(CONFIRM_EVERY).await;
     }
-}
-
-/// Writes a tombstone if that will reach the session's gate, and returns whether it has.
-fn bury(front_end: &FrontEnd, id: u64) -> bool {
-    let peers = front_end.peers();
-    peers.with(|gate, now| {
-        gate.shares_records()
-            .then(|| gate.log_out(now, id))
-            .is_some()
-    })
-}
-
-fn news_of(user: &User) -> Option<Hint<'static>> {
-    unverified_id(user.tokens.first()?).map(|id| Hint::LoggedOut { id })
 }

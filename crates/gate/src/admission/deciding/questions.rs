@@ -8,6 +8,7 @@ use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
 use super::late_work::begins_work;
+use crate::admission::hints::Hint;
 use crate::admission::{Activity, Admission, Answer, Basis, Decision, around_cuts};
 use crate::config::Action;
 use crate::request::{PortalRequest, RequestKind, User};
@@ -143,7 +144,8 @@ impl Admission {
                 }
                 (RequestKind::Page, Answer::Status(..)) => {
                     reply.is_delivered = self.take_delivery(user);
-                    reply.is_logged_out = self.take_logout(user);
+                    let logout = Hint::logout_of(user).and_then(|it| self.hints.take(it));
+                    reply.is_logged_out = logout.is_some();
                 }
                 _ => {}
             }

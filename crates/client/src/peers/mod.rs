@@ -5,12 +5,13 @@
 //! the messages. The gate's program sends each peer a [`Pull`] several times a second, and passes
 //! other requests on to the user's [`Owner`].
 
+mod legacy;
+
 use std::time::Duration;
 
 use front_end::gates::Gate;
 
 use crate::clock;
-use crate::queue::ForeignToken;
 use crate::shared_queue::SharedQueue;
 use crate::tokens::ReplyKey;
 
@@ -18,7 +19,7 @@ pub use front_end::gates::{Changes, Owner, Pull};
 
 /// A gate's view of the other gates of its region. Each is named by its [`quota::issuer`].
 #[derive(Debug, Clone, Copy)]
-pub struct Peers<'a>(&'a SharedQueue);
+pub struct Peers<'a>(pub(crate) &'a SharedQueue);
 
 /// Another gate that is running, as far as the cluster knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,11 +44,7 @@ pub struct PendingPull {
     sent: Duration,
 }
 
-impl<'a> Peers<'a> {
-    pub(crate) fn new(queue: &'a SharedQueue) -> Self {
-        Self(queue)
-    }
-
+impl Peers<'_> {
     /// Calls the gate's state machine, with the time. The queue is locked meanwhile.
     #[doc(hidden)]
     pub fn with<R>(self, f: impl FnOnce(&mut Gate, Duration) -> R) -> R {
@@ -69,8 +66,7 @@ impl<'a> Peers<'a> {
 
     /// Whether this gate is the only one that is running.
     pub fn is_alone(self) -> bool {
-        let gate = &self.0.lock().gate;
-        gate.peers().next().is_none()
+        self.0.lock().gate.peers().next().is_none()
     }
 
     /// Makes the next pull from a gate; `None` if it is no longer listed. Only one may be pending.
@@ -104,25 +100,9 @@ impl<'a> Peers<'a> {
         self.0.lock().gate.home(key)
     }
 
-    /// Whether this gate has a user of a lost gate, or had them last.
-    pub fn knows(self, id: u64) -> bool {
-        self.0.lock().gate.knows(id)
-    }
-
     /// Whether this gate has restarted, and keeps slots for users who have yet to show their seat.
     pub fn awaits_seats(self) -> bool {
         self.0.lock().gate.awaits_seats()
-    }
-
-    /// Returns whether a user of this very gate is in, and their arrival second.
-    pub fn standing(self, id: u64) -> Option<(bool, u32)> {
-        let gate = &self.0.lock().gate;
-        Some((gate.queue.is_seated(id), gate.queue.arrival(id)?.1))
-    }
-
-    /// Whether other gates may still honour the seat of a session that has ended here.
-    pub fn holds(self, id: u64) -> bool {
-        self.0.lock().gate.holds(id)
     }
 
     /// Slots that have no user, and are held back because other gates may honour their seats.
@@ -144,30 +124,6 @@ impl<'a> Peers<'a> {
     pub fn fresh_answer(self) -> impl Fn() -> bool {
         let since = clock::now();
         move || self.0.lock().gate.confirm_since(since)
-    }
-
-    /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
-    pub fn is_inheriting(self) -> bool {
-        self.0.lock().gate.is_inheriting()
-    }
-
-    /// Whether the gates that answer have all seats of this one.
-    pub fn is_copied(self) -> bool {
-        self.0.lock().gate.is_copied()
-    }
-
-    /// Stops taking users, and gives up those who wait. Pass each of them to their
-    /// [home](Peers::home), and then [hand over](crate::FrontEnd::hand_over) the lease.
-    pub fn retire(self) -> Vec<ForeignToken> {
-        self.0.lock().gate.retire()
-    }
-
-    /// Takes over waiting users of a gate that retires.
-    pub fn take_over(self, users: &[ForeignToken]) {
-        let (now, gate) = (clock::now(), &mut self.0.lock().gate);
-        for &user in users {
-            gate.take_over(now, user);
-        }
     }
 
     /// Encrypts a request so that only one gate of this region accepts it.
