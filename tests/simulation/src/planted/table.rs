@@ -122,7 +122,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
     ("release-unheard", gates(8, 317, "found Logout")),
-    ("release-by-key", gates(8, 349, "found Refused")),
+    ("release-by-key", gates(8, 37, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
     ("ready-without-portal", gates(1, 5, "found Portal")),
