@@ -16,6 +16,7 @@ use api::v1;
 use api::v1::change::Change;
 use preau::test_support::Failure;
 use quota::limits::DEFAULT_TTL_MS;
+use rustix::process::{Resource, getrlimit, setrlimit};
 use tls::Files;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -63,6 +64,10 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let environment = Environment::new(&args.paths, Vec::new())?;
     let mut report = Report::new("day", "A school day", &environment.machine);
     report.busy_before_percent.push(busy_percent().await);
+    // Each held arrival has a connection of its own.
+    let mut files = getrlimit(Resource::Nofile);
+    files.current = files.maximum;
+    setrlimit(Resource::Nofile, files).map_err(|it| Failure::operation(it.to_string()))?;
     let dir = environment.dir()?;
     let hour = Duration::from_secs(60) * args.minutes / HOURS;
     let slots = pupils::slots_for(args.sessions, hour);

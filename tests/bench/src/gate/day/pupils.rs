@@ -26,12 +26,15 @@ const LOGS_OUT: u32 = 3;
 const BY_KEY: u32 = 4;
 /// Share of an hour's pupils who come in its first half.
 const EARLY: f64 = 0.7;
-/// Connections to each listener.
-const CONNECTIONS: usize = 128;
+/// From the end of a session until the next pupil's poll. In sessions this short, it counts.
+const TURNOVER_S: u32 = 5;
+/// Idle connections to each listener. As at a proxy, a request that finds none opens one: a gate
+/// holds up to 512 arrivals for seconds, and no seated pupil may wait behind them.
+const KEPT: usize = 128;
 
 /// Returns 1.2 times the mean need. A wave brings 1.4 times the mean arrivals, so pupils queue.
 pub fn slots_for(sessions: u32, hour: Duration) -> u32 {
-    let stay_s = PAGES * PAGE_EVERY_S + IDLE_S - IDLE_S / LOGS_OUT;
+    let stay_s = PAGES * PAGE_EVERY_S + IDLE_S - IDLE_S / LOGS_OUT + TURNOVER_S;
     let per_second = f64::from(sessions / HOURS) / hour.as_secs_f64();
     (1.2 * per_second * f64::from(stay_s)).ceil() as u32
 }
@@ -47,9 +50,13 @@ fn hours_until(part: f64) -> f64 {
 pub struct Pupils {
     /// Counts whole visits, and times the requests of pupils who are in.
     pub tally: Tally,
-    /// For browsers and for the portal. Neighbours lead to different gates.
-    connections: [Vec<Mutex<Connection>>; 2],
-    gates: usize,
+    /// Those of all gates, for browsers and for the portal.
+    listeners: [Vec<Listener>; 2],
+}
+
+struct Listener {
+    address: String,
+    idle: Mutex<Vec<Connection>>,
 }
 
 /// The part of an answer that both interfaces share.
@@ -68,14 +75,13 @@ struct Pupil {
 
 impl Pupils {
     pub fn new(gates: &Gates) -> Self {
-        let connect = |addresses: &Vec<String>| {
-            let all = addresses.iter().cycle().take(CONNECTIONS * addresses.len());
-            Vec::from_iter(all.map(|it| Mutex::new(Connection::new(it))))
+        let listener = |address: &String| Listener {
+            address: address.clone(),
+            idle: Mutex::default(),
         };
         Self {
             tally: Tally::default(),
-            connections: [&gates.addresses, &gates.apis].map(connect),
-            gates: gates.addresses.len(),
+            listeners: [&gates.addresses, &gates.apis].map(|it| it.iter().map(listener).collect()),
         }
     }
 
@@ -126,14 +132,19 @@ impl Pupils {
     /// Asks any gate, and like a balancer the next one if that fails. A second round is for
     /// connections that a restart has closed.
     async fn ask(&self, pupil: &mut Pupil, leaves: bool) -> Result<Standing, String> {
-        let all = &self.connections[usize::from(pupil.has_key())];
+        let all = &self.listeners[usize::from(pupil.has_key())];
         let (first, mut answer) = (fastrand::usize(..all.len()), Err(String::new()));
-        for nth in 0..2 * self.gates {
-            let connection = &mut all[(first + nth % self.gates) % all.len()].lock().await;
-            answer = pupil.ask(connection, leaves).await;
+        for Listener { address, idle } in all.iter().cycle().skip(first).take(2 * all.len()) {
+            let kept = idle.lock().await.pop();
+            let mut connection = kept.unwrap_or_else(|| Connection::new(address));
+            answer = pupil.ask(&mut connection, leaves).await;
             if answer.is_ok() {
+                let mut idle = idle.lock().await;
+                idle.truncate(KEPT - 1);
+                idle.push(connection);
                 break;
             }
+            idle.lock().await.clear();
         }
         answer?
     }
