@@ -154,6 +154,9 @@ impl Gate {
             address: listen,
             why,
         })?;
+        let admission = Arc::clone(&room.admission);
+        let lag = workers.clone().watch_lag(move |it| admission.note_lag(it));
+        tasks.spawn_endless("the watch on the workers", lag);
         if let Some(upstream) = &upstream {
             tasks.spawn_endless("the task for the portal's connections", upstream.sweep());
         }

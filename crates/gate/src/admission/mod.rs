@@ -286,6 +286,11 @@ impl Admission {
         })
     }
 
+    /// Notes how long requests wait for the processor, so that a busy gate asks for fewer polls.
+    pub fn note_lag(&self, lag: Duration) {
+        self.statuses.polls.note_lag(lag);
+    }
+
     /// Books the poll that an answer asks for, so that the gate doesn't ask too many users to come in the same second.
     pub fn book_next_poll(&self, answer: &Answer, user: &User) {
         if let Answer::Status(status, _) = answer

@@ -4,9 +4,12 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::{CancellationToken, DropGuard};
+
+const PROBE_EVERY: Duration = Duration::from_millis(100);
 
 /// The threads. They end with the last clone, and so do their tasks.
 #[derive(Debug, Clone)]
@@ -50,9 +53,42 @@ impl Workers {
         })))
     }
 
+    /// Tells, without end, how long a task that is due waits for its thread.
+    pub async fn watch_lag(self, note: impl Fn(Duration)) {
+        for worker in self.0.handles.iter().cycle() {
+            // A task from another thread would jump the worker's queue, unlike one that wakes up.
+            let began = Instant::now();
+            let probe = worker.spawn(async move {
+                tokio::time::sleep(PROBE_EVERY).await;
+                began.elapsed().saturating_sub(PROBE_EVERY)
+            });
+            let Ok(lag) = probe.await else { return };
+            note(lag);
+        }
+    }
+
     /// Returns each of the runtimes in turn.
     pub fn next(&self) -> &Handle {
         let Inner { handles, next, .. } = &*self.0;
         &handles[next.fetch_add(1, Ordering::Relaxed) % handles.len()]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn busy_worker_shows_as_lag() {
+        let workers = Workers::start().unwrap();
+        workers.next().spawn(async {
+            loop {
+                std::thread::sleep(3 * PROBE_EVERY);
+                tokio::task::yield_now().await;
+            }
+        });
+        let (sender, mut lags) = tokio::sync::mpsc::unbounded_channel();
+        tokio::spawn(workers.watch_lag(move |lag| _ = sender.send(lag)));
+        assert!(lags.recv().await.unwrap() >= 2 * PROBE_EVERY);
     }
 }

@@ -27,6 +27,11 @@ const NEAR: f64 = 0.5;
 const JITTER: f64 = 1.0 / 3.0;
 /// Retry delay after rate limiting, in seconds: (shortest, longest).
 const RATE_LIMITED_S: (u32, u32) = (5, 30);
+/// A gate whose requests wait for the processor asks for this many polls within that wait.
+/// Otherwise polls crowd out the messages between gates, and those take each other for cut off.
+const POLLS_PER_LAG: u64 = 25;
+/// A shorter lag may be that of the timers. A longer one leaves 500 polls a second all the same.
+const LAG_NS: (u64, u64) = (5_000_000, 50_000_000);
 
 /// Decides when users poll again, and books their polls.
 #[derive(Debug)]
@@ -35,6 +40,8 @@ pub struct PollSchedule {
     poll_timeout_s: u32,
     all: Bookings,
     near: Bookings,
+    /// The recent mean of the time for which requests wait for the processor.
+    lag_ns: AtomicU64,
 }
 
 /// Until when polls are booked out, in nanoseconds (generic cell rate algorithm, ahead of time).
@@ -81,6 +88,7 @@ impl PollSchedule {
             poll_timeout_s,
             all: Bookings::default(),
             near: Bookings::default(),
+            lag_ns: 0.into(),
         }
     }
 
@@ -139,6 +147,13 @@ impl PollSchedule {
             .book(self.interval_ns(QUARTERS_FOR_ALL), max_ns, now_ns);
     }
 
+    /// Takes a sample of the lag. Only one task may do so.
+    pub fn note_lag(&self, lag: Duration) {
+        let (mean, sample) = (self.lag_ns.load(Ordering::Relaxed), ns(lag).min(LAG_NS.1));
+        self.lag_ns
+            .store((3 * mean + sample) / 4, Ordering::Relaxed);
+    }
+
     fn pause(&self, usual_s: u32, now: Duration, random: f64) -> f64 {
         let random = random.clamp(0.0, 1.0);
         let delay = self.all.delay(ns(now)).as_secs_f64();
@@ -158,7 +173,9 @@ impl PollSchedule {
 
     /// Returns the time that one poll takes up if this many quarters of the budget are there for it.
     fn interval_ns(&self, quarters: u64) -> u64 {
-        4_000_000_000 / (u64::from(self.polls_per_s.load(Ordering::Relaxed).max(1)) * quarters)
+        let set = 4_000_000_000 / u64::from(self.polls_per_s.load(Ordering::Relaxed).max(1));
+        let lag_ns = Some(self.lag_ns.load(Ordering::Relaxed)).filter(|&it| it >= LAG_NS.0);
+        set.max(4 * lag_ns.unwrap_or(0) / POLLS_PER_LAG) / quarters
     }
 }
 
@@ -212,6 +229,18 @@ mod tests {
         assert_eq!(polls.pause_in_queue_s(3, wait(8), NOW, 0.5), 4);
         let later = NOW + Duration::from_secs(41);
         assert_eq!(polls.pause_s(1, later, 0.5), 1);
+    }
+
+    #[test]
+    fn gate_asks_for_fewer_polls_only_while_it_lags() {
+        let (polls, mut now) = (PollSchedule::new(10_000, 120), NOW);
+        let booked_s = [4, 10, 50, 9_000, 0].map(|lag_ms| {
+            now += Duration::from_secs(60);
+            (0..30).for_each(|_| polls.note_lag(Duration::from_millis(lag_ms)));
+            (0..7_500).for_each(|_| polls.book(60, now));
+            polls.pause_s(0, now, 0.5)
+        });
+        assert_eq!(booked_s, [1, 4, 20, 20, 1]);
     }
 
     #[test]

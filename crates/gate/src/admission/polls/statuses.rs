@@ -37,7 +37,7 @@ const KEEP_SEAT_S: u32 = 600;
 #[derive(Debug)]
 pub struct Statuses {
     cache: Arc<StatusCache>,
-    polls: PollSchedule,
+    pub polls: PollSchedule,
     /// Books one poll per token and second, however often the user polls.
     bookings: RateLimiter,
     /// Longest time by which a session can outlast the end that its user knows of, in seconds.
