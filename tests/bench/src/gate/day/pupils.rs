@@ -28,7 +28,7 @@ const BY_KEY: u32 = 4;
 const EARLY: f64 = 0.7;
 /// From the end of a session until the next pupil's poll. In sessions this short, it counts.
 const TURNOVER_S: u32 = 5;
-/// Idle connections to each listener. As at a proxy, a request that finds none opens one: a gate
+/// Idle connections to each listener. A request that finds none opens one, as at a proxy. A gate
 /// holds up to 512 arrivals for seconds, and no seated pupil may wait behind them.
 const KEPT: usize = 128;
 
@@ -50,7 +50,7 @@ fn hours_until(part: f64) -> f64 {
 pub struct Pupils {
     /// Counts whole visits, and times the requests of pupils who are in.
     pub tally: Tally,
-    /// Those of all gates, for browsers and for the portal.
+    /// The listeners of all gates, for browsers and for the portal.
     listeners: [Vec<Listener>; 2],
 }
 
