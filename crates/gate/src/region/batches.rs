@@ -8,12 +8,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
 
 use super::Region;
 use super::messages::{Message, Response};
 
-/// Longest time for which polls gather while earlier batches are on their way.
-const GATHER: Duration = Duration::from_millis(1);
+/// Longest time for which polls gather: for each batch that is on its way, and in all. Each batch
+/// takes a connection, so at a fixed pace a slow gate would get ever more of those.
+const GATHER: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(25));
 /// Most polls in a message. Each has at most 10 KiB.
 const MAX_POLLS: usize = 256;
 
@@ -44,23 +46,13 @@ impl Region {
 
     /// Sends the batches, without end. Each request in progress has at most one message.
     pub async fn pass_on_polls(self: Arc<Self>) {
-        let (sender, mut polls) = mpsc::unbounded_channel();
+        let (sender, polls) = mpsc::unbounded_channel();
         self.batches.get_or_init(|| sender);
-        while let Some(first) = polls.recv().await {
-            let others = std::iter::from_fn(|| polls.try_recv().ok());
-            let mut by_gate = BTreeMap::<_, Vec<_>>::new();
-            for (to, poll) in std::iter::once(first).chain(others).take(MAX_POLLS) {
-                by_gate.entry(to).or_default().push(poll);
-            }
-            let send = |(to, polls)| {
-                let this = Arc::clone(&self);
-                tokio::spawn(async move { this.send_batch(to, polls).await })
-            };
-            let sent = join_all(Vec::from_iter(by_gate.into_iter().map(send)));
-            if polls.len() < MAX_POLLS {
-                let _ = timeout(GATHER, sent).await;
-            }
-        }
+        let send = |to, polls| {
+            let this = Arc::clone(&self);
+            async move { _ = this.send_batch(to, polls).await }
+        };
+        gather(polls, send).await;
     }
 
     async fn send_batch(&self, to: Option<u32>, polls: Vec<Poll>) -> Option<()> {
@@ -79,5 +71,59 @@ impl Region {
             let _ = sender.send(responses.collect());
         }
         Some(())
+    }
+}
+
+/// Calls `send` with batches of the polls for each recipient.
+async fn gather<P, F: Future<Output = ()> + Send + 'static>(
+    mut polls: mpsc::UnboundedReceiver<(Option<u32>, P)>,
+    send: impl Fn(Option<u32>, Vec<P>) -> F,
+) {
+    let on_their_way = TaskTracker::new();
+    while let Some(first) = polls.recv().await {
+        let others = std::iter::from_fn(|| polls.try_recv().ok());
+        let mut by_gate = BTreeMap::<_, Vec<_>>::new();
+        for (to, poll) in std::iter::once(first).chain(others).take(MAX_POLLS) {
+            by_gate.entry(to).or_default().push(poll);
+        }
+        let pause = GATHER.0 * on_their_way.len().max(1) as u32;
+        let send = |(to, polls)| on_their_way.spawn(send(to, polls));
+        let sent = join_all(Vec::from_iter(by_gate.into_iter().map(send)));
+        if polls.len() < MAX_POLLS {
+            let _ = timeout(pause.min(GATHER.1), sent).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_gate_gets_few_batches_and_a_quick_one_each_poll_at_once() {
+        for (answer_ms, most_batches, longest_ms) in [(0, 1_000, 0), (20, 260, 7), (2_000, 60, 25)]
+        {
+            let ((sender, polls), batches) = (mpsc::unbounded_channel(), RefCell::new(Vec::new()));
+            let poll = async move {
+                for _ in 0..1_000 {
+                    sender.send((None, Instant::now())).unwrap();
+                    sleep(Duration::from_millis(1)).await;
+                }
+            };
+            let send = |_, polls: Vec<Instant>| {
+                let waited = polls[0].elapsed();
+                assert!(waited.as_millis() <= longest_ms, "{answer_ms}: {waited:?}");
+                batches.borrow_mut().push(polls.len());
+                sleep(Duration::from_millis(answer_ms))
+            };
+            tokio::join!(poll, gather(polls, send));
+            let batches = batches.into_inner();
+            assert_eq!(batches.iter().sum::<usize>(), 1_000);
+            assert!(batches.len() <= most_batches, "{answer_ms}: {batches:?}");
+        }
     }
 }
