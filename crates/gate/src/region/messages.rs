@@ -88,20 +88,19 @@ pub enum Response {
 
 impl Region {
     /// Answers the text of a message; `None` if it is unreadable, late or repeated.
-    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Vec<u8>> {
+    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Response> {
         let accepts = |stamp| front_end.peers().with(|gate, now| gate.accepts(now, stamp));
         let message = match serde_json::from_slice(text).ok()? {
             Message::Stamped(stamp, message) => accepts(stamp).then_some(*message)?,
             message => message,
         };
-        let response = match message {
+        Some(match message {
             Message::Batch(messages) => {
                 let responses = messages.into_iter().map(|it| self.respond(front_end, it));
                 Response::Batch(join_all(Vec::from_iter(responses)).await)
             }
             message => self.respond(front_end, message).await,
-        };
-        serde_json::to_vec(&response).ok()
+        })
     }
 
     pub(super) async fn respond(&self, front_end: &FrontEnd, message: Message<'_>) -> Response {

@@ -42,13 +42,26 @@ pub trait Carrier: std::fmt::Debug + Send + Sync {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>>;
 }
 
-/// A pool of connections to other gates.
+type Pool = Client<HttpsConnector<HttpConnector<Resolver>>, Body>;
+
+/// The connections to other gates. Pulls have their own, which no thread for users drives.
 #[derive(Debug)]
-pub struct Http(Client<HttpsConnector<HttpConnector<Resolver>>, Body>);
+pub struct Http {
+    pulls: Pool,
+    others: Pool,
+}
+
+/// Among the extensions of a request: the sealed message is a pull.
+#[derive(Clone)]
+struct IsPull;
 
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
-        let sent = self.0.request(request.map(Body::from));
+        let pool = match request.extensions().get() {
+            Some(IsPull) => &self.pulls,
+            None => &self.others,
+        };
+        let sent = pool.request(request.map(Body::from));
         // The error's own text names only its kind.
         let cause = |it: legacy::Error| it.source().unwrap_or(&it).to_string();
         Box::pin(async move { Ok(sent.await.map_err(cause)?.map(Body::new)) })
@@ -75,7 +88,10 @@ impl Http {
         client
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_timer(TokioTimer::new());
-        Some(Self(client.build(connector)))
+        Some(Self {
+            pulls: client.build(connector.clone()),
+            others: client.build(connector),
+        })
     }
 }
 
@@ -91,6 +107,9 @@ impl dyn Carrier {
         let seal = |text| peers.seal(to.issuer, text).ok_or("no random bytes");
         let (sealed, key) = seal(&text)?;
         let mut request = Request::post(format!("{}{PEER_PATH}", to.address));
+        if matches!(message, Message::Pull(_)) {
+            request = request.extension(IsPull);
+        }
         if sealed.len() > SHORT_BYTES {
             request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
         }

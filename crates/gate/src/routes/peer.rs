@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::to_bytes;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
+use axum::{Extension, Router};
 
-use crate::region::{PEER_PATH, allowed_bytes};
+use crate::region::{self, PEER_PATH, allowed_bytes};
 use crate::responses::no_store;
+use crate::server::Urgent;
 use crate::waiting_room::WaitingRoom;
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
@@ -21,7 +22,7 @@ async fn answer(State(room): State<Arc<WaitingRoom>>, request: Request) -> Respo
     no_store(respond(&room, request).await.into_response())
 }
 
-async fn respond(room: &WaitingRoom, request: Request) -> Result<Vec<u8>, StatusCode> {
+async fn respond(room: &WaitingRoom, request: Request) -> Result<Response, StatusCode> {
     let front_end = room.admission.front_end();
     let front_end = front_end.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let peers = front_end.peers();
@@ -30,6 +31,9 @@ async fn respond(room: &WaitingRoom, request: Request) -> Result<Vec<u8>, Status
     let opened = sealed.and_then(|sealed| peers.open(&sealed));
     let (text, key) = opened.ok_or(StatusCode::FORBIDDEN)?;
     let reply = room.region.respond_to(front_end, &text).await;
-    let sealed = key.seal(&reply.ok_or(StatusCode::BAD_REQUEST)?);
-    sealed.ok_or(StatusCode::INTERNAL_SERVER_ERROR)
+    let reply = reply.ok_or(StatusCode::BAD_REQUEST)?;
+    // A pull that waits behind users makes a busy gate look cut off.
+    let urgent = matches!(reply, region::Response::Changes(_)).then_some(Extension(Urgent));
+    let sealed = serde_json::to_vec(&reply).ok().and_then(|it| key.seal(&it));
+    Ok((urgent, sealed.ok_or(StatusCode::INTERNAL_SERVER_ERROR)?).into_response())
 }

@@ -34,6 +34,8 @@ pub struct Activity {
     is_tunnel: AtomicBool,
     /// Whether the other end has closed its sending half.
     is_half_closed: AtomicBool,
+    /// Whether an answer was [`Urgent`](super::Urgent).
+    is_urgent: AtomicBool,
 }
 
 impl Activity {
@@ -50,6 +52,7 @@ impl Activity {
             is_congested: false.into(),
             is_tunnel: false.into(),
             is_half_closed: false.into(),
+            is_urgent: false.into(),
         };
         this.note_progress();
         Arc::new(this)
@@ -63,6 +66,14 @@ impl Activity {
             connection: Arc::clone(self),
             is_blocked: false,
         }
+    }
+
+    pub fn note_urgent(&self) {
+        self.is_urgent.store(true, Relaxed);
+    }
+
+    pub fn is_urgent(&self) -> bool {
+        self.is_urgent.load(Relaxed)
     }
 
     /// Notes the size of a write to the socket; `None` if the write has to wait.

@@ -21,7 +21,7 @@ use super::activity::{ActiveRequest, Activity};
 use super::half_close::{CutShort, HalfClosable};
 use super::late_failure::LateFailure;
 use super::timeouts::with_stall_timeout;
-use super::{Handler, HangUp, ObservedBody, ServerLimits, protocols};
+use super::{Handler, HangUp, ObservedBody, ServerLimits, Urgent, protocols};
 
 /// Interval at which a connection of HTTP/2 looks whether it has waited for too long.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -93,6 +93,9 @@ impl<H: Handler> Connection<H> {
         normalize(&mut request);
         request.extensions_mut().insert(ConnectInfo(self.peer));
         let response = self.handler.answer(request, &self.state).await;
+        if response.extensions().get::<Urgent>().is_some() {
+            self.activity.note_urgent();
+        }
         match response.extensions().get::<HangUp>() {
             Some(HangUp::NeedsHttp1) => Err(h2::Error::from(h2::Reason::HTTP_1_1_REQUIRED).into()),
             Some(&hang_up) => Err(hang_up.into()),

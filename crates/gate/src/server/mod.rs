@@ -84,6 +84,10 @@ pub enum HangUp {
     NeedsHttp1,
 }
 
+/// Among the extensions of a response: the connection's next requests don't wait behind users.
+#[derive(Debug, Clone, Copy)]
+pub struct Urgent;
+
 /// Answers the requests of a server.
 pub trait Handler: Send + Sync + 'static {
     /// Whether clients may use HTTP/2 without TLS too, and keep an idle connection of it.
@@ -142,7 +146,7 @@ pub async fn serve<H: Handler>(
             limits,
             handler: Arc::clone(&handler),
             peer,
-            activity,
+            activity: Arc::clone(&activity),
             state: H::State::default(),
         });
         let (stream, tls) = (stream.into_std(), tls.clone());
@@ -155,7 +159,7 @@ pub async fn serve<H: Handler>(
                 connection.serve(stream, tls).await;
             }
         };
-        tasks.spawn_on(serve, workers.next());
+        workers.spawn(tasks.track_future(serve), move || activity.is_urgent());
     }
     drop(listener);
     tasks.close();

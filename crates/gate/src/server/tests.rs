@@ -1,9 +1,9 @@
 use std::net::SocketAddr;
 
-use axum::Router;
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
+use axum::{Extension, Router};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
 use tokio::io::AsyncReadExt as _;
@@ -32,7 +32,10 @@ async fn start_with(
         tokio::time::sleep(Duration::from_millis(300)).await;
         "slow"
     });
+    let thread = async || format!("on {}.", std::thread::current().name().unwrap());
     let router = Router::new()
+        .route("/thread", get(thread))
+        .route("/urgent", get(async || (Extension(Urgent), "noted.")))
         .route("/", get("here"))
         .route("/slow", slow)
         .route("/body", post(async |body: Bytes| body))
@@ -88,6 +91,26 @@ async fn read(stream: &mut TcpStream) -> String {
 
 async fn send(stream: &mut TcpStream, text: &str) {
     stream.write_all(text.as_bytes()).await.unwrap();
+}
+
+#[tokio::test]
+async fn urgent_connection_leaves_the_users_thread_and_ends_with_the_server() {
+    let (address, _stop, server) = start_with(true, None, Duration::from_secs(3_600)).await;
+    let ask = async |stream: &mut TcpStream, path: &str| {
+        send(stream, &format!("GET {path} HTTP/1.1\r\nHost: a\r\n\r\n")).await;
+        let mut text = Vec::new();
+        while !text.ends_with(b".") {
+            assert_ne!(stream.read_buf(&mut text).await.unwrap(), 0);
+        }
+        String::from_utf8(text).unwrap()
+    };
+    let (mut user, mut gate) = (connect(address).await, connect(address).await);
+    ask(&mut gate, "/urgent").await;
+    // The only worker has ended its turn for the other connection once it answers this one.
+    assert!(ask(&mut user, "/thread").await.ends_with("on gate."));
+    assert!(!ask(&mut gate, "/thread").await.ends_with("on gate."));
+    server.abort();
+    assert_eq!(read(&mut gate).await, "");
 }
 
 #[tokio::test]

@@ -1,13 +1,16 @@
 //! One thread for each core, with a runtime of its own. A connection stays on one of them, with its
 //! timers and its connections to the portal, so that its requests wake and lock no other thread.
 
+use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::AbortOnDropHandle;
 
 const PROBE_EVERY: Duration = Duration::from_millis(100);
 
@@ -65,6 +68,33 @@ impl Workers {
             let Ok(lag) = probe.await else { return };
             note(lag);
         }
+    }
+
+    /// Runs a task on the next worker. Once it `is_urgent`, it moves to the caller's runtime.
+    ///
+    /// Its socket and timers stay with the worker. Tokio looks at those every 61 tasks, however
+    /// many wait, so the task no longer waits for all of them.
+    pub fn spawn(
+        &self,
+        task: impl Future<Output = ()> + Send + 'static,
+        is_urgent: impl Fn() -> bool + Send + Sync + 'static,
+    ) {
+        let (caller, workers) = (Handle::current(), Arc::downgrade(&self.0));
+        let mut task = Box::pin(task);
+        self.next().spawn(async move {
+            let moves = poll_fn(|cx| match task.as_mut().poll(cx) {
+                Poll::Pending if is_urgent() => Poll::Ready(true),
+                polled => polled.map(|()| false),
+            });
+            if moves.await {
+                // A timer panics if its runtime has ended.
+                let moved = poll_fn(move |cx| match workers.upgrade() {
+                    Some(_running) => task.as_mut().poll(cx),
+                    None => Poll::Ready(()),
+                });
+                let _ = AbortOnDropHandle::new(caller.spawn(moved)).await;
+            }
+        });
     }
 
     /// Returns each of the runtimes in turn.
