@@ -347,12 +347,11 @@ impl Gate {
         serving.all(|(issuer, _)| self.copies.0.get(issuer).is_some_and(|it| it.is_complete))
     }
 
-    /// Returns the registered readers that answer, each with whether it has all seats.
-    pub(super) fn readers(&self) -> impl Iterator<Item = (&Peer, bool)> {
+    /// Returns the registered readers that answer.
+    pub(super) fn readers(&self) -> impl Iterator<Item = (&Peer, &Reader)> {
         self.queue.readers.all.iter().filter_map(|(issuer, it)| {
             let peer = self.peers.get(issuer).filter(|peer| peer.is_serving())?;
-            let has_all = it.is_tracked && it.changed.is_empty() && it.sent.0.is_empty();
-            it.is_registered.then_some((peer, has_all))
+            it.is_registered.then_some((peer, it))
         })
     }
 }

@@ -83,6 +83,12 @@ impl Gate {
         self.queue.lapse.start.max(now) >= self.queue.lapse.end
     }
 
+    /// Sets the time at which the last slots of this gate expire. From then on it has only its
+    /// reserve, which no other gate inherits.
+    pub fn set_lease_end(&mut self, end: Duration) {
+        self.queue.lapse.end = end;
+    }
+
     /// Whether the slots of this gate may be another one's, if the cluster refuses its lease.
     pub fn may_be_declared(&self, now: Duration) -> bool {
         self.promises.is_binding() && now < self.queue.lapse.end

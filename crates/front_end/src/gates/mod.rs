@@ -104,8 +104,7 @@ pub struct Gate {
     list_age: ListAge,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
-    /// Whether the gate is passing its users on.
-    pub is_retiring: bool,
+    is_retiring: bool,
     /// Whether the gate has stopped acting for other gates.
     pub is_gone: bool,
     /// Whether the next report should go out early.
@@ -298,7 +297,7 @@ impl Gate {
         stopped.extend(unlisted.map(|(&issuer, _)| issuer));
         for issuer in stopped {
             self.unlisted_since(issuer, Duration::ZERO);
-            self.promises.pledges.remove(&issuer);
+            self.promises.forget(issuer);
             let free = self.queue.readers.remove(now, issuer);
             self.queue.slots.seats.release_many(free);
         }

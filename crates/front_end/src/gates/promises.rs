@@ -71,7 +71,7 @@ pub struct Promises {
     /// The end of the promise for which each gate has last asked.
     asked: BTreeMap<u32, Duration>,
     /// This gate's pledges, each with the round of the gate that has asked for it.
-    pub(super) pledges: BTreeMap<u32, u64>,
+    pledges: BTreeMap<u32, u64>,
     /// The round and the pledges in the lease file. No other gate hears of them before that.
     #[serde(skip)]
     saved: (u64, BTreeMap<u32, u64>),
@@ -178,6 +178,11 @@ impl Promises {
         self.confirmed.retain(|it| running.contains(it));
         self.held.retain(|it, _| running.contains(it));
         self.give_up_pledges();
+    }
+
+    /// Forgets the pledge to a gate that has stopped.
+    pub fn forget(&mut self, issuer: u32) {
+        self.pledges.remove(&issuer);
     }
 
     fn give_up_pledges(&mut self) {

@@ -8,6 +8,7 @@ use super::messages::Stage;
 use super::peers::Peer;
 use super::{Gate, OVERDUE};
 use crate::queue::ForeignToken;
+use crate::queue::readers::Reader;
 use crate::queue::slab::State;
 
 /// Longest time for the decision to hand over, and for the handing over itself. After it, the
@@ -34,7 +35,8 @@ impl Gate {
         let since = *self.stopping.get_or_insert(now);
         let is_late = now >= since + STEP_WITHIN;
         if self.is_retiring {
-            return match is_late || now >= since + NOTICED_WITHIN && self.has_passed_on() {
+            let is_done = || self.is_copied() && self.has_passed_on();
+            return match is_late || now >= since + NOTICED_WITHIN && is_done() {
                 true => StopStep::Return,
                 false => StopStep::Wait,
             };
@@ -79,6 +81,11 @@ impl Gate {
         StopStep::Wait
     }
 
+    /// Whether the gate is passing its users on.
+    pub fn is_retiring(&self) -> bool {
+        self.is_retiring
+    }
+
     fn heirs(&self) -> impl Iterator<Item = &Peer> {
         let readers = self.readers().map(|it| it.0);
         readers.filter(|it| it.said.stage == Stage::Serving)
@@ -99,9 +106,12 @@ impl Gate {
         }
     }
 
-    /// Whether the gates that answer have all seats and waiting users of this one.
+    /// Whether the gates that answer have all seats and waiting users of this one. Active users
+    /// change their seats all the time, so the last changes may still be on their way.
     pub fn has_passed_on(&self) -> bool {
-        self.is_copied() && !(self.has_heir() && self.unseated().next().is_some())
+        let has_all = |it: &Reader| it.is_tracked && it.pending().all(|id| it.has_confirmed(id));
+        self.readers().all(|it| has_all(it.1))
+            && !(self.has_heir() && self.unseated().next().is_some())
     }
 
     /// Whether this gate may be about to inherit a lease, or has yet to confirm that it has.
@@ -114,9 +124,10 @@ impl Gate {
         self.readers().next().is_some()
     }
 
-    /// Whether the gates that answer have all seats of this one.
+    /// Whether the gates that answer have all seats of this one, as they are now.
     pub fn is_copied(&self) -> bool {
-        self.readers().all(|(_, has_all)| has_all)
+        self.readers()
+            .all(|(_, it)| it.is_tracked && it.pending().next().is_none())
     }
 
     /// Returns the users without a session or a loan.

@@ -260,7 +260,7 @@ impl Gate {
         self.queue.resume_work(saved.at_work);
         let extra_s = self.promises.extra_s;
         self.promises = saved.promises.resumed(now, lease_end.is_some(), extra_s);
-        self.queue.lapse.end = lease_end.unwrap_or_default();
+        self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();
         let Some((lease, directory)) = saved.known else {
             return;

@@ -71,6 +71,11 @@ impl Reader {
         self.has.contains_key(&id) && !self.unconfirmed.contains(&id)
     }
 
+    /// Returns the seats whose current state it has yet to acknowledge.
+    pub fn pending(&self) -> impl Iterator<Item = u64> {
+        self.changed.iter().chain(&self.sent.0).copied()
+    }
+
     /// Returns the time by which a seat has expired at the reader.
     fn until_ms(&self, id: u64) -> u64 {
         self.has.get(&id).map_or(0, |it| self.expires_ms.min(*it))

@@ -73,7 +73,7 @@ impl Region {
             match self.places(front_end, user).await.first() {
                 Some((Standing::INTENDED, _)) => *intent = None,
                 Some(&(_, gate)) => return Target::surely(gate),
-                None if peers.with(|it, _| it.is_retiring) => break,
+                None if peers.with(|it, _| it.is_retiring()) => break,
                 None => return Target::surely(None),
             }
             sleep(Duration::from_millis(fastrand::u64(..most_ms))).await;

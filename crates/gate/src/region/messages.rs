@@ -136,7 +136,7 @@ impl Region {
                 let mut reply = self.ask_at(front_end, to, &mut user, &question).await;
                 // The sender has yet to hear that this gate gives no more places.
                 let is_refused = reply.answer.state_name() == State::NoEntry.name();
-                if is_refused && peers.with(|it, _| it.is_retiring) {
+                if is_refused && peers.with(|it, _| it.is_retiring()) {
                     return Response::No;
                 }
                 reply.basis.detach();
@@ -150,7 +150,7 @@ impl Region {
                 let intent = user.key.filter(|&key| self.intents.contains(key));
                 let standing = admission.standing(front_end, &user);
                 let standing = standing.or(intent.map(|_| Standing::INTENDED));
-                let may_have_moved = || yes_if(peers.with(|it, _| it.is_retiring));
+                let may_have_moved = || yes_if(peers.with(|it, _| it.is_retiring()));
                 standing.map_or_else(may_have_moved, Response::Standing)
             }
             Message::Vouch(user, wanted) => {

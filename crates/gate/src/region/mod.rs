@@ -215,15 +215,16 @@ impl Region {
         loop {
             let is_connected = front_end.status().lease.connected;
             let step = |gate: &mut Gate, now| gate.stop(now, has_lease_file, is_connected);
-            match (front_end.peers()).with(|gate, now| (step(gate, now), gate.has_passed_on())) {
-                (StopStep::Wait, _) => sleep(LOOK_EVERY).await,
-                (StopStep::Return, false) => {
-                    tracing::warn!("the other gates lack some users, until their next request");
-                    return true;
-                }
-                (step, _) => return step == StopStep::Return,
+            match front_end.peers().with(step) {
+                StopStep::Wait => sleep(LOOK_EVERY).await,
+                StopStep::KeepLease => return false,
+                StopStep::Return => break,
             }
         }
+        if !front_end.peers().with(|gate, _| gate.has_passed_on()) {
+            tracing::warn!("the other gates lack some users, until their next request");
+        }
+        true
     }
 
     /// Calls a gate that is within reach, and gives up as soon as it no longer is.

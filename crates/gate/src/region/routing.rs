@@ -143,7 +143,7 @@ impl Region {
                 places.first().map_or(peers.home(key), |it| it.1)
             }
             Some(key) => peers.home(key),
-            None if peers.with(|it, _| it.is_retiring) => peers.home(fastrand::u64(..)),
+            None if peers.with(|it, _| it.is_retiring()) => peers.home(fastrand::u64(..)),
             None => None,
         };
         // The home gate may remember a place that has moved since.

@@ -337,8 +337,7 @@ impl Keeper {
             let lease = self.lease.map(|lease| (lease.slots, lease.deadline));
             let usable = lease.into_iter().chain(self.closing);
             let usable = usable.filter(|(_, deadline)| now < *deadline);
-            // From then on the gate has only its reserve, which no other gate inherits.
-            gate.queue.lapse.end = usable.clone().map(|it| it.1).max().unwrap_or_default();
+            gate.set_lease_end(usable.clone().map(|it| it.1).max().unwrap_or_default());
             let all = usable.reduce(|a, b| (a.0 + b.0, a.1.min(b.1)));
             let (slots, until) = all.unwrap_or_default();
             gate.cover = (slots.min(self.cover_limit.unwrap_or(slots)), until);

@@ -242,3 +242,15 @@ fn late_answer_of_a_stopped_gate_revives_no_copy_that_its_heir_has_revoked() {
     let next = serde_json::to_value(gate.pull(now, heir)).unwrap();
     assert_eq!(next["honours"], serde_json::json!([heir]));
 }
+
+#[test]
+fn other_gates_lack_a_new_seat_but_not_one_that_has_only_changed() {
+    let mut region = Gates::with_room();
+    region.arrive(0);
+    assert!(!region.net.hosts[0].gate.has_passed_on());
+    region.run(1_000);
+    let id = region.id(0);
+    let gate = &mut region.net.hosts[0].gate;
+    gate.queue.readers.note_change(id);
+    assert!(gate.has_passed_on() && !gate.is_copied());
+}
