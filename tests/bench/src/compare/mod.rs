@@ -337,7 +337,7 @@ fn distance_goals(rows: &Rows, args: &Args) -> Vec<Goal> {
         for (name, other, most) in others {
             let both = grants(PREAU).zip(other);
             let median = both.and_then(|it| ratio(it.0, it.1, |run| run.p50_us as f64));
-            let said = format!("median of grants with {clients} clients, Préau to {name}");
+            let said = format!("median of grants, {clients} at a time, Préau to {name}");
             goals.extend(Goal::at_most(most, said, median));
         }
     }

@@ -14,9 +14,8 @@ use std::time::Duration;
 
 use api::v1;
 use api::v1::change::Change;
-use preau::test_support::Failure;
+use preau::test_support::{Failure, make_room};
 use quota::limits::DEFAULT_TTL_MS;
-use rustix::process::{Resource, getrlimit, setrlimit};
 use tls::Files;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -37,12 +36,14 @@ const HOURS: u32 = 10;
 const SAMPLES_PER_HOUR: u32 = 12;
 /// Longer than a pupil's last session, and than a turn that no one takes.
 const EMPTY_WITHIN: Duration = Duration::from_secs(300);
+/// Each request in progress has a connection of its own.
+const CONNECTIONS: u64 = 60_000;
 
 /// Options of `day`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Real length of the day's ten hours, in minutes.
-    #[arg(long, value_name = "MIN", default_value_t = 30, value_parser = count(5, 600))]
+    #[arg(long, value_name = "MIN", default_value_t = 50, value_parser = count(5, 600))]
     minutes: u32,
     /// Front-ends of the country. Each renews 36,000 times.
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = count(1, 100_000))]
@@ -64,10 +65,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
     let environment = Environment::new(&args.paths, Vec::new())?;
     let mut report = Report::new("day", "A school day", &environment.machine);
     report.busy_before_percent.push(busy_percent().await);
-    // Each held arrival has a connection of its own.
-    let mut files = getrlimit(Resource::Nofile);
-    files.current = files.maximum;
-    setrlimit(Resource::Nofile, files).map_err(|it| Failure::operation(it.to_string()))?;
+    make_room(CONNECTIONS);
     let dir = environment.dir()?;
     let hour = Duration::from_secs(60) * args.minutes / HOURS;
     let slots = pupils::slots_for(args.sessions, hour);

@@ -102,16 +102,21 @@ impl Pupils {
     }
 
     async fn visit(&self, mut pupil: Pupil) -> Result<(), String> {
-        let came = Instant::now();
+        let mut queued = None;
         loop {
             let standing = self.ask(&mut pupil, false).await;
             let standing = standing.map_err(|why| format!("a pupil who waits: {why}"))?;
             if standing.state == "seated" {
                 break;
             }
+            if standing.state == "waiting" {
+                queued.get_or_insert_with(Instant::now);
+            }
             sleep(Duration::from_secs(standing.ask_in_s.unwrap_or(0))).await;
         }
-        self.tally.note_wait(came.elapsed());
+        if let Some(since) = queued {
+            self.tally.note_wait(since.elapsed());
+        }
         for _ in 0..PAGES {
             sleep(Duration::from_secs(PAGE_EVERY_S.into())).await;
             let sent = Instant::now();

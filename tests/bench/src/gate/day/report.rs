@@ -37,8 +37,10 @@ pub fn fill(
     for (what, read) in RESOURCES {
         let series = series(samples, &PROCESSES, |it, nth| read(it.processes[nth]?));
         for kind in series.chunks(3) {
-            let name = format!("most {what} of a {}", &kind[0].name[..4]);
-            rows.extend(compare(report, name, kind, |it| it.highest));
+            let name = |figure| format!("{figure} {what} of a {}", &kind[0].name[..4]);
+            rows.extend(compare(report, name("most"), kind, |it| it.highest));
+            // A peak at midday would hide a slow leak from the comparison above.
+            rows.extend(compare(report, name("median"), kind, |it| it.median));
         }
         report.pictures.push(picture(what, series));
     }

@@ -18,7 +18,7 @@ pub struct Tally(Mutex<(Latencies, Totals)>);
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Totals {
     pub done: u64,
-    /// Pupils who waited for a second or more, and the longest wait.
+    /// Pupils who were told to wait, and the longest wait.
     pub queued: u64,
     pub longest_wait_s: u64,
     /// Failures, by their message.
@@ -32,7 +32,7 @@ impl Tally {
 
     pub fn note_wait(&self, wait: Duration) {
         let totals = &mut self.lock().1;
-        totals.queued += u64::from(wait.as_secs() > 0);
+        totals.queued += 1;
         totals.longest_wait_s = totals.longest_wait_s.max(wait.as_secs());
     }
 
