@@ -111,16 +111,16 @@ table! {
         "Send the same request to the leader's address.";
     NoLeader "NO_LEADER" Unavailable []
         "No node leads: an election is in progress, or a majority of the nodes can't be reached."
-        "Send the same request again, to any node. An election takes about two seconds.";
+        "Send the same request again, to any node. An election takes a second or two.";
     LeaderUnreachable "LEADER_UNREACHABLE" Unavailable ["leader_id"]
         "This node forwarded the call to the leader and got no answer. The leader may have carried it out."
-        "Send the same request again, to any node. It has one effect.";
+        "Send the same request again, to any node. It takes effect only once.";
     NoCluster "NO_CLUSTER" Unavailable []
         "This node belongs to no cluster yet."
         "Create a cluster (`preau init`), or add the node to one (`preau member add`).";
     OutcomeUnknown "OUTCOME_UNKNOWN" Unavailable []
         "The leader changed during the call. The cluster may have carried it out."
-        "Send the same request again, to any node. It has one effect.";
+        "Send the same request again, to any node. It takes effect only once.";
     ShuttingDown "SHUTTING_DOWN" Unavailable []
         "This node is shutting down. It did not carry out the call."
         "Send the same request to another node.";
@@ -132,7 +132,7 @@ table! {
         "Wait as long as the RetryInfo says, with jitter, then send the same request again.";
     DeadlineExceeded "DEADLINE_EXCEEDED" DeadlineExceeded []
         "The call timed out. The cluster may have carried it out."
-        "Send the same request again. It has one effect.";
+        "Send the same request again. It takes effect only once.";
     NoSuchMember "NO_SUCH_MEMBER" NotFound ["node_id"]
         "The cluster has no member with this id."
         "Look up the members: `preau member list`.";

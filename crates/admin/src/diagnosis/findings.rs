@@ -154,7 +154,7 @@ impl Problem {
             ),
             Self::NoLeader => (
                 "No node leads.".into(),
-                "An election takes about two seconds. If this lasts, check the network between the \
+                "An election takes a second or two. If this lasts, check the network between the \
                  nodes, and read their logs",
             ),
             Self::NoCommit { leader } => (

@@ -245,14 +245,14 @@ impl Budget {
         );
         add(
             "queue_wait_seconds",
-            "Estimated wait of a user who arrives now: one of two waits less. Missing without a queue, and as long as \
-             nobody gets in",
+            "Estimated median wait of a user who arrives now. Missing without a queue, and while \
+             no user gets in",
             &|class| class.wait.map(|wait| wait.p50_s.into()),
             None,
         );
         add(
             "queue_long_wait_seconds",
-            "The same for nine of ten users",
+            "Estimated p90 of the wait of a user who arrives now",
             &|class| class.wait.map(|wait| wait.p90_s.into()),
             None,
         );

@@ -227,7 +227,7 @@ impl Figures {
         );
         to.gauge(
             "cluster_time_seconds",
-            "Cluster time, by which leases expire; it goes on only with changes",
+            "Cluster time, by which leases expire; updated when the node applies a log entry",
             status.cluster_time_ms as f64 / 1e3,
         );
         to.dropped_log_lines();

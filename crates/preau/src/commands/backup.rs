@@ -19,8 +19,8 @@ use tempfile::NamedTempFile;
 /// `preau restore` brings it back after the loss of all nodes' data: pools and regions with their rules, modes, calendars and
 /// reserves, all roles, and which tickets have changed gate. Slots in use are not in it, because gates know them.
 ///
-/// Only admins can make a backup. The file says who may do what, so that only you can read it. A file that exists is
-/// replaced as a whole: after a crash it is either the old or the new one.
+/// Only admins can make a backup. The file lists all roles, so it is created readable only by you.
+/// A file that exists is replaced as a whole: after a crash it is either the old or the new one.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -20,7 +20,8 @@ enum Command {
 
 /// Print a new random key, as a line for a key file.
 ///
-/// All front-ends of a pool need the same key file. They sign with its first line and accept tokens of every line.
+/// All front-ends of a region need the same key file. They sign with its first line and accept
+/// tokens of every line.
 ///
 /// To replace a key: add the new line at the end of every front-end's file. Then move it to the top of each. Remove the old
 /// line four hours later, when the tokens that it signed have expired.

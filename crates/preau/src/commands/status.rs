@@ -110,7 +110,7 @@ fn headline(status: &Status) -> String {
     } else if status.commits == Some(true) {
         format!("cluster {}", status.cluster_id)
     } else {
-        "NO LEADER: the nodes are electing one, which takes about two seconds".to_owned()
+        "NO LEADER: the nodes are electing one, which takes a second or two".to_owned()
     }
 }
 

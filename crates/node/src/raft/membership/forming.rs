@@ -36,6 +36,11 @@ impl Members {
             let founded = match self.agreed_members(cluster, address).await {
                 Ok(_) if !has_waited => {
                     has_waited = true;
+                    let wait_s = OLDER_CLUSTER_CALLS_WITHIN.as_secs();
+                    tracing::info!(
+                        wait_s,
+                        "all members answer; waiting in case an older cluster calls"
+                    );
                     sleep(OLDER_CLUSTER_CALLS_WITHIN).await;
                     continue;
                 }
