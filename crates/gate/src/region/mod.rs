@@ -12,6 +12,7 @@ mod intents;
 mod keyed_users;
 mod legacy;
 mod messages;
+mod pull_connections;
 mod pulls;
 mod routing;
 mod transport;

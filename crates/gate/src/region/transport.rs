@@ -4,7 +4,7 @@ use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resolve::{self, Resolver};
+use api::resolve;
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
@@ -12,8 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::peers::{Peer, Peers};
 use futures_util::future::BoxFuture;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_rustls::HttpsConnectorBuilder;
 use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio_rustls::rustls::client::danger::{
@@ -23,6 +22,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme, crypto};
 
 use super::messages::{self, Message};
+use super::pull_connections::{Connector, PullConnections};
 
 /// Path at which a gate answers other gates.
 pub const PEER_PATH: &str = "/preau/peer";
@@ -42,13 +42,11 @@ pub trait Carrier: std::fmt::Debug + Send + Sync {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>>;
 }
 
-type Pool = Client<HttpsConnector<HttpConnector<Resolver>>, Body>;
-
 /// The connections to other gates. Pulls have their own, which no thread for users drives.
 #[derive(Debug)]
 pub struct Http {
-    pulls: Pool,
-    others: Pool,
+    pulls: PullConnections,
+    others: Client<Connector, Body>,
 }
 
 /// Among the extensions of a request: the sealed message is a pull.
@@ -57,11 +55,11 @@ struct IsPull;
 
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
-        let pool = match request.extensions().get() {
-            Some(IsPull) => &self.pulls,
-            None => &self.others,
-        };
-        let sent = pool.request(request.map(Body::from));
+        if request.extensions().get::<IsPull>().is_some() {
+            let sent = self.pulls.send(request.map(Into::into));
+            return Box::pin(async { Ok(sent.await.map_err(|it| it.to_string())?.map(Body::new)) });
+        }
+        let sent = self.others.request(request.map(Body::from));
         // The error's own text names only its kind.
         let cause = |it: legacy::Error| it.source().unwrap_or(&it).to_string();
         Box::pin(async move { Ok(sent.await.map_err(cause)?.map(Body::new)) })
@@ -89,7 +87,7 @@ impl Http {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_timer(TokioTimer::new());
         Some(Self {
-            pulls: client.build(connector.clone()),
+            pulls: PullConnections::new(connector.clone()),
             others: client.build(connector),
         })
     }
@@ -174,5 +172,44 @@ impl ServerCertVerifier for AnyCertificate {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.0.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::server::conn::http1;
+    use hyper::service::service_fn;
+    use hyper_util::rt::TokioIo;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn pulls_keep_a_connection_of_their_own_until_the_other_gate_closes_it() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let uri = format!("http://{}{PEER_PATH}", listener.local_addr().unwrap());
+        let (sender, mut connections) = tokio::sync::mpsc::unbounded_channel();
+        tokio::spawn(async move {
+            for number in 0..u8::MAX {
+                let stream = TokioIo::new(listener.accept().await.unwrap().0);
+                let answer = service_fn(move |_| {
+                    std::future::ready(Response::builder().body(Body::from(vec![number; 100_000])))
+                });
+                let served = http1::Builder::new().serve_connection(stream, answer);
+                sender.send(tokio::spawn(served)).unwrap();
+            }
+        });
+        let http = Http::new().unwrap();
+        let connection_of = async |request: axum::http::request::Builder| {
+            let answer = http.carry(request.body(Vec::new()).unwrap()).await.unwrap();
+            let body = axum::body::to_bytes(answer.into_body(), LONG_BYTES).await;
+            body.unwrap()[0]
+        };
+        let pull = || Request::post(&uri).extension(IsPull);
+        for _ in 0..20 {
+            assert_eq!(connection_of(pull()).await, 0);
+        }
+        assert_eq!(connection_of(Request::post(&uri)).await, 1);
+        connections.recv().await.unwrap().abort();
+        assert_eq!(connection_of(pull()).await, 2);
     }
 }

@@ -154,7 +154,7 @@ impl Group {
             let Some((listed_ns, activity)) = member.filter(|it| !it.1.evict.is_cancelled()) else {
                 continue;
             };
-            match activity.idle_since_ns() {
+            match activity.idle_since_ns().filter(|_| !activity.is_urgent()) {
                 Some(since_ns) if since_ns <= *listed_ns || *listed_ns >= now_ns => {
                     activity.evict.cancel();
                     activity.close.cancel();
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn longest_idle_connection_of_the_full_scope_closes_and_no_busy_one() {
+    fn longest_idle_connection_of_the_full_scope_closes_and_no_busy_or_urgent_one() {
         let (connections, epoch) = (Connections::new(16), Instant::now());
         let at = |host: Option<u8>| {
             let activity = Activity::new(epoch, CancellationToken::new());
@@ -233,7 +233,8 @@ mod tests {
         let closed = || Vec::from_iter((0..16).filter(|&nth| held[nth].1.close.is_cancelled()));
         let mut requests = Vec::from_iter(held.iter().map(|it| Some(it.1.begin_request())));
         assert_eq!(at(Some(2)).err(), Some(NoRoom::Full));
-        for nth in [7, 3, 14, 13] {
+        held[5].1.note_urgent();
+        for nth in [5, 7, 3, 14, 13] {
             std::thread::sleep(std::time::Duration::from_millis(1));
             requests[nth] = None;
         }

@@ -84,7 +84,8 @@ pub enum HangUp {
     NeedsHttp1,
 }
 
-/// Among the extensions of a response: the connection's next requests don't wait behind users.
+/// Among the extensions of a response: the connection's next requests don't wait behind users,
+/// and it never makes room for another one.
 #[derive(Debug, Clone, Copy)]
 pub struct Urgent;
 

@@ -13,6 +13,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;
 
 const PROBE_EVERY: Duration = Duration::from_millis(100);
+/// A busy worker gives every second turn to a task that another thread has woken. With Tokio's one
+/// in 31, other gates' answers would starve behind the timers of the requests that wait for them.
+const REMOTE_EVERY: u32 = 2;
 
 /// The threads. They end with the last clone, and so do their tasks.
 #[derive(Debug, Clone)]
@@ -35,8 +38,10 @@ impl Workers {
         let _stop = stop.clone().drop_guard();
         let start = |_| {
             let (stop, (sender, started)) = (stop.clone(), std::sync::mpsc::channel());
+            let mut builder = Builder::new_current_thread();
+            builder.enable_all().global_queue_interval(REMOTE_EVERY);
             // The thread makes its runtime, because an async caller couldn't drop one.
-            let work = move || match Builder::new_current_thread().enable_all().build() {
+            let work = move || match builder.build() {
                 Ok(runtime) => {
                     let _ = sender.send(Ok(runtime.handle().clone()));
                     runtime.block_on(stop.cancelled());
