@@ -167,7 +167,7 @@ impl Budget {
         );
         add(
             "region_in_use_slots",
-            "Slots with a session, as front-ends with a queue report them",
+            "Slots with a session, and all slots of holders without a queue",
             |region| region.queue.in_use,
         );
         add(

@@ -62,7 +62,7 @@ Examples:
   preau cert new api --host gate-1.example --ca certs --out certs    # for session_api.https
   preau cert new node-1 --node --host node-1.example --host 10.0.0.11 --ca certs --out certs")]
 struct New {
-    /// Name of a front-end or operator: a DNS name, or a URI. For a node, only the files have it.
+    /// Name of a front-end or operator: a DNS name, or a URI. With --node, it only names the files.
     ///
     /// Name the service rather than the machine: front-ends with the same certificate share their role.
     name: String,

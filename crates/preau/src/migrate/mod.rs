@@ -31,7 +31,7 @@ Example, step by step:
   4. Load the budget, then give gates their roles and restart them with the new program:
        preau migrate old.json")]
 pub struct Args {
-    /// Output of the old program; - reads stdin.
+    /// Output of the old program's `pool list --output json`; - reads stdin.
     file: String,
     #[command(flatten)]
     cluster: cluster::Args,

@@ -54,7 +54,7 @@ Examples:
   preau plan -f budget.toml --at \"2027-04-06 09:00\" --demand normandie=1000,normandie/parents=300")]
 pub struct Args {
     /// Budget file (TOML), as for `preau apply`, or a plan file, which has only a capacity and
-    /// regions with their demands; - reads stdin.
+    /// regions with their demands (--help shows one); - reads stdin.
     #[arg(short, long, value_name = "FILE")]
     file: String,
     /// The pool. Needed only if there are several.

@@ -10,9 +10,10 @@ use quota::limits::MAX_SLOTS;
 
 /// Change how many slots a pool or one of its regions may hold at once.
 ///
-/// No session is cut: slots above the new capacity come back as sessions end. If the nominals of the regions no longer fit into
-/// the pool, each region is guaranteed its proportional part. For a region, this sets the ceiling, and lowers a higher nominal to
-/// it. To go back to the budget file: preau apply -f budget.toml
+/// Slots above the new capacity come back as sessions end. No session is cut before the pool's
+/// reclaim time. If the nominals of the regions no longer fit into the pool, each region is
+/// guaranteed its proportional part. For a region, this sets the ceiling, and lowers a higher
+/// nominal to it. To go back to the budget file: preau apply -f budget.toml
 ///
 /// For an emergency, `preau pool open` has --slots and --everyone, which `preau pool reset` undoes.
 #[derive(Debug, Clone, clap::Args)]

@@ -8,7 +8,8 @@ use quota::limits::MAX_SLOTS;
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
-    /// Most users at once, within the usual capacity. `all` ignores a slow portal in a region.
+    /// Most users at once: the pool's capacity, up to its usual one, or a region's portal limit.
+    /// For a region, `all` ignores a slow portal.
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots, conflicts_with = "class")]
     pub slots: Option<u64>,
     /// Let everyone in: no capacity, ceiling, closing hours or longest session. A region's own
