@@ -28,7 +28,7 @@ const JITTER: f64 = 1.0 / 3.0;
 /// Retry delay after rate limiting, in seconds: (shortest, longest).
 const RATE_LIMITED_S: (u32, u32) = (5, 30);
 /// A gate whose requests wait for the processor asks for this many polls within that wait.
-/// Otherwise polls crowd out the messages between gates, and those take each other for cut off.
+/// Otherwise polls crowd out the requests of seated users.
 const POLLS_PER_LAG: u64 = 25;
 /// A shorter lag may be that of the timers. A longer one leaves 500 polls a second all the same.
 const LAG_NS: (u64, u64) = (5_000_000, 50_000_000);
