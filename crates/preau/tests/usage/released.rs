@@ -82,6 +82,8 @@ impl Interface {
             let (help, subject) = (super::help(&path), format!("flags of {}", path.join(" ")));
             // Texts are indented further than the flags that they describe.
             let lines = help.lines().filter(|line| !line.starts_with("       "));
+            // A line of the command's own description may begin with another command's flag.
+            let lines = lines.filter(|line| line.starts_with("  "));
             let flags = lines.flat_map(|line| {
                 let words = line.split([' ', ',']).filter(|word| !word.is_empty());
                 words.take_while(|word| word.starts_with('-') && word.len() > 1)
