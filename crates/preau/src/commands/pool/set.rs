@@ -55,8 +55,8 @@ struct Rules {
     #[arg(long = "class", value_name = "CLASS", value_parser = class_options::parse_flag)]
     #[arg(help = class_help(), long_help = long_class_help())]
     classes: Vec<v1::Class>,
-    /// After waiting this many seconds, a user goes before all later arrivals of every class, unless
-    /// their own class goes last; 1 to 86,400 [new pool: 600].
+    /// After waiting this many seconds, a user goes before all later arrivals of every class,
+    /// unless their own class goes last; 1 to 86,400 [new pool: 600].
     #[arg(long, value_name = "S", value_parser = whole::<u32>(1..=u64::from(MAX_PRIORITY_AFTER_S)))]
     priority_after_s: Option<u32>,
     /// Maximum length of a session, in seconds, up to 604,800; 0 for no limit [new pool: 0].

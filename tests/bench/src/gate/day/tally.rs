@@ -18,7 +18,7 @@ pub struct Tally(Mutex<(Latencies, Totals)>);
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Totals {
     pub done: u64,
-    /// Pupils whom a gate told to wait, and the longest wait.
+    /// Pupils who got the answer "waiting", and the longest wait.
     pub queued: u64,
     pub longest_wait_s: u64,
     /// Failures, by their message.
