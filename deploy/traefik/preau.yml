@@ -67,9 +67,9 @@ http:
     socket-alone:
       headers:
         customRequestHeaders: { Upgrade: websocket, HTTP2-Settings: "" }
-    # While the gate is down, ForwardAuth answers 502. That keeps all users out, because the portal could
-    # not serve them all at once. To open the portal to all users until the gate is back, remove `seated` from the lists
-    # above.
+    # While the gate is down, ForwardAuth answers 502 or 503. That keeps all users out, because the
+    # portal could not serve them all at once. To open the portal to all users until the gate is
+    # back, remove `seated` from the lists above.
     seated:
       forwardAuth:
         address: http://127.0.0.1:8089/preau/forward
