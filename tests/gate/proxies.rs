@@ -344,8 +344,13 @@ async fn check_restart_of_gate(proxy: Proxy, site: &mut Site, seated: &mut User)
     let before = site.portal.requests().total;
     let answer = seated.get("/", BROWSER).await.unwrap();
     if proxy == Proxy::Traefik {
-        // Traefik can't be configured to answer anything else.
-        assert_eq!(answer.status, 502);
+        // Traefik has no page for this. Its health check, at any moment, turns 502 into 503.
+        assert!(matches!(answer.status.as_u16(), 502 | 503));
+        eventually("Traefik's health check", || async {
+            let status = seated.clone().get("/", BROWSER).await?.status;
+            (status == 503).then_some(()).ok_or(status.to_string())
+        })
+        .await;
     } else {
         assert_eq!(answer.status, 503);
         assert_eq!(answer.header("cache-control"), "no-store");
