@@ -4,42 +4,66 @@
 //! whenever a pull follows the last answer at once, and that one would wait behind all users.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use api::resolve::Resolver;
 use axum::BoxError;
-use axum::body::Body;
+use axum::body::{Body, to_bytes};
 use axum::http::header::HOST;
-use axum::http::{Request, Response, Uri};
+use axum::http::{Request, Uri};
+use axum::response::Response;
 use bytes::Bytes;
-use hyper::body::Incoming;
+use front_end::gates::PULL_TIMEOUT;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::connect::HttpConnector;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 pub type Connector = HttpsConnector<HttpConnector<Resolver>>;
 
-/// The connections that no pull is using. One whose pull is given up closes.
+/// How long a connection may take to get past the users of a busy gate.
+const LATE_WITHIN: Duration = Duration::from_secs(30);
+
+/// The connections that no pull is using.
 #[derive(Debug)]
 pub struct PullConnections {
     connector: Connector,
+    max_answer_bytes: usize,
     idle: Mutex<HashMap<Uri, SendRequest<Body>>>,
 }
 
 impl PullConnections {
-    pub fn new(connector: Connector) -> Self {
-        let idle = Mutex::default();
-        Self { connector, idle }
+    pub fn new(connector: Connector, max_answer_bytes: usize) -> Arc<Self> {
+        Arc::new(Self {
+            connector,
+            max_answer_bytes,
+            idle: Mutex::default(),
+        })
     }
 
-    pub async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Incoming>, BoxError> {
+    /// Sends a pull. If the caller gives up, a connection that succeeds late serves the next pull.
+    /// Otherwise no connection would ever get past the users of a gate that is already busy.
+    pub async fn send(self: Arc<Self>, request: Request<Bytes>) -> Result<Response, BoxError> {
+        let given_up = CancellationToken::new();
+        let _on_drop = given_up.clone().drop_guard();
+        let exchange = async move { self.exchange(request, &given_up).await };
+        tokio::spawn(timeout(LATE_WITHIN, exchange)).await??
+    }
+
+    async fn exchange(
+        &self,
+        mut request: Request<Bytes>,
+        given_up: &CancellationToken,
+    ) -> Result<Response, BoxError> {
         let uri = request.uri().clone();
         let host = uri.authority().ok_or("its address has no host")?;
         request.headers_mut().insert(HOST, host.as_str().parse()?);
         *request.uri_mut() = uri.path().parse()?;
         let kept = self.lock().remove(&uri);
-        // The other gate may have closed it. A pull that arrives twice counts once.
+        // The other gate may have closed it.
         if let Some(kept) = kept
             && let Ok(response) = self.send_on(kept, &uri, request.clone()).await
         {
@@ -48,7 +72,11 @@ impl PullConnections {
         let stream = self.connector.clone().oneshot(uri.clone()).await?;
         let (sender, connection) = handshake(stream).await?;
         tokio::spawn(connection);
-        Ok(self.send_on(sender, &uri, request).await?)
+        if given_up.is_cancelled() {
+            self.lock().entry(uri).or_insert(sender);
+            return Err("the pull was given up".into());
+        }
+        self.send_on(sender, &uri, request).await
     }
 
     async fn send_on(
@@ -56,16 +84,20 @@ impl PullConnections {
         mut sender: SendRequest<Body>,
         uri: &Uri,
         request: Request<Bytes>,
-    ) -> hyper::Result<Response<Incoming>> {
+    ) -> Result<Response, BoxError> {
         sender.ready().await?;
         let response = sender.send_request(request.map(Body::from)).await?;
-        let mut idle = self.lock();
-        idle.retain(|_, it| !it.is_closed());
-        idle.insert(uri.clone(), sender);
-        Ok(response)
+        let (head, body) = response.into_parts();
+        let body = to_bytes(Body::new(body), self.max_answer_bytes);
+        // On a narrow link, late answers would otherwise pile up and slow the next one down.
+        let body = timeout(PULL_TIMEOUT, body).await??;
+        self.lock().insert(uri.clone(), sender);
+        Ok(Response::from_parts(head, body.into()))
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Uri, SendRequest<Body>>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        idle.retain(|_, it| !it.is_closed());
+        idle
     }
 }

@@ -45,7 +45,7 @@ pub trait Carrier: std::fmt::Debug + Send + Sync {
 /// The connections to other gates. Pulls have their own, which no thread for users drives.
 #[derive(Debug)]
 pub struct Http {
-    pulls: PullConnections,
+    pulls: Arc<PullConnections>,
     others: Client<Connector, Body>,
 }
 
@@ -56,8 +56,8 @@ struct IsPull;
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {
         if request.extensions().get::<IsPull>().is_some() {
-            let sent = self.pulls.send(request.map(Into::into));
-            return Box::pin(async { Ok(sent.await.map_err(|it| it.to_string())?.map(Body::new)) });
+            let sent = Arc::clone(&self.pulls).send(request.map(Into::into));
+            return Box::pin(async { sent.await.map_err(|it| it.to_string()) });
         }
         let sent = self.others.request(request.map(Body::from));
         // The error's own text names only its kind.
@@ -87,7 +87,7 @@ impl Http {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_timer(TokioTimer::new());
         Some(Self {
-            pulls: PullConnections::new(connector.clone()),
+            pulls: PullConnections::new(connector.clone(), LONG_BYTES),
             others: client.build(connector),
         })
     }
@@ -211,5 +211,27 @@ mod tests {
         assert_eq!(connection_of(Request::post(&uri)).await, 1);
         connections.recv().await.unwrap().abort();
         assert_eq!(connection_of(pull()).await, 2);
+    }
+
+    #[tokio::test]
+    async fn pulls_reach_a_gate_that_answers_each_new_connection_too_late() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let uri = format!("http://{}{PEER_PATH}", listener.local_addr().unwrap());
+        let http = Http::new().unwrap();
+        for _ in 0..100 {
+            let pull = Request::post(&uri).extension(IsPull).body(Vec::new());
+            let arrived = async {
+                let stream = listener.accept().await.unwrap().0;
+                stream.readable().await.unwrap();
+                stream
+            };
+            let given_up = tokio::select! {
+                it = http.carry(pull.unwrap()) => return assert_eq!(it.unwrap().status(), 200),
+                stream = arrived => TokioIo::new(stream),
+            };
+            let answer = service_fn(|_| async { Response::builder().body(Body::from("seats")) });
+            tokio::spawn(http1::Builder::new().serve_connection(given_up, answer));
+        }
+        panic!("every pull began with a new connection");
     }
 }
