@@ -46,7 +46,10 @@ export const texts = (f) => {
       `Start the others, or mend their network. Until then, portals go on with their slots${
         lease_s ? `, for ${f.real(lease_s)}` : ''}.`,
     ],
-    no_leader: () => ['NO LEADER: the nodes are electing one', 'This takes about two seconds. Portals go on.'],
+    no_leader: () => [
+      'NO LEADER: the nodes are electing one',
+      'This takes a few seconds. Portals go on.',
+    ],
     node_down: ({ node, left }) => [
       `Node ${node} does not answer`,
       left ? `Everything goes on. ${f.count(left, 'more node', 'more nodes')} may fail.` : 'Everything goes on, but one more failure would stop the sharing. Restart it soon.',
@@ -256,7 +259,8 @@ export const texts = (f) => {
       fewer ? `${regions(fewer)} will have fewer slots${more ? `, and ${regions(more)} more` : ''}.`
         : more ? `${regions(more)} will have more slots.`
           : 'Nothing changes for now.',
-      overBy ? `No session is cut: ${slots(overBy)} become free as sessions end.` : 'No session is cut.',
+      overBy ? `No session is cut for now: ${slots(overBy)} become free as sessions end.`
+        : 'No session is cut for now.',
     ],
     capacityLabel: 'Most sessions at a time',
     capacityHint: 'Empty: no limit.',

@@ -66,7 +66,7 @@ export const texts = (f) => {
     ],
     no_leader: () => [
       'PAS DE NŒUD PRINCIPAL : les nœuds en élisent un',
-      'Cela prend environ deux secondes. Les portails continuent.',
+      'Cela prend quelques secondes. Les portails continuent.',
     ],
     node_down: ({ node, left }) => [
       `Le nœud ${node} ne répond pas`,
@@ -313,9 +313,9 @@ export const texts = (f) => {
         : more ? `${regions(more)} ${more > 1 ? 'auront' : 'aura'} plus de places.`
           : 'Rien ne change pour l’instant.',
       overBy
-        ? `Aucune session n’est coupée : ${
+        ? `Aucune session n’est coupée pour l’instant : ${
           slots(overBy)} de trop, jusqu’à ce que des sessions se terminent.`
-        : 'Aucune session n’est coupée.',
+        : 'Aucune session n’est coupée pour l’instant.',
     ],
     capacityLabel: 'Nombre maximal de sessions simultanées',
     capacityHint: 'Vide : sans limite.',

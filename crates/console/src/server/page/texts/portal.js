@@ -24,13 +24,15 @@ export const fr = (/** @type {Formats} */ f) => ({
   stopped: (/** @type {Stopped} */ { mode, reason }) => [
     `Le portail est ${MODES.fr[mode]}`, reason && `Message affiché\xa0: «\xa0${reason}\xa0»`,
   ],
-  over_capacity: ['Le portail dépasse sa capacité', 'Les sessions en trop ne sont pas coupées.'],
+  over_capacity: ['Le portail dépasse sa capacité', 'Aucune session n’est encore coupée.'],
   overridden: ['Des limites d’urgence s’appliquent', 'Ensuite, revenez à la normale.'],
   observing: [
     'Préau observe : tout le monde entre',
     'Pour protéger le portail, retirez observe = true, choisissez la capacité, et redémarrez.',
   ],
-  capacityEffect: () => ['La capacité change tout de suite. Aucune session n’est coupée.'],
+  capacityEffect: () => [
+    'La capacité change tout de suite. Aucune session n’est coupée pour l’instant.',
+  ],
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Attention, le portail reste ${MODES.fr[mode]}.`,
   notANumber: 'Écrivez un nombre entier, par exemple 500.',
@@ -75,13 +77,13 @@ export const en = (/** @type {Formats} */ f) => ({
   stopped: (/** @type {Stopped} */ { mode, reason }) => [
     `The portal is ${MODES.en[mode]}`, reason && `Message to users: “${reason}”`,
   ],
-  over_capacity: ['The portal is over its capacity', 'No session is cut.'],
+  over_capacity: ['The portal is over its capacity', 'No session is cut for now.'],
   overridden: ['Emergency limits are in force', 'Afterwards, go back to normal.'],
   observing: [
     'Préau observes: everyone gets in',
     'To protect the portal, remove observe = true, choose the capacity, and restart.',
   ],
-  capacityEffect: () => ['The capacity changes at once. No session is cut.'],
+  capacityEffect: () => ['The capacity changes at once. No session is cut for now.'],
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Beware: the portal is still ${MODES.en[mode]}.`,
   notANumber: 'Write a whole number, such as 500.',
