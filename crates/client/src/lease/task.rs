@@ -317,10 +317,15 @@ impl Task {
             }
             Outcome::Refused(refused, status) => {
                 (self.pauses, self.answered) = (None, now);
+                // The cluster's advice is for this program, but would read like one for operators.
+                let remark = match refused {
+                    Refused::Ended | Refused::Unknown => "; this program replaces the lease itself",
+                    _ => "",
+                };
                 tracing::warn!(
                     holder = self.names.holder,
                     status = status.message(),
-                    "the cluster refused a lease request"
+                    "the cluster refused a lease request{remark}"
                 );
                 if let (SharedAdmitter::Queue(queue), Refused::Unknown) = (&self.admitter, refused)
                 {

@@ -42,8 +42,11 @@ impl Log {
             let text = format!("{panic}\n{}\n", Backtrace::capture());
             let _ = QueuedStderr.write_all(text.as_bytes());
         }));
+        // Its only event calls a clean stop an error. A node logs the cause of any other itself.
+        let quiet = "openraft::raft::stream_append=off".parse();
+        let quiet = quiet.map_err(std::io::Error::other)?;
         let builder = tracing_subscriber::fmt()
-            .with_env_filter(EnvFilter::new(self.filter))
+            .with_env_filter(EnvFilter::new(self.filter).add_directive(quiet))
             .with_ansi(colours_allowed() && std::io::stderr().is_terminal())
             .with_writer(|| QueuedStderr);
         match self.format {
