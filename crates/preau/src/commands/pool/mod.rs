@@ -48,7 +48,8 @@ Examples:
   preau pool pause ent --reason \"The portal is being repaired; you keep your place\"
   preau pool pause ent --region normandie --until 9:30 --reason \"Back at 9:30\"")]
     Pause(mode::Args),
-    /// Stop admitting users, and stop queueing. Open sessions go on until they end, at most for the pool's reclaim time.
+    /// Stop admitting users, and stop queueing. Open sessions go on until they end, or until their
+    /// slots are reclaimed.
     #[command(after_help = "\
 Example:
   preau pool drain ent --region normandie --reason \"Maintenance from 18:00\"")]
