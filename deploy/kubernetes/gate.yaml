@@ -94,7 +94,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: gate
-          image: registry.example/preau:0.3.0   # ← your own
+          image: registry.example/preau:0.4.0   # ← your own
           args: [gate, --config, /etc/preau/gate.toml, --name, $(POD_NAME), --advertise, $(POD_IP)]
           env:
             - name: POD_NAME
