@@ -88,19 +88,22 @@ pub enum Response {
 
 impl Region {
     /// Answers the text of a message; `None` if it is unreadable, late or repeated.
-    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Response> {
+    /// Also returns whether it was a pull, even one that a later pull has overtaken.
+    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<(Response, bool)> {
         let accepts = |stamp| front_end.peers().with(|gate, now| gate.accepts(now, stamp));
         let message = match serde_json::from_slice(text).ok()? {
             Message::Stamped(stamp, message) => accepts(stamp).then_some(*message)?,
             message => message,
         };
-        Some(match message {
+        let is_pull = matches!(message, Message::Pull(_));
+        let response = match message {
             Message::Batch(messages) => {
                 let responses = messages.into_iter().map(|it| self.respond(front_end, it));
                 Response::Batch(join_all(Vec::from_iter(responses)).await)
             }
             message => self.respond(front_end, message).await,
-        })
+        };
+        Some((response, is_pull))
     }
 
     pub(super) async fn respond(&self, front_end: &FrontEnd, message: Message<'_>) -> Response {

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use axum::{Extension, Router};
 
-use crate::region::{self, PEER_PATH, allowed_bytes};
+use crate::region::{PEER_PATH, allowed_bytes};
 use crate::responses::no_store;
 use crate::server::Urgent;
 use crate::waiting_room::WaitingRoom;
@@ -31,9 +31,9 @@ async fn respond(room: &WaitingRoom, request: Request) -> Result<Response, Statu
     let opened = sealed.and_then(|sealed| peers.open(&sealed));
     let (text, key) = opened.ok_or(StatusCode::FORBIDDEN)?;
     let reply = room.region.respond_to(front_end, &text).await;
-    let reply = reply.ok_or(StatusCode::BAD_REQUEST)?;
+    let (reply, is_pull) = reply.ok_or(StatusCode::BAD_REQUEST)?;
     // A pull that waits behind users makes a busy gate look cut off.
-    let urgent = matches!(reply, region::Response::Changes(_)).then_some(Extension(Urgent));
+    let urgent = is_pull.then_some(Extension(Urgent));
     let sealed = serde_json::to_vec(&reply).ok().and_then(|it| key.seal(&it));
     Ok((urgent, sealed.ok_or(StatusCode::INTERNAL_SERVER_ERROR)?).into_response())
 }
