@@ -27,12 +27,21 @@ pub type Connector = HttpsConnector<HttpConnector<Resolver>>;
 /// How long a connection may take to get past the users of a busy gate.
 const LATE_WITHIN: Duration = Duration::from_secs(30);
 
+/// How a connection has served its last pull, from worst to best.
+#[derive(Debug, PartialEq, PartialOrd)]
+enum Answered {
+    Never,
+    /// A gate that has no free connection closes this one next.
+    Late,
+    InTime,
+}
+
 /// The connections that no pull is using.
 #[derive(Debug)]
 pub struct PullConnections {
     connector: Connector,
     max_answer_bytes: usize,
-    idle: Mutex<HashMap<Uri, SendRequest<Body>>>,
+    idle: Mutex<HashMap<Uri, (Answered, SendRequest<Body>)>>,
 }
 
 impl PullConnections {
@@ -64,8 +73,8 @@ impl PullConnections {
         *request.uri_mut() = uri.path().parse()?;
         let kept = self.lock().remove(&uri);
         // The other gate may have closed it.
-        if let Some(kept) = kept
-            && let Ok(response) = self.send_on(kept, &uri, request.clone()).await
+        if let Some((_, kept)) = kept
+            && let Ok(response) = self.send_on(kept, &uri, request.clone(), given_up).await
         {
             return Ok(response);
         }
@@ -73,10 +82,10 @@ impl PullConnections {
         let (sender, connection) = handshake(stream).await?;
         tokio::spawn(connection);
         if given_up.is_cancelled() {
-            self.lock().entry(uri).or_insert(sender);
+            self.keep(&uri, Answered::Never, sender);
             return Err("the pull was given up".into());
         }
-        self.send_on(sender, &uri, request).await
+        self.send_on(sender, &uri, request, given_up).await
     }
 
     async fn send_on(
@@ -84,6 +93,7 @@ impl PullConnections {
         mut sender: SendRequest<Body>,
         uri: &Uri,
         request: Request<Bytes>,
+        given_up: &CancellationToken,
     ) -> Result<Response, BoxError> {
         sender.ready().await?;
         let response = sender.send_request(request.map(Body::from)).await?;
@@ -91,13 +101,24 @@ impl PullConnections {
         let body = to_bytes(Body::new(body), self.max_answer_bytes);
         // On a narrow link, late answers would otherwise pile up and slow the next one down.
         let body = timeout(PULL_TIMEOUT, body).await??;
-        self.lock().insert(uri.clone(), sender);
+        let answered = match given_up.is_cancelled() {
+            true => Answered::Late,
+            false => Answered::InTime,
+        };
+        self.keep(uri, answered, sender);
         Ok(Response::from_parts(head, body.into()))
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<Uri, SendRequest<Body>>> {
+    fn keep(&self, uri: &Uri, answered: Answered, sender: SendRequest<Body>) {
+        let mut idle = self.lock();
+        if idle.get(uri).is_none_or(|(best, _)| *best < answered) {
+            idle.insert(uri.clone(), (answered, sender));
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Uri, (Answered, SendRequest<Body>)>> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.retain(|_, it| !it.is_closed());
+        idle.retain(|_, (_, it)| !it.is_closed());
         idle
     }
 }

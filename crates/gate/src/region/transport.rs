@@ -214,24 +214,37 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pulls_reach_a_gate_that_answers_each_new_connection_too_late() {
+    async fn late_connection_serves_the_next_pull_unless_another_one_does() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let uri = format!("http://{}{PEER_PATH}", listener.local_addr().unwrap());
         let http = Http::new().unwrap();
-        for _ in 0..100 {
-            let pull = Request::post(&uri).extension(IsPull).body(Vec::new());
+        // Gives the pull up if it comes on a new connection, and returns that.
+        let pull = async || {
+            let request = Request::post(&uri).extension(IsPull).body(Vec::new());
             let arrived = async {
                 let stream = listener.accept().await.unwrap().0;
                 stream.readable().await.unwrap();
                 stream
             };
-            let given_up = tokio::select! {
-                it = http.carry(pull.unwrap()) => return assert_eq!(it.unwrap().status(), 200),
-                stream = arrived => TokioIo::new(stream),
-            };
-            let answer = service_fn(|_| async { Response::builder().body(Body::from("seats")) });
-            tokio::spawn(http1::Builder::new().serve_connection(given_up, answer));
+            tokio::select! {
+                answer = http.carry(request.unwrap()) => Ok(answer.unwrap().status().as_u16()),
+                stream = arrived => Err(TokioIo::new(stream)),
+            }
+        };
+        let serve = |stream, status: u16| {
+            let answer =
+                move |_| async move { Response::builder().status(status).body(Body::empty()) };
+            tokio::spawn(http1::Builder::new().serve_connection(stream, service_fn(answer)))
+        };
+        let (first, second) = (pull().await.unwrap_err(), pull().await.unwrap_err());
+        serve(first, 201);
+        let mut unanswered = Vec::new();
+        while let Err(stream) = pull().await {
+            unanswered.push(stream);
+            assert!(unanswered.len() < 100, "every pull opens a connection");
         }
-        panic!("every pull began with a new connection");
+        let closed = tokio::time::timeout(Duration::from_secs(20), serve(second, 202));
+        let _ = closed.await.expect("the later connection was kept");
+        assert_eq!(pull().await.unwrap(), 201);
     }
 }
