@@ -42,11 +42,14 @@ impl Log {
             let text = format!("{panic}\n{}\n", Backtrace::capture());
             let _ = QueuedStderr.write_all(text.as_bytes());
         }));
-        // Its only event calls a clean stop an error. A node logs the cause of any other itself.
-        let quiet = "openraft::raft::stream_append=off".parse();
-        let quiet = quiet.map_err(std::io::Error::other)?;
+        let mut filter = EnvFilter::new(self.filter);
+        // These call a clean stop an error. The node itself logs the cause of any other stop.
+        for module in ["stream_append", "raft_inner"] {
+            let off = format!("openraft::raft::{module}=off").parse();
+            filter = filter.add_directive(off.map_err(std::io::Error::other)?);
+        }
         let builder = tracing_subscriber::fmt()
-            .with_env_filter(EnvFilter::new(self.filter).add_directive(quiet))
+            .with_env_filter(filter)
             .with_ansi(colours_allowed() && std::io::stderr().is_terminal())
             .with_writer(|| QueuedStderr);
         match self.format {
