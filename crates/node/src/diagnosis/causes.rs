@@ -84,7 +84,8 @@ pub fn differing_settings(reports: &[&ReportHealthRequest]) -> Option<(Vec<Strin
         odd.extend(fewer.flatten().map(|it| (*it).clone()));
     }
     let keys = Vec::from_iter(values.keys().map(|it| format!("`{}`", it.0))).join(", ");
-    let text = format!("other gates have another {keys}; give all gates the same, and reload them");
+    let text =
+        format!("other gates have another {keys}; give all the same, and reload or restart them");
     (!odd.is_empty()).then(|| (odd.into_iter().collect(), text))
 }
 
