@@ -223,7 +223,7 @@ mod tests {
             let request = Request::post(&uri).extension(IsPull).body(Vec::new());
             let arrived = async {
                 let stream = listener.accept().await.unwrap().0;
-                stream.readable().await.unwrap();
+                stream.peek(&mut [0]).await.unwrap();
                 stream
             };
             tokio::select! {
