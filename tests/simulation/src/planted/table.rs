@@ -53,8 +53,8 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("leak-slots", seed(3, "after all holders stopped")),
     ("hoard", seed(0, "after all holders stopped")),
     ("ask-again", seed(0, "simulated time stands still")),
-    ("seat-unsettled", seed(0, "found Order")),
-    ("seat-own-first", seed(0, "found Order")),
+    ("seat-unsettled", seed(1, "found Order")),
+    ("seat-own-first", seed(1, "found Order")),
     ("claim-unasked", seed(0, "has seats at two front-ends")),
     ("forget-kept", seed(1, "users were not admitted in time")),
     (
@@ -64,7 +64,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unchecked-reads", seed(0, "read without a role")),
     ("closed-class-enters", seed(0, "of a closed class")),
     ("last-in-turn", seed(0, "class \"last\")")),
-    ("reset-place", seed(0, "ticket was replaced")),
+    ("reset-place", seed(1, "ticket was replaced")),
     // The simulation needs dozens of seeds for each of these two.
     (
         "forget-drift",
