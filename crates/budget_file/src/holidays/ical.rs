@@ -37,14 +37,14 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
         let (whole, is_of_holidays) = (Mentions::of(names), has_word(&names.join(" "), DAY_OFF));
         let overrides = Overrides::of(events, |it| it.first_period().ok().flatten());
         for event in events.iter().filter(|it| overrides.is_valid(it)) {
-            let (row, mut is_costly) = (event.row(&whole, is_of_holidays), false);
-            match event.periods(calendar, &mut is_costly) {
+            let row = event.row(&whole, is_of_holidays);
+            match event.periods(calendar) {
                 Ok(None) => drop(
                     notes
                         .insert("events of a few hours are left out: only whole days count".into()),
                 ),
                 Ok(Some(periods)) => {
-                    is_costly |= periods.len() > 1 || event.repeats_for_ever();
+                    repeating += usize::from(periods.len() > 1 || event.repeats_for_ever());
                     let periods = periods.into_iter().filter_map(|it| match event.repeats() {
                         true => overrides.apply(event, it),
                         false => Some(it),
@@ -59,7 +59,6 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
                     rows.push(row.with_fault(why, ends.map(|it| it.filter(|_| !event.repeats()))));
                 }
             }
-            repeating += usize::from(is_costly);
             if repeating > MAX_REPEATING {
                 let expected = format!("at most {MAX_REPEATING} events of whole days that repeat");
                 return Err(event.invalid("RRULE", &expected));
@@ -162,21 +161,15 @@ impl Component {
         Ok((first < back || is_date).then_some((first, first.max(back - 1))))
     }
 
-    /// Returns the days of each occurrence, or `None` if the event has no whole day. Sets
-    /// `is_costly` if its rules took a long search.
-    fn periods(
-        &self,
-        calendar: &Component,
-        is_costly: &mut bool,
-    ) -> Result<Option<Vec<Period>>, String> {
+    /// Returns the days of each occurrence, or `None` if the event has no whole day.
+    fn periods(&self, calendar: &Component) -> Result<Option<Vec<Period>>, String> {
         let Some((first, last)) = self.first_period()? else {
             return Ok(None);
         };
         let start = self.start(calendar)?;
-        let mut by_rules = |name| -> Result<BTreeSet<_>, String> {
+        let by_rules = |name| -> Result<BTreeSet<_>, String> {
             let rules = Vec::from_iter(self.text(name).split_terminator('|'));
-            *is_costly |= rules.len() > 1;
-            let found = occurrences(&start, &rules, name == "RRULE", is_costly);
+            let found = occurrences(&start, &rules, name == "RRULE");
             let expected = "a rule of whole days, such as FREQ=YEARLY";
             let found = found.ok_or_else(|| self.invalid(name, expected))?;
             Ok(found.into_iter().filter_map(nearest_midnight).collect())

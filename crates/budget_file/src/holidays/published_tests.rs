@@ -284,14 +284,17 @@ fn an_event_that_may_be_school_has_a_note_with_its_title() {
 }
 
 #[test]
-fn rules_that_never_match_count_towards_the_limit_but_finished_ones_do_not() {
+fn only_events_that_still_repeat_count_towards_the_limit() {
     let many = |rule: &str| {
         let event = format!("BEGIN:VEVENT\nDTSTART:20200301\nRRULE:{rule}\nEND:VEVENT\n");
         let text = calendar(&event.repeat(500), &[""]);
         read(&text, NORMANDIE).map(|it| it.0)
     };
     let never = many("FREQ=YEARLY;INTERVAL=100;BYMONTH=2;BYMONTHDAY=30;COUNT=2");
-    assert!(never.unwrap_err().contains("at most 64 events"));
+    assert_eq!(never, Ok(vec![1]));
+    assert_eq!(many("FREQ=YEARLY;INTERVAL=3;COUNT=2"), Ok(vec![1]));
+    let endless = many("FREQ=YEARLY").unwrap_err();
+    assert!(endless.contains("at most 64 events"), "{endless}");
     assert_eq!(many("FREQ=WEEKLY;COUNT=3"), Ok(vec![1]));
 }
 

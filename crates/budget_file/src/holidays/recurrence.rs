@@ -1,7 +1,7 @@
 //! The days on which an event that repeats begins (RFC 5545, 3.3.10).
 
-use calendar::date_of;
 use calendar::days::today;
+use calendar::{date_of, day_of};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use rrule::{Frequency, RRuleSet};
@@ -10,14 +10,8 @@ use super::components::time;
 
 /// Years before and after this one in which events repeat.
 const YEARS: (i16, i16) = (1, 2);
-/// The library looks for a rule's next day however far off it is. A search is costly if that lies
-/// more years ahead, or after this many occurrences.
-const COSTLY: (i16, usize) = (2, 1_000);
 /// Most rules of one event. The standard advises one.
 const MAX_RULES: usize = 4;
-/// The library searches until the year 10000. The calendar repeats every 400 years, so the search
-/// begins this many years and days later, and one in vain ends twenty times sooner.
-const SHIFT: (i16, i64) = (19 * 400, 19 * 146_097);
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// The beginning of an event's first occurrence.
@@ -48,25 +42,15 @@ impl Start {
 
 /// Returns the beginnings that rules give, or `None` if one is invalid. `counts_start` says that
 /// the start is the first occurrence, whether a rule gives it or not.
-pub fn occurrences(
-    start: &Start,
-    rules: &[&str],
-    counts_start: bool,
-    is_costly: &mut bool,
-) -> Option<Vec<DateTime>> {
+pub fn occurrences(start: &Start, rules: &[&str], counts_start: bool) -> Option<Vec<DateTime>> {
     let mut all = Vec::new();
     for rule in &rules[rules.len().saturating_sub(MAX_RULES)..] {
-        all.extend(by_rule(start, rule, counts_start, is_costly)?);
+        all.extend(by_rule(start, rule, counts_start)?);
     }
     Some(all)
 }
 
-fn by_rule(
-    start: &Start,
-    rule: &str,
-    counts_start: bool,
-    is_costly: &mut bool,
-) -> Option<Vec<DateTime>> {
+fn by_rule(start: &Start, rule: &str, counts_start: bool) -> Option<Vec<DateTime>> {
     let (year, rule) = (date_of(today())?.year(), rule.to_ascii_uppercase());
     let mut until = Date::new(year + YEARS.1, 12, 31)
         .ok()?
@@ -84,8 +68,9 @@ fn by_rule(
     if until.date() <= start.at.date() || until.year() < year - YEARS.0 {
         return Some(Vec::new());
     }
-    let first = start.at.with().year(start.at.year() + SHIFT.0).build();
-    let first = first.ok()?.strftime("%Y%m%dT000000Z");
+    let first = late_equivalent(start.at.date(), until.year())?;
+    let shift = i64::from(day_of(first) - day_of(start.at.date()));
+    let first = first.strftime("%Y%m%dT000000Z");
     let text = format!("DTSTART:{first}\nRRULE:{}", parts.join(";"));
     let set = text
         .is_ascii()
@@ -98,19 +83,56 @@ fn by_rule(
     is_of_days.then_some(())?;
     let days = (&set)
         .into_iter()
-        .map(|it| it.timestamp() / SECONDS_PER_DAY - SHIFT.1);
+        .map(|it| it.timestamp() / SECONDS_PER_DAY - shift);
     let dates = days.map_while(|day| date_of(day.try_into().ok()?));
     let times = dates.map(|it| it.to_datetime(start.at.time()));
-    let mut times = times.filter(|it| !counts_start || *it != start.at);
-    let (mut found, mut last_year) = (Vec::new(), start.at.year());
-    for nth in usize::from(counts_start)..count {
-        let next = times.next();
-        *is_costly |= next.is_none_or(|it| it.year() > last_year + COSTLY.0) || nth > COSTLY.1;
-        let Some(next) = next.filter(|it| *it <= until) else {
-            break;
+    let found = times
+        .filter(|it| !counts_start || *it != start.at)
+        .take(count.saturating_sub(counts_start.into()))
+        .take_while(|it| *it <= until)
+        .filter(|it| it.year() >= year - YEARS.0);
+    Some(found.collect())
+}
+
+/// Returns the latest date from which the calendar runs as it does from `first` to `last_year`.
+///
+/// The library looks for a rule's next day until the year 10000, whatever its `UNTIL`. From this
+/// date, a search in vain ends after decades.
+fn late_equivalent(first: Date, last_year: i16) -> Option<Date> {
+    // Numbered weeks reach into the years around. Two New Year's Days tell a year's length.
+    let years = first.year() - 1..=last_year + 2;
+    let new_year = |year| Date::new(year, 1, 1).map(Date::weekday).ok();
+    let fits = |shift: &i16| years.clone().all(|it| new_year(it) == new_year(it + shift));
+    let shift = (0..=Date::MAX.year() - years.end()).rfind(fits)?;
+    first.with().year(first.year() + shift).build().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::civil::date;
+
+    use super::*;
+
+    #[test]
+    fn search_runs_on_the_same_calendar_and_ends_within_decades() {
+        let months = |from: Date| {
+            let firsts = from.series(jiff::Span::new().months(1));
+            firsts.map(|it| (it.month(), it.weekday(), it.days_in_month()))
         };
-        found.extend((next.year() >= year - YEARS.0).then_some(next));
-        last_year = next.year();
+        for (year, span) in (1970..2200).flat_map(|it| [(it, 0), (it, 3), (it, 60)]) {
+            let first = date(year, 1, 1);
+            let late = late_equivalent(first, year + span).unwrap();
+            let count = 12 * usize::try_from(span + 2).unwrap();
+            assert!(
+                months(first).take(count).eq(months(late).take(count)),
+                "{year} + {span}"
+            );
+            // Only a few centuries are like the one around 2100, which has no leap day.
+            let beyond = if year + span < 2098 { 30 } else { 400 };
+            assert!(
+                late.year() + span + beyond >= 9999,
+                "{year} + {span}: {late}"
+            );
+        }
     }
-    Some(found)
 }
