@@ -7,12 +7,21 @@ use std::io::{IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use admin::output::colours_allowed;
+use tracing::{Level, Metadata};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 
 use stderr::QueuedStderr;
 
 /// Whether a thread writes the queue.
 static IS_QUEUED: AtomicBool = AtomicBool::new(false);
+/// Whether the node was told to stop.
+static IS_STOPPING: AtomicBool = AtomicBool::new(false);
+/// These log an error for each call that meets a stopped Raft, also after a clean stop.
+const RAFT_CALLERS: [&str; 2] = [
+    "openraft::raft::stream_append",
+    "openraft::raft::raft_inner",
+];
 
 /// Settings of the log.
 #[derive(Debug)]
@@ -42,22 +51,26 @@ impl Log {
             let text = format!("{panic}\n{}\n", Backtrace::capture());
             let _ = QueuedStderr.write_all(text.as_bytes());
         }));
-        let mut filter = EnvFilter::new(self.filter);
-        // These call a clean stop an error. The node itself logs the cause of any other stop.
-        for module in ["stream_append", "raft_inner"] {
-            let off = format!("openraft::raft::{module}=off").parse();
-            filter = filter.add_directive(off.map_err(std::io::Error::other)?);
-        }
         let builder = tracing_subscriber::fmt()
-            .with_env_filter(filter)
+            .with_env_filter(EnvFilter::new(self.filter))
             .with_ansi(colours_allowed() && std::io::stderr().is_terminal())
-            .with_writer(|| QueuedStderr);
+            .with_writer((|| QueuedStderr).with_filter(is_wanted));
         match self.format {
             LogFormat::Text => builder.init(),
             LogFormat::Json => builder.json().init(),
         }
         Ok(())
     }
+}
+
+/// From now on, leaves out the errors which say that Raft has stopped.
+pub fn expect_stop() {
+    IS_STOPPING.store(true, Ordering::Relaxed);
+}
+
+fn is_wanted(event: &Metadata<'_>) -> bool {
+    let tells_of_stop = *event.level() == Level::ERROR && RAFT_CALLERS.contains(&event.target());
+    !(tells_of_stop && IS_STOPPING.load(Ordering::Relaxed))
 }
 
 /// Writes the last words of the process, which may be none, after the rest of its log.
@@ -79,5 +92,31 @@ pub fn parse_filter(text: &str) -> Result<String, String> {
     match EnvFilter::try_new(text) {
         Ok(_) => Ok(text.to_owned()),
         Err(_) => Err("expected a log filter, such as warn or info,node=debug".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn errors_of_a_stopped_raft_are_left_out_only_once_the_stop_is_expected() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let writer = Arc::new(file.reopen().unwrap()).with_filter(is_wanted);
+        let log = tracing_subscriber::fmt()
+            .with_ansi(false)
+            .with_writer(writer);
+        tracing::subscriber::with_default(log.finish(), || {
+            tracing::error!(target: RAFT_CALLERS[0], "unexpected");
+            expect_stop();
+            tracing::error!(target: RAFT_CALLERS[0], "expected");
+            tracing::info!(target: RAFT_CALLERS[0], "detail");
+            tracing::error!(target: "store", "disk");
+        });
+        let text = std::fs::read_to_string(file).unwrap();
+        let messages = Vec::from_iter(text.lines().filter_map(|it| it.rsplit(' ').next()));
+        assert_eq!(messages, ["unexpected", "detail", "disk"]);
     }
 }

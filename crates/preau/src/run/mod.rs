@@ -166,6 +166,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         outcome = serve => outcome,
         why = node.stopped() => Err(Failure::operation(format!("the node has stopped: {why}"))),
     };
+    crate::log::expect_stop();
     node.shutdown().await;
     outcome
 }

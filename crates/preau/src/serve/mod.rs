@@ -66,6 +66,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
         }) => return never,
         signal = signals.next() => tracing::info!(node_id, signal, "node is stopping"),
     }
+    crate::log::expect_stop();
     tokio::select! {
         () = node.shutdown() => {
             tracing::info!(node_id, "node has stopped");
