@@ -23,7 +23,8 @@ use crate::session_api::{Portals, Server};
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
 
-pub use crate::region::Carrier;
+pub use crate::region::{Carrier, IsPull};
+pub use crate::server::Urgent;
 
 /// The gate's endpoints for users, other gates and portals.
 pub struct SimulatedGate {

@@ -86,10 +86,16 @@ pub enum Response {
     Batch(Vec<Response>),
 }
 
+/// What became of another gate's message.
+pub struct Answered {
+    pub response: Response,
+    /// Also true if a later pull has overtaken it, so that the response has no changes.
+    pub is_pull: bool,
+}
+
 impl Region {
     /// Answers the text of a message; `None` if it is unreadable, late or repeated.
-    /// Also returns whether it was a pull, even one that a later pull has overtaken.
-    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<(Response, bool)> {
+    pub async fn respond_to(&self, front_end: &FrontEnd, text: &[u8]) -> Option<Answered> {
         let accepts = |stamp| front_end.peers().with(|gate, now| gate.accepts(now, stamp));
         let message = match serde_json::from_slice(text).ok()? {
             Message::Stamped(stamp, message) => accepts(stamp).then_some(*message)?,
@@ -103,7 +109,7 @@ impl Region {
             }
             message => self.respond(front_end, message).await,
         };
-        Some((response, is_pull))
+        Some(Answered { response, is_pull })
     }
 
     pub(super) async fn respond(&self, front_end: &FrontEnd, message: Message<'_>) -> Response {

@@ -40,7 +40,7 @@ use intents::Intents;
 
 pub use address::OwnAddress;
 pub use messages::{Message, Response};
-pub use transport::{Carrier, Http, PEER_PATH, allowed_bytes};
+pub use transport::{Carrier, Http, IsPull, PEER_PATH, allowed_bytes};
 
 /// Interval at which the gate looks at the list of gates.
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -50,8 +50,8 @@ pub struct Http {
 }
 
 /// Among the extensions of a request: the sealed message is a pull.
-#[derive(Clone)]
-struct IsPull;
+#[derive(Debug, Clone)]
+pub struct IsPull;
 
 impl Carrier for Http {
     fn carry(&self, request: Request<Vec<u8>>) -> BoxFuture<'_, Result<Response, String>> {

@@ -30,10 +30,11 @@ async fn respond(room: &WaitingRoom, request: Request) -> Result<Response, Statu
     let sealed = to_bytes(request.into_body(), most).await.ok();
     let opened = sealed.and_then(|sealed| peers.open(&sealed));
     let (text, key) = opened.ok_or(StatusCode::FORBIDDEN)?;
-    let reply = room.region.respond_to(front_end, &text).await;
-    let (reply, is_pull) = reply.ok_or(StatusCode::BAD_REQUEST)?;
+    let answered = room.region.respond_to(front_end, &text).await;
+    let answered = answered.ok_or(StatusCode::BAD_REQUEST)?;
     // A pull that waits behind users makes a busy gate look cut off.
-    let urgent = is_pull.then_some(Extension(Urgent));
-    let sealed = serde_json::to_vec(&reply).ok().and_then(|it| key.seal(&it));
+    let urgent = answered.is_pull.then_some(Extension(Urgent));
+    let reply = serde_json::to_vec(&answered.response).ok();
+    let sealed = reply.and_then(|it| key.seal(&it));
     Ok((urgent, sealed.ok_or(StatusCode::INTERNAL_SERVER_ERROR)?).into_response())
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 use client::UserKey;
-use gate::simulated::SimulatedGate;
+use gate::simulated::{IsPull, SimulatedGate, Urgent};
 use gate::{Config, Options};
 use serde_json::{from_value, json};
 use text_file::errands::Job;
@@ -230,12 +230,21 @@ async fn answer(process: Arc<Process>, Outlet(links, own): Outlet, call: Call) {
     else {
         return;
     };
+    let is_pull = request.extensions().get::<IsPull>().is_some();
     let response = tokio::select! {
         biased;
         // A balancer that gives up closes its connection, and the server then drops the request.
         () = answer.closed(), if from == OUTSIDE => None,
         response = gate.answer(request.map(Into::into)) => response,
     };
+    // No server here orders its connections, so a wrong mark would show in nothing else.
+    if let Some(response) = response.as_ref().filter(|it| it.status().is_success()) {
+        let is_urgent = response.extensions().get::<Urgent>().is_some();
+        assert_eq!(
+            is_urgent, is_pull,
+            "pulls alone are urgent, also overtaken ones"
+        );
+    }
     links.send(
         (own, from),
         Box::new(move || _ = response.and_then(|it| answer.send(it).ok())),
