@@ -62,8 +62,8 @@ pub struct Args {
     /// start before, so that a restart never undoes `preau pool capacity`.
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
     capacity: u64,
-    /// Let only you, root and the members of GROUP make changes. Other accounts can look, and the
-    /// audit trail names who acted. Needs Linux.
+    /// Let only you, root and the members of GROUP make changes. GROUP is optional. Other accounts
+    /// can look, and the audit trail names who acted. Needs Linux.
     #[arg(long, env = "PREAU_RESTRICT", value_name = "GROUP")]
     #[arg(num_args = 0..=1, default_missing_value = "")]
     restrict: Option<String>,

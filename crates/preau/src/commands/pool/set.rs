@@ -75,7 +75,7 @@ struct Rules {
     #[arg(long = "session-warning-s", value_name = "S")]
     #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     warning_s: Option<u32>,
-    /// Never shorten a session below this many seconds [new pool: 0].
+    /// Lowest value that the limit while users wait may be given [new pool: 0].
     #[arg(long = "session-min-s", value_name = "S")]
     #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_LIMIT_S)))]
     min_s: Option<u32>,
