@@ -86,7 +86,7 @@ pub enum Response {
     Batch(Vec<Response>),
 }
 
-/// What became of another gate's message.
+/// The outcome of another gate's message.
 pub struct Answered {
     pub response: Response,
     /// Also true if a later pull has overtaken it, so that the response has no changes.

@@ -24,8 +24,8 @@ enum Command {
 /// tokens of every line.
 ///
 /// To replace a key: add the new line at the end of every front-end's file. Then move it to the top of each. Remove the old
-/// line four hours later, when the tokens that it signed have expired. That voids the cookies
-/// of passes too, so create new passes then.
+/// line four hours later, when the tokens that it signed have expired. Users of a pass must then
+/// open its link again, and count a second time towards its limit.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

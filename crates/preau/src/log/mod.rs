@@ -15,7 +15,7 @@ use stderr::QueuedStderr;
 
 /// Whether a thread writes the queue.
 static IS_QUEUED: AtomicBool = AtomicBool::new(false);
-/// Whether the node was told to stop.
+/// Whether the node has begun to stop.
 static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 /// These log an error for each call that meets a stopped Raft, also after a clean stop.
 const RAFT_CALLERS: [&str; 2] = [
