@@ -97,7 +97,8 @@ impl Operator {
         self.found_cluster().await;
         self.set_up().await;
         let mut has_limits = self.crowd.needs_limits_lifted();
-        while !phase.over() {
+        // Over slow links, one change can outlast the calm phase. It must still be undone.
+        while !phase.over() || self.suspended.is_some() || self.parents_closed || has_limits {
             let pause = self.client.random.u64(200..2_500);
             tokio::time::sleep(Duration::from_millis(pause)).await;
             if phase.churn() {

@@ -52,6 +52,8 @@ fn seed_with_distant_machines_has_no_violations() {
     clean(5, 1, &["--min-judged", "0"]);
     // Few distant seeds give every checker something to judge. If the runs shift, find another.
     clean(161, 1, &["--min-judged", "1"]);
+    // The operator takes a role away so slowly that the calm phase is over by then.
+    clean(208_190_069, 1, &["--min-judged", "0"]);
 }
 
 #[test]
