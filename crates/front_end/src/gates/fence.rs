@@ -138,7 +138,8 @@ impl Gate {
                 (reports, _) => reports,
             };
             peer.fence = listed.and_then(|listed| listed.fence.clone());
-            if peer.pulled.is_none() {
+            // A gate may have joined since its last answer, and take users behind a cut.
+            if peer.pulled.is_none() || peer.said.stage == Stage::Joining && peer.fence.is_some() {
                 let is_joining = peer.fence.as_ref().is_some_and(|it| it.is_joining);
                 peer.said.stage = [Stage::Serving, Stage::Joining][usize::from(is_joining)];
             }

@@ -1,6 +1,7 @@
 //! Gates that stop by themselves, in a full region and with the shipped lease.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use super::Gates;
 use super::stories::{SLOTS, full_of, full_with_fence};
@@ -551,6 +552,29 @@ fn gate_learns_of_a_person_who_is_in_behind_a_cut() {
     let (now, gate) = (region.net.clock(1), &region.net.hosts[1].gate);
     assert!(gate.is_cut_from(now, None, (None, Some(person))));
     assert!(!gate.is_cut_from(now, None, (None, Some(person + 1))));
+}
+
+#[test]
+fn gate_that_is_cut_off_as_it_joins_is_known_to_have_users() {
+    for seed in 0..8 {
+        let (mut region, key) = (Gates::with_room(), UserKey::new("ana"));
+        fastrand::seed(seed);
+        region.add();
+        let until = region.net.now() + Duration::from_secs(10);
+        while !region.serving().contains(&3) {
+            region.net.step(until).unwrap();
+        }
+        region.set_cut(3, true);
+        region.run(1_000);
+        let (now, gate) = (region.net.clock(3), &mut region.net.hosts[3].gate);
+        let id = gate.arrive_by_key(now, 0, key).unwrap();
+        assert!(gate.is_let_in(now, id));
+        region.run(3_000);
+        for at in 0..3 {
+            let (now, gate) = (region.net.clock(at), &region.net.hosts[at].gate);
+            assert!(gate.is_cut_from(now, None, (Some(key), None)), "{seed}");
+        }
+    }
 }
 
 #[test]
