@@ -303,6 +303,30 @@ async fn users_need_no_token_to_outlast_a_stop_of_all_gates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for several renewals"]
+async fn user_needs_no_token_to_outlast_the_reboot_of_a_lone_gate() {
+    let mut site = start(1, "", 1).await;
+    let session = |answer: Value| id(answer["token"].as_str().unwrap());
+    let before = session(get_in(&site, 0, "in").await);
+    site.stop_gate(0).await;
+    // To the gate, a reboot is a lease file with the id of another clock.
+    let path = site.gate_file(0, "lease");
+    let file = std::fs::read_to_string(&path).unwrap();
+    let (content, _checksum) = file.trim_end().rsplit_once('\n').unwrap();
+    let (head, tail) = content.split_once(r#""clock":""#).unwrap();
+    let content = format!(r#"{head}"clock":"earlier-{tail}"#);
+    let checksum = crc32c::crc32c(content.as_bytes());
+    std::fs::write(path, format!("{content}\n{checksum}\n")).unwrap();
+    site.spawn_gate(0);
+    site.wait_until_ready(0).await;
+    for _ in 0..3 {
+        assert_eq!(acquire(&site, 0, "new").await["state"], "waiting");
+        next_second().await;
+    }
+    assert_eq!(session(get_in(&site, 0, "in").await), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn confirmed_release_outlasts_the_crash_of_a_lone_gate() {
     let mut site = start(1, "", 1).await;
     get_in(&site, 0, "gone").await;

@@ -246,6 +246,9 @@ impl Builder {
             let lease_end = run.lease.map(|lease| lease.deadline);
             let gate = &mut queue.lock().gate;
             gate.resume_gate(now, run.gates, lease_end);
+            if let Some(lease) = run.unconfirmed {
+                gate.await_lease(now, lease);
+            }
             if let Some(seats) = &run.seats {
                 gate.resume_seats(now, seats);
             }

@@ -43,6 +43,9 @@ pub struct Run {
     /// Number of the last request.
     pub seq: u64,
     pub lease: Option<SavedLease>,
+    /// The lease from before a reboot, with a deadline that the wall clock suggests.
+    #[serde(skip)]
+    pub unconfirmed: Option<SavedLease>,
     pub queue: SavedQueue,
     pub gates: SavedGates,
     #[serde(skip)]
@@ -80,8 +83,8 @@ impl Run {
         (&self.pool, &self.region, &self.holder) == (&names.pool, &names.region, &names.holder)
     }
 
-    /// Adds the time that has passed since the run was saved. After a restart of the machine, the lease counts as expired,
-    /// because its end can't be compared with the new clock.
+    /// Adds the time that has passed since the run was saved. After a reboot, only the cluster can
+    /// say whether the lease goes on, because its end can't be compared with the new clock.
     pub fn resumed(mut self) -> Self {
         let now = Moment::now(Duration::ZERO);
         let is_same_clock = self.saved.clock == now.clock;
@@ -89,9 +92,12 @@ impl Run {
             true => now.own.saturating_sub(self.saved.own),
             false => now.wall.saturating_sub(self.saved.wall),
         };
-        self.lease = self
-            .lease
-            .filter(|lease| is_same_clock && now.own < lease.deadline);
+        self.unconfirmed = self.lease.take_if(|_| !is_same_clock).and_then(|lease| {
+            let left = lease.deadline.checked_sub(self.saved.own)?;
+            let deadline = now.own.checked_add(left.checked_sub(passed)?)?;
+            Some(SavedLease { deadline, ..lease })
+        });
+        self.lease.take_if(|lease| now.own >= lease.deadline);
         if self.lease.is_none() {
             self.queue.slots = 0;
             // The cluster may have been down as well, as with `preau run`. A clock that is a night
@@ -362,7 +368,7 @@ mod tests {
             })
         };
         let saved = Run {
-            lease: lease(now + Duration::from_secs(60)),
+            lease: lease(now + Duration::from_secs(600)),
             saved: Moment::now(Duration::from_secs(100)),
             ..run(1, "")
         };
@@ -380,7 +386,10 @@ mod tests {
         let resumed = elsewhere.clone().resumed();
         assert_eq!(resumed.lease, None);
         assert!(resumed.saved.cluster >= Duration::from_secs(150));
+        let deadline = resumed.unconfirmed.unwrap().deadline;
+        assert!(deadline <= resumed.saved.own + Duration::from_secs(550));
         elsewhere.saved.wall -= Duration::from_secs(86_400);
+        assert_eq!(elsewhere.clone().resumed().unconfirmed, None);
         assert_eq!(elsewhere.resumed().saved.cluster.as_secs(), 100 + 25 * 60);
     }
 

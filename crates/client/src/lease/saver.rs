@@ -109,6 +109,7 @@ impl Saver {
             // An heir may have the slots by the time that the next process starts.
             true => Run::default(),
             false => Run {
+                unconfirmed: None,
                 pool: names.pool.clone(),
                 region: names.region.clone(),
                 holder: names.holder.clone(),

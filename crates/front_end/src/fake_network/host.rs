@@ -53,6 +53,8 @@ struct LeaseFile {
     epoch: u64,
     seq: u64,
     lease: Option<SavedLease>,
+    /// The lease after a reboot.
+    unconfirmed: Option<SavedLease>,
     queue: SavedQueue,
     gates: SavedGates,
     seats: Option<SavedSeats>,
@@ -110,12 +112,21 @@ impl Host {
         self.file = None;
     }
 
+    /// Lets the next process read the lease file as it would after a reboot.
+    #[cfg(test)]
+    pub(crate) fn reboot(&mut self) {
+        if let Some(file) = &mut self.file {
+            file.unconfirmed = file.lease.take();
+        }
+    }
+
     pub(super) fn save(&mut self, now: Duration) {
         let (seq, lease) = self.keeper.saved();
         self.file = (self.has_file && !self.gate.is_gone).then(|| LeaseFile {
             epoch: self.keeper.epoch(),
             seq,
             lease,
+            unconfirmed: None,
             queue: self.gate.queue.saved(),
             gates: self.gate.saved(),
             seats: self.gate.saved_seats(now),
@@ -152,6 +163,9 @@ impl Host {
                 },
             );
             gate.resume_gate(now, file.gates, lease.map(|lease| lease.deadline));
+            if let Some(lease) = file.unconfirmed {
+                gate.await_lease(now, lease);
+            }
             if let Some(seats) = &file.seats {
                 gate.resume_seats(now, seats);
             }

@@ -102,8 +102,10 @@ impl Gate {
         if let Some(waiting) = &changes.waiting {
             peer.waiting.clone_from(waiting);
         }
-        let last = pull.own_from.and(changes.own.last());
-        peer.own_from = last.and_then(|it| it.record.id.checked_add(1));
+        if pull.own_from.is_some() {
+            let last = changes.own.last();
+            peer.own_from = last.and_then(|it| it.record.id.checked_add(1));
+        }
         self.queue
             .catch_up(now, Duration::from_millis(changes.arrivals_ms));
         if let Some(promise) = pull.ask.zip(changes.promise) {
@@ -212,7 +214,8 @@ impl Gate {
         let peer = self.peers.get(&pull.from);
         self.is_urgent |= peer.is_none();
         // After a restart, the sender's copy must last until this gate has fetched it.
-        let is_served = peer.is_some_and(|peer| !peer.has_stopped() && peer.own_from.is_none());
+        let is_served = peer.is_some_and(|peer| !peer.has_stopped() && peer.own_from.is_none())
+            && !self.awaits_lease(now);
         // Across a link that works one way, a new reader would only hold slots back.
         let is_joining = |it: &Peer| !it.takes_users() || self.joining.is_some();
         let is_unmet = peer.is_some_and(|it| is_joining(it) && it.pulled.is_none());

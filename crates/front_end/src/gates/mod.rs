@@ -26,6 +26,7 @@ mod outage;
 mod peers;
 mod polls;
 mod promises;
+mod reboot;
 mod requests;
 mod saved_seats;
 mod search;
@@ -50,6 +51,7 @@ use joining::Joining;
 use messages::{Stage, Version};
 use peers::{Peer, Reports};
 use promises::Promises;
+use reboot::Unconfirmed;
 use saved_seats::ListAge;
 
 pub use crate::queue::readers::OVERDUE;
@@ -102,6 +104,7 @@ pub struct Gate {
     /// Cluster time since which this gate is the one to step aside, in milliseconds.
     chosen_since_ms: Option<u64>,
     list_age: ListAge,
+    unconfirmed: Option<Unconfirmed>,
     /// When the current step of a stop began.
     stopping: Option<Duration>,
     is_retiring: bool,

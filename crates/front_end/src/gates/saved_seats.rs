@@ -103,13 +103,21 @@ impl Gate {
     pub fn resume_seats(&mut self, now: Duration, saved: &SavedSeats) {
         self.take_ends(now, self.issuer, &saved.logged_out, End::LoggedOut);
         self.take_ends(now, self.issuer, &saved.ran_out, End::RanOut);
+        let may_go_on = self.unconfirmed.is_some() || now < self.queue.slots.deadline;
         // Other kinds of front-end take users by claims, and this gate would not hear of it.
-        if !self.queue.claims.is_among_gates || now >= self.queue.slots.deadline {
+        if !self.queue.claims.is_among_gates || !may_go_on {
             return;
         }
         self.queue
             .catch_up(now, Duration::from_millis(saved.arrivals_ms));
         self.queue.set_grace(saved.grace);
+        match &mut self.unconfirmed {
+            Some(unconfirmed) => unconfirmed.seats = Some(saved.clone()),
+            None => self.continue_sessions(now, saved),
+        }
+    }
+
+    pub(super) fn continue_sessions(&mut self, now: Duration, saved: &SavedSeats) {
         let leased = self.queue.slots.leased;
         for (&session, _) in saved.sessions.iter().zip(0..leased) {
             let (id, class, second, start_s, idle_s, is_on_page, hold) = session;

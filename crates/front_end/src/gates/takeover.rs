@@ -260,6 +260,10 @@ impl Gate {
         self.queue.resume_work(saved.at_work);
         let extra_s = self.promises.extra_s;
         self.promises = saved.promises.resumed(now, lease_end.is_some(), extra_s);
+        if lease_end.is_none() {
+            // After a reboot, the saved deadline is a time on another clock.
+            self.queue.slots.deadline = Duration::ZERO;
+        }
         self.set_lease_end(lease_end.unwrap_or_default());
         self.update_lapse();
         let Some((lease, directory)) = saved.known else {
@@ -272,7 +276,12 @@ impl Gate {
         }
         self.list(now, lease, directory);
         self.queue.claims.is_among_gates &= self.address.is_some();
-        if self.queue.slots.leased == 0 || saved.readers.is_empty() {
+        self.doubt_readers();
+    }
+
+    /// Holds the slots of a resumed lease back until the readers have said which seats they have.
+    pub(super) fn doubt_readers(&mut self) {
+        if self.queue.slots.leased == 0 || self.queue.readers.all.is_empty() {
             return;
         }
         // After a loss of the cluster's data, a reader may be running without being listed.
@@ -285,7 +294,7 @@ impl Gate {
         }
         // Sessions may have begun on the idle slots since the file was written.
         let (slots, awaited) = (&self.queue.slots, self.queue.resumed.awaited());
-        self.queue.readers.unexplained = slots.seats.add(slots.leased.saturating_sub(awaited));
+        self.queue.readers.unexplained += slots.seats.add(slots.leased.saturating_sub(awaited));
     }
 
     /// Lets users who still wait for a new slot here stay with their gate, which is back.

@@ -140,8 +140,9 @@ impl Region {
     pub async fn takes_users(&self) -> bool {
         loop {
             let is_out = self.is_out_of_service();
-            let lacks_lease = self.is_shared() && self.admission.front_end().is_none();
-            if !(is_out || lacks_lease) || !self.is_starting() {
+            let awaits = |it: &FrontEnd| it.peers().with(|gate, now| gate.awaits_lease(now));
+            let lacks_lease = || self.is_shared() && self.admission.front_end().is_none_or(awaits);
+            if !self.is_starting() || !(is_out || lacks_lease()) {
                 return !is_out;
             }
             sleep(LOOK_EVERY).await;

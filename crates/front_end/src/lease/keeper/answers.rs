@@ -179,6 +179,7 @@ impl Keeper {
             }
             (Admitter::Queue(gate), None) => {
                 gate.queue.lease_taken(lease.slots, lease.deadline);
+                gate.confirm_lease(now, lease.id);
                 if was_lost {
                     // Its slots are among those of the new lease.
                     gate.queue.drop_reserve();

@@ -9,6 +9,7 @@ mod fences;
 mod logouts;
 mod outage;
 mod polls;
+mod reboots;
 mod restarts;
 mod stories;
 mod work;

@@ -1,0 +1,99 @@
+//! Restarts of a gate's machine, after which its saved deadline says nothing.
+
+use quota::Rules;
+use quota::limits::DEFAULT_TTL_MS;
+
+use super::Gates;
+use super::stories::{SLOTS, full_of};
+use crate::queue::UserKey;
+
+impl Gates {
+    fn reboot(&mut self, gates: &[usize], is_clean: bool, down_ms: u64) {
+        for &at in gates {
+            match is_clean {
+                true => self.net.stop(at),
+                false => self.net.kill(at),
+            }
+        }
+        while gates.iter().any(|&at| self.net.hosts[at].is_up()) {
+            self.run(100);
+        }
+        self.run(down_ms);
+        for &at in gates {
+            self.net.hosts[at].reboot();
+            self.restart(at);
+        }
+    }
+}
+
+#[test]
+fn waiting_users_get_no_slot_of_a_silent_user_after_a_reboot() {
+    let cases: [(&[bool], &[usize]); 5] = [
+        (&[true], &[0]),
+        (&[true; 2], &[0]),
+        (&[true; 3], &[0]),
+        (&[false; 3], &[0]),
+        (&[true; 3], &[0, 1, 2]),
+    ];
+    let ways = [(true, 40_000), (false, 3_000), (false, 40_000)];
+    for (fenced, gates) in cases {
+        for (is_clean, down_ms) in ways {
+            println!("{gates:?} of {fenced:?}, clean: {is_clean}, {down_ms} ms");
+            let mut region = full_of(fenced, Some(600));
+            region.reboot(gates, is_clean, down_ms);
+            region.run(3_000);
+            // Gates that crash together have neither a list nor a copy of their sessions.
+            let is_unlisted = gates.len() > 1 && !is_clean;
+            let silent_s = if is_unlisted { 100 } else { 150 };
+            assert_eq!(region.visit(SLOTS..2 * SLOTS, silent_s), vec![0; silent_s]);
+            region.visit(0..SLOTS, 1);
+            region.check_unchanged(8);
+            region.leave(0, 0);
+            assert_eq!(region.visit(SLOTS..2 * SLOTS, 10).last(), Some(&1));
+        }
+    }
+}
+
+#[test]
+fn rebooted_gate_lets_its_users_in_only_once_a_node_answers() {
+    for gates in [1, 3] {
+        let mut region = full_of(&vec![true; gates], Some(600));
+        region.set_outage(true);
+        region.reboot(&[0], true, 5_000);
+        region.run(5_000);
+        for user in SLOTS / 2..2 * SLOTS {
+            region.request(0, user);
+            assert!(!region.net.hosts[0].gate.queue.is_seated(region.id(user)));
+        }
+        region.set_outage(false);
+        region.run(3_000);
+        assert_eq!(region.visit(SLOTS..2 * SLOTS, 20), [0; 20]);
+        region.check_unchanged(8);
+    }
+}
+
+#[test]
+fn keyed_user_who_asks_before_the_lease_is_confirmed_keeps_only_their_session() {
+    let mut region = Gates::empty(1, DEFAULT_TTL_MS, Rules::default());
+    region.start(&[true]);
+    let key = UserKey::new("ana");
+    let arrive = |region: &mut Gates| {
+        let (now, gate) = (region.net.clock(0), &mut region.net.hosts[0].gate);
+        gate.arrive_by_key(now, 0, key).unwrap()
+    };
+    let session = arrive(&mut region);
+    region.reboot(&[0], true, 40_000);
+    assert_ne!(arrive(&mut region), session);
+    region.run(3_000);
+    let (now, gate) = (region.net.clock(0), &region.net.hosts[0].gate);
+    assert_eq!(Vec::from_iter(gate.find_by_key(now, key)), [session]);
+    assert!(gate.is_let_in(now, session));
+}
+
+#[test]
+fn sessions_end_with_a_lease_that_has_expired_during_a_reboot() {
+    let mut region = full_of(&[true], None);
+    region.reboot(&[0], true, DEFAULT_TTL_MS + 60_000);
+    region.run(3_000);
+    assert_eq!(region.net.hosts[0].gate.queue.saved().in_use, 0);
+}
