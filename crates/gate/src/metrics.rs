@@ -125,7 +125,7 @@ pub fn metrics(
     );
     gauge(
         "in_use_slots",
-        "Slots in use: users who are in, or whose turn has come",
+        "Slots of users who are in or whose turn has come, plus the held slots",
         queue.map(|queue| queue.lease.in_use),
     );
     gauge(

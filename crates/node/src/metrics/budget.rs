@@ -202,7 +202,7 @@ impl Budget {
         );
         add(
             "region_stuck_slots",
-            "Slots in leases that no holder renews, besides those of silent gates",
+            "Slots in leases that no holder renews, except those of silent gates",
             |region| region.health.stuck.iter().map(|lease| lease.slots).sum(),
         );
         let limited = self.regions.iter().filter_map(|region| {

@@ -83,7 +83,8 @@ struct List {
 
 /// Remove a pass.
 ///
-/// The gates learn it within 2 seconds. Then its code gives users no class any more. Users who wait already keep it until they are in.
+/// The gates learn it within 2 seconds. Then its code gives users no class any more. Users who
+/// are in the queue keep their class until they are in.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
