@@ -44,7 +44,7 @@ pub struct Run {
     pub seq: u64,
     pub lease: Option<SavedLease>,
     /// The lease from before a reboot, with a deadline that the wall clock suggests.
-    #[serde(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<SavedLease>,
     pub queue: SavedQueue,
     pub gates: SavedGates,
@@ -92,7 +92,8 @@ impl Run {
             true => now.own.saturating_sub(self.saved.own),
             false => now.wall.saturating_sub(self.saved.wall),
         };
-        self.unconfirmed = self.lease.take_if(|_| !is_same_clock).and_then(|lease| {
+        let rebooted = self.lease.take_if(|_| !is_same_clock);
+        self.unconfirmed = rebooted.or(self.unconfirmed).and_then(|lease| {
             let left = lease.deadline.checked_sub(self.saved.own)?;
             let deadline = now.own.checked_add(left.checked_sub(passed)?)?;
             Some(SavedLease { deadline, ..lease })
@@ -388,6 +389,7 @@ mod tests {
         assert!(resumed.saved.cluster >= Duration::from_secs(150));
         let deadline = resumed.unconfirmed.unwrap().deadline;
         assert!(deadline <= resumed.saved.own + Duration::from_secs(550));
+        assert_eq!(resumed.resumed().unconfirmed.unwrap().deadline, deadline);
         elsewhere.saved.wall -= Duration::from_secs(86_400);
         assert_eq!(elsewhere.clone().resumed().unconfirmed, None);
         assert_eq!(elsewhere.resumed().saved.cluster.as_secs(), 100 + 25 * 60);

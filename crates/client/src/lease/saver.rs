@@ -109,13 +109,13 @@ impl Saver {
             // An heir may have the slots by the time that the next process starts.
             true => Run::default(),
             false => Run {
-                unconfirmed: None,
                 pool: names.pool.clone(),
                 region: names.region.clone(),
                 holder: names.holder.clone(),
                 epoch: keeper.epoch(),
                 seq,
                 lease,
+                unconfirmed: inner.gate.unconfirmed_lease(now),
                 seats: list(&mut inner.gate),
                 queue: inner.gate.queue.saved(),
                 gates: gates.clone(),

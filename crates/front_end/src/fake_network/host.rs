@@ -116,7 +116,7 @@ impl Host {
     #[cfg(test)]
     pub(crate) fn reboot(&mut self) {
         if let Some(file) = &mut self.file {
-            file.unconfirmed = file.lease.take();
+            file.unconfirmed = file.lease.take().or(file.unconfirmed);
         }
     }
 
@@ -126,7 +126,7 @@ impl Host {
             epoch: self.keeper.epoch(),
             seq,
             lease,
-            unconfirmed: None,
+            unconfirmed: self.gate.unconfirmed_lease(now),
             queue: self.gate.queue.saved(),
             gates: self.gate.saved(),
             seats: self.gate.saved_seats(now),

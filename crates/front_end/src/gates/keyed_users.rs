@@ -29,7 +29,8 @@ impl Gate {
     }
 
     /// Whether a user may be in at a gate that is out of reach, and still reports to the cluster.
-    /// They may show a seat of a `lost` gate, or have entered with another device.
+    /// They may show a seat of a `lost` gate, or have entered with another device. A rebooted
+    /// gate is cut from its own sessions until a node answers.
     pub fn is_cut_from(&self, now: Duration, lost: Option<u64>, (key, person): Names) -> bool {
         let is_alive = |it: &Peer| matches!(it.reports, Reports::Timely | Reports::Replaced);
         let (mut peers, records) = (self.peers().map(|it| it.1), &self.queue.records);
@@ -38,7 +39,8 @@ impl Gate {
         let ids = by_key.map(|it| *it.0).chain(by_person);
         let told = ids.filter(|&id| records.get(id).is_known || self.is_let_in(now, id));
         let others = told.filter(|&id| !records.get(id).stay().is_logging_out());
-        peers.any(|it| is_alive(it) && it.is_awaited() && !it.is_reachable())
+        let is_cut = peers.any(|it| is_alive(it) && it.is_awaited() && !it.is_reachable());
+        (is_cut || self.unconfirmed_lease(now).is_some())
             && others.chain(lost).any(|id| self.record(id).end.is_none())
     }
 

@@ -33,6 +33,11 @@ impl Gate {
         });
     }
 
+    /// Returns the lease from before a reboot, for as long as its sessions may come back.
+    pub fn unconfirmed_lease(&self, now: Duration) -> Option<SavedLease> {
+        Some(self.unconfirmed.as_ref()?.lease).filter(|it| now < it.deadline)
+    }
+
     /// Whether the sessions may be back any moment. Other gates keep their copies for as long, but
     /// not for a whole outage of the cluster: they then need to see this gate's queue.
     pub fn awaits_lease(&self, now: Duration) -> bool {

@@ -89,8 +89,12 @@ impl Gate {
             let (id, class, is_on_page) = (it.id, it.class, it.is_on_page);
             (id, class, it.second, it.start, idle_s, is_on_page, hold)
         });
+        let sessions = match self.unconfirmed.as_ref().and_then(|it| it.seats.as_ref()) {
+            Some(set_aside) => set_aside.sessions.iter().copied().take(most).collect(),
+            None => sessions.collect(),
+        };
         SavedSeats {
-            sessions: sessions.collect(),
+            sessions,
             vacant: 0,
             arrivals_ms: queue.clock.arrivals(now).map_or(0, ms),
             grace: queue.limits.grace,
@@ -111,16 +115,31 @@ impl Gate {
         self.queue
             .catch_up(now, Duration::from_millis(saved.arrivals_ms));
         self.queue.set_grace(saved.grace);
-        match &mut self.unconfirmed {
-            Some(unconfirmed) => unconfirmed.seats = Some(saved.clone()),
-            None => self.continue_sessions(now, saved),
+        let now_s = self.second(now);
+        let Some(unconfirmed) = &mut self.unconfirmed else {
+            return self.continue_sessions(now, saved);
+        };
+        unconfirmed.seats = Some(saved.clone());
+        // By these, a logout finds its session, and a portal isn't told that there is none.
+        for &(id, _, _, _, idle_s, ..) in &saved.sessions {
+            let mut record = Record::new(id, now_s.saturating_sub(idle_s));
+            record.is_known = true;
+            self.queue.records.merge(record);
         }
     }
 
     pub(super) fn continue_sessions(&mut self, now: Duration, saved: &SavedSeats) {
-        let leased = self.queue.slots.leased;
+        let (leased, mut vacant) = (self.queue.slots.leased, saved.vacant);
         for (&session, _) in saved.sessions.iter().zip(0..leased) {
             let (id, class, second, start_s, idle_s, is_on_page, hold) = session;
+            if self.record(id).is_logged_out() {
+                vacant = vacant.saturating_add(1);
+                continue;
+            }
+            // After a reboot, the user may have asked too early, and tired of waiting.
+            if self.queue.users.find(id).is_none() {
+                self.queue.claims.taken_over.remove(id);
+            }
             let seat = Seat {
                 class,
                 second,
@@ -133,7 +152,7 @@ impl Gate {
             self.restore(now, record.with_stay(Stay { is_on_page, hold }), seat);
         }
         let rest = leased.saturating_sub(self.queue.slots.seats.usage().in_use);
-        for _ in 0..saved.vacant.min(rest) {
+        for _ in 0..vacant.min(rest) {
             self.queue.readers.unexplained += u64::from(self.take_awaited());
         }
     }

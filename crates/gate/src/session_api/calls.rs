@@ -189,11 +189,12 @@ impl SessionService for Calls {
     }
 }
 
-/// Whether every gate that may let users in has answered its last pull.
+/// Whether every gate that may let users in has answered its last pull, and this one has its own
+/// sessions.
 fn reaches_all(front_end: &FrontEnd) -> bool {
-    front_end.peers().with(|gate, _| {
+    front_end.peers().with(|gate, now| {
         let mut awaited = gate.peers().filter(|it| it.1.is_awaited());
-        awaited.all(|it| it.1.is_reachable())
+        awaited.all(|it| it.1.is_reachable()) && gate.unconfirmed_lease(now).is_none()
     })
 }
 

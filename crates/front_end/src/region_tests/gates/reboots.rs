@@ -56,7 +56,7 @@ fn waiting_users_get_no_slot_of_a_silent_user_after_a_reboot() {
 
 #[test]
 fn rebooted_gate_lets_its_users_in_only_once_a_node_answers() {
-    for gates in [1, 3] {
+    for (gates, silent_s) in [(1, 0), (1, 400), (3, 0)] {
         let mut region = full_of(&vec![true; gates], Some(600));
         region.set_outage(true);
         region.reboot(&[0], true, 5_000);
@@ -65,6 +65,7 @@ fn rebooted_gate_lets_its_users_in_only_once_a_node_answers() {
             region.request(0, user);
             assert!(!region.net.hosts[0].gate.queue.is_seated(region.id(user)));
         }
+        region.visit(SLOTS..2 * SLOTS, silent_s);
         region.set_outage(false);
         region.run(3_000);
         assert_eq!(region.visit(SLOTS..2 * SLOTS, 20), [0; 20]);
@@ -72,22 +73,47 @@ fn rebooted_gate_lets_its_users_in_only_once_a_node_answers() {
     }
 }
 
-#[test]
-fn keyed_user_who_asks_before_the_lease_is_confirmed_keeps_only_their_session() {
+/// Returns a lone gate that has rebooted and reaches no node, and its one session from before.
+fn rebooted_with(key: UserKey) -> (Gates, u64) {
     let mut region = Gates::empty(1, DEFAULT_TTL_MS, Rules::default());
     region.start(&[true]);
-    let key = UserKey::new("ana");
-    let arrive = |region: &mut Gates| {
-        let (now, gate) = (region.net.clock(0), &mut region.net.hosts[0].gate);
-        gate.arrive_by_key(now, 0, key).unwrap()
-    };
-    let session = arrive(&mut region);
+    let (now, gate) = (region.net.clock(0), &mut region.net.hosts[0].gate);
+    let session = gate.arrive_by_key(now, 0, key).unwrap();
+    region.run(2_000);
+    region.set_outage(true);
     region.reboot(&[0], true, 40_000);
-    assert_ne!(arrive(&mut region), session);
+    region.run(3_000);
+    (region, session)
+}
+
+#[test]
+fn keyed_user_keeps_only_their_session_through_calls_and_reboots_without_a_node() {
+    let key = UserKey::new("ana");
+    let (mut region, session) = rebooted_with(key);
+    for is_clean in [true, false] {
+        region.reboot(&[0], is_clean, 10_000);
+        region.run(3_000);
+        let (now, gate) = (region.net.clock(0), &mut region.net.hosts[0].gate);
+        assert_ne!(gate.arrive_by_key(now, 0, key), Ok(session));
+        assert!(gate.is_cut_from(now, None, (Some(key), None)));
+        assert!(!gate.is_cut_from(now, None, (Some(UserKey::new("bob")), None)));
+    }
+    region.set_outage(false);
     region.run(3_000);
     let (now, gate) = (region.net.clock(0), &region.net.hosts[0].gate);
     assert_eq!(Vec::from_iter(gate.find_by_key(now, key)), [session]);
     assert!(gate.is_let_in(now, session));
+}
+
+#[test]
+fn logout_before_a_node_answers_frees_its_slot() {
+    let key = UserKey::new("ana");
+    let (mut region, _) = rebooted_with(key);
+    let now = region.net.clock(0);
+    region.net.hosts[0].gate.release(now, key);
+    region.arrive(0);
+    region.set_outage(false);
+    assert_eq!(region.visit(0..1, 6).last(), Some(&1));
 }
 
 #[test]
