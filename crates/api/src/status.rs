@@ -72,7 +72,7 @@ table! {
         "Look up its name: `preau holder list`.";
     NoSuchLease "NO_SUCH_LEASE" NotFound ["lease_id"]
         "The lease does not exist, or ended more than an hour ago."
-        "Take a new lease. If yours has not expired, go on with its slots, and name them as kept.";
+        "Take a new lease. If yours has not expired, keep its slots as `kept` and `wanted`.";
     LeaseEnded "LEASE_ENDED" FailedPrecondition ["lease_id"]
         "The lease has expired or was returned. The holder may no longer use its slots."
         "Take a new lease.";

@@ -247,7 +247,6 @@ impl Builder {
             let gate = &mut queue.lock().gate;
             gate.resume_gate(now, run.gates, lease_end);
             if let Some(lease) = run.unconfirmed {
-                tracing::info!("the machine has rebooted; sessions go on once a node answers");
                 gate.await_lease(now, lease);
             }
             if let Some(seats) = &run.seats {

@@ -125,7 +125,7 @@ pub fn metrics(
     );
     gauge(
         "in_use_slots",
-        "Slots of users who are in or whose turn has come, plus the held slots",
+        "Slots of users who are in or whose turn has come, plus preau_gate_held_slots",
         queue.map(|queue| queue.lease.in_use),
     );
     gauge(

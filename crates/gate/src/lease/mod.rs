@@ -101,7 +101,11 @@ async fn take(
     loop {
         match connect(settings, nodes.clone(), address, lease_file).await {
             Ok(front_end) => {
-                tracing::info!(name = front_end.name(), "the gate can admit users");
+                let news = match front_end.peers().with(|gate, now| gate.awaits_lease(now)) {
+                    true => "the machine has rebooted; sessions go on once a node answers",
+                    false => "the gate can admit users",
+                };
+                tracing::info!(name = front_end.name(), "{news}");
                 return front_end;
             }
             Err(error @ ConnectError::Unreachable { .. }) => {
