@@ -209,7 +209,13 @@ impl Context {
             Operation::EditBudget(it) if it.changes.iter().any(is_pause) => 2,
             operation => operation.version(),
         };
-        if self.replica.with_state(State::version) < needed {
+        // A leader's first try to raise it can fail. A new cluster would then follow the rules of
+        // the first release for its first seconds.
+        let is_new = |it: &State| it.version() == 1 && it.pools().next().is_none();
+        if self
+            .replica
+            .with_state(|it| it.version() < needed || is_new(it))
+        {
             self.gossip.exchange_with_all().await;
         }
         let known = self
