@@ -238,12 +238,26 @@ impl Chaos {
                 break;
             }
             let seated = self.full.seated.len();
-            assert!(Instant::now() < end, "slots are stuck: {seated} are in use");
+            if Instant::now() >= end {
+                let (failed, slots) = (failed.len(), self.describe_slots().await);
+                panic!("slots are stuck: {seated} are in use, {failed} logouts fail, {slots}");
+            }
         }
         assert_eq!(self.full.seated.len(), SLOTS, "over budget");
         self.gone.clear();
         let newcomers = (self.full.waiting.len()..SLOTS).map(|_| newcomer(port));
         self.full.waiting.extend(join_all(newcomers).await);
+    }
+
+    /// Tells a lost logout from a slot that is held back, kept for a turn, or never granted.
+    async fn describe_slots(&self) -> String {
+        let (passing, waiting) = (self.last.len(), self.full.waiting.len());
+        let mut text = format!("{passing} sessions pass, {waiting} users wait");
+        for name in ["slots", "in_use_slots", "held_slots", "queue_users"] {
+            let values = join_all((0..3).map(|nth| self.full.site.metric_at(nth, name))).await;
+            text = format!("{text}\n{name}: {values:?}");
+        }
+        text
     }
 }
 
