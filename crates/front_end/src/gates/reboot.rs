@@ -51,7 +51,9 @@ impl Gate {
         let Some(last) = self.unconfirmed.take().filter(|it| goes_on(&it.lease)) else {
             return;
         };
-        let free = slots.leased.saturating_sub(slots.seats.usage().in_use);
+        // Sessions that have begun on the reserve stay there.
+        let on_lease = slots.seats.usage().in_use.saturating_sub(slots.reserve);
+        let free = slots.leased.saturating_sub(on_lease);
         // A gate that has begun to use its reserve has given up the kept slots.
         let kept = self.queue.resumed.awaited();
         let lacking = last.in_use.min(free).saturating_sub(kept);

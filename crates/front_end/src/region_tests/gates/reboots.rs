@@ -1,7 +1,7 @@
 //! Restarts of a gate's machine, after which its saved deadline says nothing.
 
-use quota::Rules;
 use quota::limits::DEFAULT_TTL_MS;
+use quota::{Change, Rules};
 
 use super::Gates;
 use super::stories::{SLOTS, full_of};
@@ -71,6 +71,28 @@ fn rebooted_gate_lets_its_users_in_only_once_a_node_answers() {
         assert_eq!(region.visit(SLOTS..2 * SLOTS, 20), [0; 20]);
         region.check_unchanged(8);
     }
+}
+
+#[test]
+fn sessions_come_back_to_a_rebooted_gate_that_has_begun_to_use_its_reserve() {
+    let mut region = full_of(&[true], Some(600));
+    let (now, cluster) = (region.net.now(), &mut region.net.links);
+    let reserve = Change::SetReserve {
+        pool: "ent".into(),
+        region: "normandie".into(),
+        holder: Some("gate-0".into()),
+        slots: 2,
+    };
+    cluster.capacity += 2;
+    cluster.set_lease(now, DEFAULT_TTL_MS, None);
+    cluster.configure(now, vec![reserve]);
+    region.check_unchanged(4);
+    region.set_outage(true);
+    region.reboot(&[0], true, 5_000);
+    assert_eq!(region.visit(SLOTS..2 * SLOTS, 150).last(), Some(&2));
+    region.set_outage(false);
+    region.run(3_000);
+    assert_eq!(region.visit(0..SLOTS, 5), [SLOTS; 5]);
 }
 
 /// Returns a lone gate that has rebooted and reaches no node, and its one session from before.
