@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::full::{Full, SETTINGS, SLOTS};
 use crate::portal::id;
 use crate::site::{Site, caller, server};
-use crate::user::{IMAGE, User};
+use crate::user::{BROWSER, IMAGE, User};
 
 /// Users who log out in a round.
 const LOGOUTS: usize = 3;
@@ -108,6 +108,39 @@ async fn gates_in_chaos_let_no_more_users_through_than_there_are_slots() {
         let time = if random.bool() { SHORT } else { LONG };
         chaos.round(&faults, time).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the gates to pause"]
+async fn newcomers_who_are_held_while_their_gate_pauses_get_their_tickets() {
+    let mut site = Site::prepare(Cluster::start(1).await, "", SETTINGS, 1, 3).await;
+    let proxies = Proxies::new(Links::new(1));
+    site.start_gates_behind(&proxies).await;
+    User::new(site.gate(0).port).get_in().await;
+    // With no queue so far, this gate holds newcomers until a node says that no slot is free.
+    let port = site.gate(1).port;
+    let mut users = vec![User::new(port); 8];
+    for user in &mut users {
+        assert_eq!(user.get("/", BROWSER).await.unwrap().status, 303);
+    }
+    Fault::Split.inject(&mut site, &proxies.links).await;
+    // The fence then counts from the last renewal, and ends before the gate gives up on the node.
+    sleep(Duration::from_secs(2)).await;
+    site.cluster.signal(1, Signal::STOP);
+    let enter = async |(user, after_s): (&mut User, u64)| {
+        sleep(Duration::from_secs(after_s)).await;
+        user.get("/preau/enter?to=/", BROWSER).await.unwrap();
+        u64::from(user.token.as_deref().and_then(Kind::of) == Some(Kind::Ticket))
+    };
+    let tickets = join_all(users.iter_mut().zip(4..).map(enter)).await;
+    assert_eq!(
+        ready_ports(&[port]).await,
+        [0; 0],
+        "the gate has not paused"
+    );
+    let places = site.metric_at(1, "queue_users").await;
+    assert_eq!(places, Some(tickets.iter().sum()), "{tickets:?}");
+    assert_ne!(places, Some(0));
 }
 
 struct Chaos {

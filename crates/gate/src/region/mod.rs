@@ -30,7 +30,9 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Admission, Decision, Question, Reply, around_cuts, passes_anywhere};
+use crate::admission::{
+    Admission, Answer, Decision, Question, Reply, around_cuts, passes_anywhere,
+};
 use crate::config::{Action, Config};
 use crate::rate_limits::AddressLimiter;
 use crate::request::User;
@@ -185,9 +187,23 @@ impl Region {
             _ if user.shows_seat() && reply.answer.state_name() == State::Checking.name() => {
                 self.is_cut()
             }
-            _ => self.is_out_of_service(),
+            _ if self.is_out_of_service() => return self.refuse_late(user, reply.answer),
+            _ => false,
         };
         if is_void { unreachable() } else { reply }
+    }
+
+    /// Answers a request during which the gate went out of service. It may have made a place,
+    /// whose turn would hold a slot in vain unless its user has a name or gets the ticket.
+    fn refuse_late(&self, user: &User, answer: Answer) -> Reply {
+        let needs_ticket = answer.is_known_here() && !user.is_named();
+        let answer = match (self.admission.unreachable(), answer) {
+            (Answer::Status(status, _), Answer::Status(_, ticket)) if needs_ticket => {
+                Answer::Status(status, ticket)
+            }
+            (unreachable, _) => unreachable,
+        };
+        Decision::from(answer).into()
     }
 
     /// A balancer may send users to a gate as soon as it listens, moments before it has its lease.
