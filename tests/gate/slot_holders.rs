@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use testkit::Cluster;
 use tokio::time::sleep;
@@ -243,4 +244,26 @@ async fn moodles_app_hands_in_past_its_limit_by_the_token_in_its_form() {
     sleep(Duration::from_secs(7)).await;
     assert_eq!(call("process_attempt", "b").await, 429);
     assert_eq!(call("process_attempt", "a").await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for held requests"]
+async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
+    let site = Site::with_defaults(1, "", "").await;
+    let [mut first, mut second, mut third] = [(); 3].map(|()| User::new(site.gate(0).port));
+    first.get_in().await;
+    first.clone().leave().await;
+    second.get_in().await;
+    // No one waits, and the gate has forgotten by then that it found no slot.
+    sleep(Duration::from_secs(3)).await;
+    assert_eq!(first.get("/logo.png", IMAGE).await.unwrap().status, 429);
+    site.wait_for_metric("queue_users", 0).await;
+    third.queue().await;
+    second.leave().await;
+    third.get_in().await;
+    // With one free slot, the pictures of a page share it.
+    third.leave().await;
+    sleep(Duration::from_secs(3)).await;
+    let picture = async |_| first.clone().get("/logo.png", IMAGE).await.unwrap().status;
+    assert_eq!(join_all((0..20).map(picture)).await, [200; 20]);
 }

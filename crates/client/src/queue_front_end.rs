@@ -202,7 +202,7 @@ impl FrontEnd {
     pub fn may_have_room(&self, class: &str) -> bool {
         let inner = self.queue.lock();
         let class = inner.rules.class(class);
-        class.is_some_and(|class| inner.gate.queue.may_have_room(clock::now(), class))
+        class.is_some_and(|class| inner.gate.may_have_room(clock::now(), class))
     }
 
     /// Whether a user or a loan may be in within moments, so that a request should wait for it.

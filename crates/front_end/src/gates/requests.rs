@@ -92,6 +92,20 @@ impl Gate {
         }
     }
 
+    /// Like [`Queue::may_have_room`](crate::queue::Queue::may_have_room), by the queues of all
+    /// gates. A wrong yes gives a stray request a place, whose turn then holds a slot in vain.
+    pub fn may_have_room(&self, now: Duration, class: u8) -> bool {
+        let (queue, now_s) = (&self.queue, self.second(now));
+        // The queue of a gate that is out of reach may have emptied, which the cluster would know.
+        let peers = self.peers.values().filter(|_| queue.limits.others_wait);
+        let curves = peers.flat_map(|it| (0..).zip(&it.waiting).take(queue.users.waiting.len()));
+        // A curve may be a second old.
+        let mut heads = curves.filter_map(|(of, it)| Some((of, it.first()?.0.saturating_add(1))));
+        let knows_its_slots = queue.slots.is_cut_off || queue.calls.opens();
+        queue.may_have_room(now, class)
+            && (knows_its_slots || !heads.any(|it| queue.is_refused_before(now_s, class, it)))
+    }
+
     /// Like [`Queue::claim`](crate::queue::Queue::claim). Among gates, it needs no cluster.
     pub fn claim(&mut self, now: Duration, token: ForeignToken) -> UserState {
         let is_new = self.queue.users.find(token.id).is_none() && self.queue.second(now).is_some();

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::slab::{Entry, State};
+use super::slab::{Entry, NONE, State};
 use super::{INDEX_BITS, MAX_USERS, Queue, UserState};
 
 /// Seconds after an arrival second by which every front-end has reported it. If a later report
@@ -44,12 +44,17 @@ impl Queue {
         if self.calls.opens() {
             return true;
         }
-        let is_refused = |at: u32| {
-            let first = &self.users[at];
-            self.users.rank(first.class, first.second) <= self.users.rank(class, now_s)
-                && first.second.saturating_add(DECIDED_AFTER_S) <= self.loans.answered_s
-        };
-        now_s >= self.loans.full_until_s && !self.next_waiting().is_some_and(is_refused)
+        let first = self.next_waiting().map(|at| &self.users[at]);
+        let is_refused = |it: &Entry| self.is_refused_before(now_s, class, (it.class, it.second));
+        now_s >= self.loans.full_until_s && !first.is_some_and(is_refused)
+    }
+
+    /// Whether the cluster has had no slot for a waiting user, who comes before newcomers of a
+    /// class. `user` is their class and arrival second.
+    pub(crate) fn is_refused_before(&self, now_s: u32, class: u8, user: (u8, u32)) -> bool {
+        self.modes.admit(user.0)
+            && self.users.rank(user.0, user.1) <= self.users.rank(class, now_s)
+            && user.1.saturating_add(DECIDED_AFTER_S) <= self.loans.answered_s
     }
 
     /// Whether a waiting user may be in within moments. If so, the next report goes out early.
@@ -110,16 +115,28 @@ impl Queue {
     /// Ends a loan, unless it has become a session.
     #[doc(hidden)]
     pub fn end_loan(&mut self, now: Duration, id: u64) {
-        let Some(user) = self.users.find(id).map(|at| self.users[at]) else {
-            return;
-        };
-        if !user.is_loan {
-            return;
+        if let Some(&user) = self.users.get(id).filter(|it| it.is_loan) {
+            self.end_attempt(now, &user);
         }
+    }
+
+    /// Removes a user who has yet to enter, and returns whether there was one. If another request
+    /// has brought them the ticket after all, its next poll restores the place.
+    #[doc(hidden)]
+    pub fn withdraw(&mut self, now: Duration, id: u64) -> bool {
+        let Some(&user) = self.users.get(id).filter(|it| it.start == NONE) else {
+            return false;
+        };
+        self.end_attempt(now, &user);
+        self.timed_out.note_ticket(&user, user.seen);
+        true
+    }
+
+    fn end_attempt(&mut self, now: Duration, user: &Entry) {
         if user.state == State::Waiting && !self.may_have_room(now, user.class) {
             self.loans.full_until_s = user.seen.saturating_add(DECIDED_AFTER_S);
         }
-        self.leave(now, id);
+        self.leave(now, user.id);
     }
 
     /// Lets a new session end early if its client never comes back after its first moments.

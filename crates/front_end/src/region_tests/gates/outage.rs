@@ -100,3 +100,18 @@ fn ticket_of_a_user_who_has_moved_gives_one_session() {
         region.run(30_000);
     }
 }
+
+#[test]
+fn gate_without_a_queue_expects_no_room_while_users_wait_at_another() {
+    let mut region = lopsided(1, &[1]);
+    let expects_room = |region: &Gates| {
+        [0, 1, 2].map(|at| (region.net.hosts[at].gate).may_have_room(region.net.clock(at), 0))
+    };
+    assert_eq!(expects_room(&region), [false; 3]);
+    region.set_cut(1, true);
+    region.run(3_000);
+    assert_eq!(expects_room(&region), [false; 3]);
+    (SLOTS..USERS).for_each(|user| region.leave(1, user));
+    region.run(2_000);
+    assert_eq!(expects_room(&region), [true; 3]);
+}

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use client::queue::NoEntry;
+use client::tokens::unverified_id;
 use client::{FrontEnd, QueueAnswer};
 
 use super::lending::HOLD;
@@ -113,6 +114,22 @@ impl Admission {
                 }
                 Ok(answer)
             })
+    }
+
+    /// Withdraws a new place whose ticket can't reach its user, as with the answer to a picture.
+    /// No one would take its turn.
+    pub(super) fn withdraw_unseen_place(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
+        let is_unseen = user.skip_cookie && !user.is_named() && user.credential.is_none();
+        let shown = || user.tokens.iter().filter_map(|it| unverified_id(it));
+        if let Some(id) = answer.id_of(user).filter(|_| is_unseen)
+            && shown().all(|it| it != id)
+            && front_end.peers().with(|it, now| it.queue.withdraw(now, id))
+        {
+            for old in shown() {
+                let key = redemption_id(old, user).into();
+                self.successors.update(key, |it| *it = None);
+            }
+        }
     }
 
     pub(in crate::admission) fn remember_new(
