@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 use client::queue::NoEntry;
 use client::tokens::unverified_id;
 use client::{FrontEnd, QueueAnswer};
+use front_end::gates::Gate;
 
 use super::lending::HOLD;
+use crate::admission::hints::Hint;
 use crate::admission::{Activity, Admission, Answer, Found, redemption_id};
 use crate::request::User;
 
@@ -119,12 +121,20 @@ impl Admission {
     /// Withdraws a new place whose ticket can't reach its user, as with the answer to a picture.
     /// No one would take its turn.
     pub(super) fn withdraw_unseen_place(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
-        let is_unseen = user.skip_cookie && !user.is_named() && user.credential.is_none();
+        let is_nameless = !user.is_named() && user.credential.is_none();
         let shown = || user.tokens.iter().filter_map(|it| unverified_id(it));
-        if let Some(id) = answer.id_of(user).filter(|_| is_unseen)
-            && shown().all(|it| it != id)
-            && front_end.peers().with(|it, now| it.queue.withdraw(now, id))
-        {
+        let is_new = |&id: &u64| is_nameless && shown().all(|it| it != id);
+        let Some((id, ticket)) = answer.id_of(user).filter(is_new).zip(answer.new_token()) else {
+            return;
+        };
+        let withdraw = |gate: &mut Gate, now| {
+            self.hints.get(Hint::Ticket { id }).is_none() && gate.queue.withdraw(now, id)
+        };
+        if !user.skip_cookie {
+            // Pictures that came along share the place. If one has withdrawn it, this restores it.
+            self.hints.set(Hint::Ticket { id }, 1);
+            let _ = front_end.peek(ticket);
+        } else if front_end.peers().with(withdraw) {
             for old in shown() {
                 let key = redemption_id(old, user).into();
                 self.successors.update(key, |it| *it = None);
