@@ -55,6 +55,11 @@ impl User {
         self.person.is_some() || self.key.is_some()
     }
 
+    /// Whether only a token can lead to the user's place or seat.
+    pub fn is_nameless(&self) -> bool {
+        !self.is_named() && self.credential.is_none()
+    }
+
     /// The same user without any token.
     pub fn without_tokens(self) -> Self {
         Self {

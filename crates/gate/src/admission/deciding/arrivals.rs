@@ -121,9 +121,8 @@ impl Admission {
     /// Withdraws a new place whose ticket can't reach its user, as with the answer to a picture.
     /// No one would take its turn.
     pub(super) fn withdraw_unseen_place(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
-        let is_nameless = !user.is_named() && user.credential.is_none();
         let shown = || user.tokens.iter().filter_map(|it| unverified_id(it));
-        let is_new = |&id: &u64| is_nameless && shown().all(|it| it != id);
+        let is_new = |&id: &u64| user.is_nameless() && shown().all(|it| it != id);
         let Some((id, ticket)) = answer.id_of(user).filter(is_new).zip(answer.new_token()) else {
             return;
         };

@@ -184,8 +184,8 @@ impl Admission {
     /// Answers the poll of a user who has only a ticket and goes on waiting, as most polls are.
     /// The answer needs no other gate.
     pub fn reply_to_waiting(&self, user: &User, question: &Question) -> Option<Reply> {
-        let is_nameless = user.person.is_none() && user.credential.is_none() && user.key.is_none();
-        let is_plain = is_nameless && user.pass.is_none() && matches!(question, Question::Check(_));
+        let is_plain =
+            user.is_nameless() && user.pass.is_none() && matches!(question, Question::Check(_));
         let ticket = match &user.tokens[..] {
             [token] if is_plain && Kind::of(token) == Some(Kind::Ticket) => token,
             _ => return None,
