@@ -131,7 +131,7 @@ impl Node {
     }
 }
 
-/// Makes nodes that were started without data one cluster, and waits for a leader.
+/// Makes nodes that were started without data one cluster, and waits until all have stored that.
 pub async fn found(mut nodes: Vec<&mut Node>) -> Result<(), String> {
     let mut request = v1::InitRequest::default();
     for node in &mut nodes {
@@ -145,9 +145,21 @@ pub async fn found(mut nodes: Vec<&mut Node>) -> Result<(), String> {
     let mut cluster = ClusterServiceClient::new(channel.map_err(|error| error.to_string())?);
     let founded = cluster.init(request).await;
     founded.map_err(|error| format!("init: {error}"))?;
-    leader(&Vec::from_iter(nodes.iter().map(|node| &**node)))
-        .await
-        .map(drop)
+    stored_everywhere(&Vec::from_iter(nodes.iter().map(|node| &**node))).await
+}
+
+/// Waits until every member has the leader's committed entries on its disk. A node may apply an
+/// entry before that, and lacks it again after a kill.
+pub(crate) async fn stored_everywhere(nodes: &[&Node]) -> Result<(), String> {
+    within(TIMEOUT, "the log on every disk", async || {
+        let id = leader(nodes).await?;
+        let leader = nodes.iter().find(|node| node.id == id).ok_or("no leader")?;
+        let status = leader.status().await?;
+        let has_it = |it: &v1::Member| it.matched_index >= Some(status.committed_index);
+        let is_stored = status.members.iter().all(has_it);
+        is_stored.then_some(()).ok_or(format!("{status:?}"))
+    })
+    .await
 }
 
 /// Waits until a running node leads, and returns its id. If two believe that they lead, the higher

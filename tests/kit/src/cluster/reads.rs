@@ -31,6 +31,12 @@ impl Cluster {
         node::leader(&nodes).await.unwrap()
     }
 
+    /// Waits until no kill can take a committed entry from any member.
+    pub async fn wait_until_stored(&self) {
+        let nodes = Vec::from_iter(self.nodes.values());
+        node::stored_everywhere(&nodes).await.unwrap();
+    }
+
     /// All leases of a pool, by a consistent read.
     pub async fn leases(&self, pool: &str) -> Vec<v1::Lease> {
         let nodes = self.nodes();
