@@ -175,11 +175,40 @@ async fn one_command_mends_the_addresses_of_one_node_or_of_all() {
         cluster.run(&Vec::from_iter(["member", "move"].into_iter().chain(moved)));
         change_everywhere(&cluster, capacity).await;
         cluster.wait_for_health().await;
+        cluster.wait_until_stored().await;
     }
     // The addresses are in the log, and not only in memory.
     (1..=3).for_each(|id| cluster.kill(id));
     (1..=3).for_each(|id| cluster.spawn(id));
     change_everywhere(&cluster, 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits until the leader misses the node"]
+async fn node_that_has_moved_without_its_data_is_found_and_told_the_cure() {
+    let mut cluster = Cluster::start(3).await;
+    let id = follower(&cluster).await;
+    let (from, left_behind) = (cluster.address(id).to_owned(), cluster.file("left"));
+    cluster.kill(id);
+    std::fs::rename(cluster.data(id), &left_behind).unwrap();
+    cluster.spawn_elsewhere(id);
+    let both = format!("at {from}, but it is at {} now", cluster.address(id));
+    cluster.wait_for_finding(&both).await;
+
+    let moved = format!("{id}={}", cluster.address(id));
+    let refused = cluster.preau(&["member", "move", &moved]);
+    assert_eq!(refused.code, 1, "{refused}");
+    for words in ["has an empty log", &format!("member replace {id} NEW")] {
+        assert!(refused.err.contains(words), "{refused}");
+    }
+
+    cluster.kill(id);
+    cluster.delete_data(id);
+    std::fs::rename(left_behind, cluster.data(id)).unwrap();
+    cluster.spawn(id);
+    cluster.wait_until_up(id).await;
+    cluster.run(&["member", "move", &moved]);
+    change_everywhere(&cluster, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

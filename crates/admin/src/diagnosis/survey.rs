@@ -123,6 +123,11 @@ impl Survey {
                 // A new leader has no answers yet, but the node already follows it.
                 let follows = node.leader_id == leader_id && member.last_seen_ms.is_none();
                 node.cut_off = silent_ms > CUT_OFF_MS && !follows;
+                // Without a log, a node can't tell that the cluster has another address for it.
+                let is_elsewhere = !self.has_balancer && node.address != member.address;
+                if node.cut_off && node.last_log_index == 0 && is_elsewhere {
+                    node.moved = Some([member.address, node.address.clone()]);
+                }
             }
         }
         nodes.sort_by_key(|node| (node.node_id.is_none(), node.node_id));

@@ -62,7 +62,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Returns a connection to each member, at its new address if it has one.
 async fn all_nodes(cluster: &Cluster, moved: &[Member]) -> Result<Vec<Cluster>, Failure> {
-    let mut addresses = BTreeMap::new();
+    let (mut addresses, mut has_log) = (BTreeMap::new(), false);
     for Member { node_id, address } in moved {
         let status = cluster.with_nodes([address])?.status().await?;
         if status.node_id != *node_id {
@@ -70,10 +70,18 @@ async fn all_nodes(cluster: &Cluster, moved: &[Member]) -> Result<Vec<Cluster>, 
             let why = format!("the node at {address} is node {found}, not node {node_id}");
             return Err(Failure::usage(why));
         }
+        has_log |= !status.members.is_empty();
         for member in status.members {
             addresses.entry(member.node_id).or_insert(member.address);
         }
         addresses.insert(*node_id, address.clone());
+    }
+    if let Some(Member { node_id, address }) = moved.first().filter(|_| !has_log) {
+        let why = format!("node {node_id} at {address} has an empty log");
+        return Err(Failure::operation(why).hint(&format!(
+            "Start it with its data directory. If that is lost, start it under a new id with an \
+             empty one, and run `preau member replace {node_id} NEW={address}`."
+        )));
     }
     addresses
         .values()
