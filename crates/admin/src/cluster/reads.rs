@@ -1,7 +1,10 @@
 //! Reads that several commands make.
 
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use api::status::Reason;
 use api::v1;
 use api::v1::gate_question::Kind;
 use tonic::{Code, Response};
@@ -16,6 +19,7 @@ const MAX_READS: usize = 3;
 impl Cluster {
     /// Returns one pool with its regions, or every pool if `pool` is empty. All pages are of one revision.
     pub async fn pools(&self, pool: &str, stale: bool) -> Result<v1::ListPoolsResponse, Failure> {
+        self.turn_to_member(stale).await?;
         for _ in 0..MAX_READS {
             if let Some(pools) = self.try_pools(pool, stale).await? {
                 return Ok(pools);
@@ -66,6 +70,7 @@ impl Cluster {
         filter: &v1::ListLeasesRequest,
         mut found: impl FnMut(&v1::Lease) -> bool,
     ) -> Result<v1::ListLeasesResponse, Failure> {
+        self.turn_to_member(filter.stale).await?;
         let mut all = v1::ListLeasesResponse::default();
         loop {
             let request = v1::ListLeasesRequest {
@@ -147,10 +152,40 @@ impl Cluster {
             .gates)
     }
 
-    /// Returns what any one node knows of itself and the cluster.
+    /// Returns what one node knows of itself and the cluster. The next call begins with that node.
+    ///
+    /// A node that has yet to join, as after the loss of a disk, knows neither members nor roles.
+    /// Its answer counts only if no other node has a better one.
     pub async fn status(&self) -> Result<v1::StatusResponse, Failure> {
-        self.call(|channel| async { cluster(channel).status(v1::StatusRequest {}).await })
-            .await
+        let nodes = self.addresses().len();
+        let (attempts, passed_over) = (AtomicUsize::new(0), OnceLock::new());
+        let ask = |channel| async {
+            let is_first_round = attempts.fetch_add(1, Ordering::Relaxed) < nodes;
+            let answer = cluster(channel).status(v1::StatusRequest {}).await;
+            let may_be_new = match &answer {
+                Ok(status) => status.get_ref().members.is_empty(),
+                Err(why) => Failure::from(why.clone()).is(Reason::NoAccess),
+            };
+            if may_be_new && is_first_round && nodes > 1 {
+                let _ = passed_over.set(answer);
+                return Err(Reason::NoCluster.error("ask the next node").into());
+            }
+            answer
+        };
+        match (self.call(ask).await, passed_over.into_inner()) {
+            (Err(why), Some(answer)) if why.is(Reason::NoCluster) || why.is_unreachable() => {
+                Ok(answer?.into_inner())
+            }
+            (answer, _) => answer,
+        }
+    }
+
+    /// Any node answers a stale read, even one that has yet to join.
+    async fn turn_to_member(&self, stale: bool) -> Result<(), Failure> {
+        if stale && self.addresses().len() > 1 {
+            self.status().await?;
+        }
+        Ok(())
     }
 
     /// Returns the leader's status, or that of another node if the leader does not answer.

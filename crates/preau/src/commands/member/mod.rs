@@ -213,7 +213,8 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
         }
         let why = failure.to_string();
         if why != reported {
-            eprintln!("{why}");
+            // The node advises a retry, which this loop makes itself.
+            eprintln!("waiting: {}", why.split("; retry").next().unwrap_or(&why));
             reported = why;
         }
         sleep(RETRY_AFTER).await;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use admin::cluster::{self, Cluster, maintenance};
 use admin::failure::Failure;
 use admin::output::Output;
+use api::status::Reason;
 use api::v1;
 use serde::Serialize;
 use tokio::time::sleep;
@@ -64,7 +65,14 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 async fn all_nodes(cluster: &Cluster, moved: &[Member]) -> Result<Vec<Cluster>, Failure> {
     let (mut addresses, mut has_log) = (BTreeMap::new(), false);
     for Member { node_id, address } in moved {
-        let status = cluster.with_nodes([address])?.status().await?;
+        let status = cluster.with_nodes([address])?.status().await;
+        let status = status.map_err(|why| match why.is(Reason::NoAccess) {
+            true => why.hint(&format!(
+                "A node without data knows no roles. {}",
+                cure(*node_id, address)
+            )),
+            false => why,
+        })?;
         if status.node_id != *node_id {
             let found = status.node_id;
             let why = format!("the node at {address} is node {found}, not node {node_id}");
@@ -78,15 +86,20 @@ async fn all_nodes(cluster: &Cluster, moved: &[Member]) -> Result<Vec<Cluster>, 
     }
     if let Some(Member { node_id, address }) = moved.first().filter(|_| !has_log) {
         let why = format!("node {node_id} at {address} has an empty log");
-        return Err(Failure::operation(why).hint(&format!(
-            "Start it with its data directory. If that is lost, start it under a new id with an \
-             empty one, and run `preau member replace {node_id} NEW={address}`."
-        )));
+        return Err(Failure::operation(why).hint(&cure(*node_id, address)));
     }
     addresses
         .values()
         .map(|address| cluster.with_nodes([address]))
         .collect()
+}
+
+/// Says what to do with a node that has moved without its data.
+fn cure(node_id: u64, address: &str) -> String {
+    format!(
+        "Start it with its data directory. If that is lost, give it an unused node_id and a new \
+         directory, and run `preau member replace {node_id} NEW_ID={address}`."
+    )
 }
 
 /// Tells every node, and returns whether the leader has stored the addresses. Some nodes may be
