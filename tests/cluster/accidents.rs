@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rustix::process::Signal;
 use store::Snapshots;
+use testkit::certificates::ADMIN;
 use testkit::{Cluster, eventually};
 use tokio::time::sleep;
 
@@ -209,6 +210,59 @@ async fn node_that_has_moved_without_its_data_is_found_and_told_the_cure() {
     cluster.wait_until_up(id).await;
     cluster.run(&["member", "move", &moved]);
     change_everywhere(&cluster, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_pass_over_a_node_that_has_yet_to_join() {
+    let mut cluster = Cluster::start_secure(3).await;
+    // The new node accepts the first admin, and knows no other role.
+    cluster.new_cert(&["deputy"]);
+    cluster.operate("access grant deputy admin").await;
+    cluster.operate("pool set ent --capacity 9").await;
+    cluster.operate("region set ent lyon --nominal 5").await;
+    cluster.new_cert(&["portal"]);
+    cluster.operate("access grant portal front-end").await;
+    let take = ["lease", "take", "ent", "lyon", "portal", "--wanted", "2"];
+    cluster.preau_as("portal", &take).ok();
+    change_everywhere(&cluster, 10).await;
+    let lost = follower(&cluster).await;
+    cluster.kill(lost);
+    cluster.replace(lost, 4);
+    cluster.wait_until_up(4).await;
+
+    let new_first = Vec::from_iter(cluster.addresses().into_iter().rev()).join(",");
+    let run = |caller, command: &str| {
+        let command = format!("{command} --nodes {new_first} --output json");
+        cluster.preau_as(caller, &Vec::from_iter(command.split(' ')))
+    };
+    for caller in [ADMIN, "deputy"] {
+        for (command, field, count) in [
+            ("member list", "members", 3),
+            ("pool list --stale", "pools", 1),
+            ("lease list --stale", "leases", 1),
+        ] {
+            let listed = run(caller, command).json();
+            assert_eq!(listed[field].as_array().unwrap().len(), count, "{listed}");
+        }
+    }
+    cluster.new_cert(&["stranger"]);
+    assert!(
+        run("stranger", "member list")
+            .failed(1)
+            .contains("NO_ACCESS")
+    );
+    let moved = run("deputy", &format!("member move 4={}", cluster.address(4)));
+    assert!(moved.failed(1).contains("knows no roles"));
+    let displaced = format!("node 4 answers there instead of node {lost}");
+    assert!(
+        cluster
+            .wait_for_finding(&displaced)
+            .await
+            .contains("member replace")
+    );
+
+    let replace = format!("member replace {lost} 4={}", cluster.address(4));
+    assert_eq!(run("deputy", &replace).json()["new"], 4);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -242,11 +242,12 @@ impl Problem {
                     true => format!("{address} can't be reached from here: {error}"),
                     false => format!("node {node} ({address}) can't be reached from here: {error}"),
                 },
-                "If it runs, check the firewall and its certificate. If not, start it there",
+                "If its data is lost, see `preau member replace --help`. If it runs, check the \
+                 firewall and its certificate. If not, start it there",
             ),
             Self::NodeMoved { node, from, to } => (
                 format!("The cluster knows node {node} at {from}, but it is at {to} now."),
-                "Name all nodes that have moved in one command",
+                "It must run with its data. Name all nodes that have moved in one command",
             ),
             Self::NodeCutOff { node } => (
                 format!("Node {node} runs, but doesn't answer the leader."),

@@ -68,6 +68,7 @@ impl Survey {
         {
             return Err(why);
         }
+        answers.add_displaced(&addresses);
 
         let is_direct = |it: &Answer| addresses.values().any(|own| own == host_port(&it.address));
         self.has_balancer = !answers.nodes.values().any(is_direct);
@@ -104,16 +105,14 @@ impl Survey {
             .into_values()
             .map(|answer| Node::reachable(answer, committed))
             .collect();
+        let has_answered = Vec::from_iter(nodes.iter().map(|node| node.node_id));
         nodes.extend(answers.silent.into_iter().map(|(address, why)| {
             let address = host_port(&address).to_owned();
-            let member = addresses.iter().find(|(_, known)| **known == address);
+            // A member and its replacement may have one address.
+            let there = addresses.iter().filter(|(_, known)| **known == address);
+            let member = there.min_by_key(|(id, _)| has_answered.contains(&Some(**id)));
             Node::unreachable(member.map(|(id, _)| *id), address, &why)
         }));
-        let has_answered: Vec<_> = nodes
-            .iter()
-            .filter(|n| n.reachable)
-            .map(|n| n.node_id)
-            .collect();
         // A node that has moved is silent at its old address.
         nodes.retain(|node| node.reachable || !has_answered.contains(&node.node_id));
         for member in by_leader {
@@ -290,6 +289,23 @@ struct Answers {
     silent: Vec<(String, Failure)>,
     /// Time that the first answer took.
     quickest: Option<Duration>,
+}
+
+impl Answers {
+    /// Counts a member as silent if another node answers at its address.
+    fn add_displaced(&mut self, members: &BTreeMap<u64, String>) {
+        for (id, address) in members
+            .iter()
+            .filter(|(id, _)| !self.nodes.contains_key(id))
+        {
+            let is_there = |it: &&Answer| host_port(&it.address) == address;
+            if let Some(other) = self.nodes.values().find(is_there) {
+                let other = other.status.node_id;
+                let why = format!("node {other} answers there instead of node {id}");
+                self.silent.push((address.clone(), Failure::operation(why)));
+            }
+        }
+    }
 }
 
 struct Answer {
