@@ -263,6 +263,11 @@ async fn commands_pass_over_a_node_that_has_yet_to_join() {
 
     let replace = format!("member replace {lost} 4={}", cluster.address(4));
     assert_eq!(run("deputy", &replace).json()["new"], 4);
+
+    cluster.add(5);
+    cluster.wait_until_up(5).await;
+    let report = cluster.preau_as("deputy", &["doctor", "--timeout-ms", "20000"]);
+    assert!(report.out.contains("a node without a cluster"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

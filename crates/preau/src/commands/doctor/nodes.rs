@@ -52,10 +52,11 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         .iter()
         .filter(|it| it.node_id.is_none() && status.voters > 0)
     {
-        let what = "doesn't answer, and no member has that address; correct --nodes";
+        let what = "no member has that address; add a node there, or correct --nodes";
+        let why = node.error.as_deref().unwrap_or("no answer");
         report
             .not_checked
-            .push(format!("{} (it {what})", node.address));
+            .push(format!("{} ({why}; {what})", node.address));
     }
     let answering = status.nodes.iter().filter(|node| node.reachable).count();
     report.checked.push(counted(answering as u64, "node"));
