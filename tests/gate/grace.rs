@@ -246,9 +246,15 @@ async fn user_who_was_away_for_a_login_goes_first_and_begins_a_new_one() {
         location.contains("index.php") && !location.contains("ST-7"),
         "{location}"
     );
-    // The redirect gives her a place. Her order counts once the other user's gate has heard of it.
+    // The redirect gives her a place. Her order counts once her gate has reported it.
     assert_eq!(status(&mut pupil, location, BROWSER).await, 503);
     look_for(&later, "Une personne est devant vous").await;
+    eventually("both users in the cluster's queue", || async {
+        let pool = site.cluster.try_json(&["pool", "show", POOL])?;
+        let has_both = pool["regions"][0]["queues"][0]["waiting"] == 2;
+        has_both.then_some(()).ok_or(pool.to_string())
+    })
+    .await;
     seated.leave().await;
     pupil.get_in().await;
     assert_eq!(later.state().await, "waiting");
