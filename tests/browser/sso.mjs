@@ -104,7 +104,9 @@ async function computer(browser, firstUser) {
       expect(['waiting', 'checking'].includes(state), `${self.user} is ${state}`);
     },
     async leave() {
-      await page.evaluate(() => fetch('/preau/leave', { method: 'POST' }));
+      const post = async () => (await fetch('/preau/leave', { method: 'POST' })).url;
+      const landing = await page.evaluate(post);
+      expect(landing.includes('left='), `${self.user} could not leave: ${landing}`);
     },
     // Leaves from an empty page, which makes no request that could take a slot again.
     async leaveForGood() {
