@@ -31,6 +31,7 @@ mod operating;
 mod orchestrator;
 mod overseas;
 mod passes;
+mod pictures;
 mod places;
 mod portal;
 mod proxies;

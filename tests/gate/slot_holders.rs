@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use axum::http::Method;
 use bytes::Bytes;
-use futures_util::future::join_all;
 use serde_json::{Value, json};
 use testkit::Cluster;
 use tokio::time::sleep;
@@ -244,45 +243,4 @@ async fn moodles_app_hands_in_past_its_limit_by_the_token_in_its_form() {
     sleep(Duration::from_secs(7)).await;
     assert_eq!(call("process_attempt", "b").await, 429);
     assert_eq!(call("process_attempt", "a").await, 200);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for held requests"]
-async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
-    let (site, mut first, mut second) = full_after_a_logout().await;
-    let mut third = User::new(site.gate(0).port);
-    assert_eq!(first.get("/logo.png", IMAGE).await.unwrap().status, 429);
-    site.wait_for_metric("queue_users", 0).await;
-    third.queue().await;
-    second.leave().await;
-    third.get_in().await;
-    // With one free slot, the pictures of a page share it.
-    third.leave().await;
-    sleep(Duration::from_secs(3)).await;
-    let picture = async |_| first.clone().get("/logo.png", IMAGE).await.unwrap().status;
-    assert_eq!(join_all((0..20).map(picture)).await, [200; 20]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: waits for held requests"]
-async fn pictures_leave_the_place_of_a_page_that_came_with_them() {
-    let (site, first, _second) = full_after_a_logout().await;
-    let get = async |headers| first.clone().get("/", headers).await.unwrap().status;
-    let statuses = join_all([IMAGE, BROWSER, IMAGE].map(get)).await;
-    assert_eq!(statuses, [429, 503, 429]);
-    // Metrics may be a second old.
-    sleep(Duration::from_secs(2)).await;
-    assert_eq!(site.metric_at(0, "queue_users").await, Some(1));
-}
-
-/// Returns a portal with one slot, a user with the cookie from before their logout, and the next.
-async fn full_after_a_logout() -> (Site, User, User) {
-    let site = Site::with_defaults(1, "", "").await;
-    let [mut first, mut second] = [(); 2].map(|()| User::new(site.gate(0).port));
-    first.get_in().await;
-    first.clone().leave().await;
-    second.get_in().await;
-    // No one waits, and the gate has forgotten by then that it found no slot.
-    sleep(Duration::from_secs(3)).await;
-    (site, first, second)
 }

@@ -120,16 +120,12 @@ impl Queue {
         }
     }
 
-    /// Removes a user who has yet to enter, and returns whether there was one. If another request
-    /// has brought them the ticket after all, its next poll restores the place.
+    /// Removes a user, unless they have entered.
     #[doc(hidden)]
-    pub fn withdraw(&mut self, now: Duration, id: u64) -> bool {
-        let Some(&user) = self.users.get(id).filter(|it| it.start == NONE) else {
-            return false;
-        };
-        self.end_attempt(now, &user);
-        self.timed_out.note_ticket(&user, user.seen);
-        true
+    pub fn withdraw(&mut self, now: Duration, id: u64) {
+        if let Some(&user) = self.users.get(id).filter(|it| it.start == NONE) {
+            self.end_attempt(now, &user);
+        }
     }
 
     fn end_attempt(&mut self, now: Duration, user: &Entry) {

@@ -26,8 +26,6 @@ pub enum Hint<'a> {
     Delivered { seat: &'a str },
     /// A logout of the user with this id has reached the portal, without a session.
     LoggedOut { id: u64 },
-    /// The ticket of the new place with this id is on its way to the browser.
-    Ticket { id: u64 },
 }
 
 impl Hint<'_> {

@@ -33,6 +33,7 @@ use deciding::invitations::RedeemedInvitations;
 use deciding::lending::Lender;
 use deciding::places::PersonPlaces;
 use deciding::token_map::TokenMap;
+use deciding::unseen_places::UnseenPlaces;
 use hints::Hints;
 use polls::schedule::PollSchedule;
 use polls::statuses::Statuses;
@@ -81,6 +82,7 @@ pub struct Admission {
     ended_seats: TokenMap,
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
+    unseen: UnseenPlaces,
     hints: Hints,
     devices: deciding::devices::Devices,
     lender: Lender,
@@ -115,6 +117,8 @@ struct Asks<'a> {
     class: Option<&'a str>,
     /// Whether a portal asks. Its calls don't count as the user's polls.
     is_from_portal: bool,
+    /// Whether the answer would bring a new ticket to the user.
+    brings_ticket: bool,
 }
 
 impl Asks<'_> {
@@ -172,6 +176,7 @@ impl Admission {
             successors: TokenMap::default(),
             ended_seats: TokenMap::default(),
             by_credential: TokenMap::default(),
+            unseen: UnseenPlaces::default(),
             hints: Hints::default(),
             devices: deciding::devices::Devices::default(),
             lender: Lender::default(),
@@ -308,11 +313,11 @@ impl Admission {
             }
             return Found::NoPlace(Observer::answer(user));
         }
-        let found = self.find_place(user, activity).await;
+        let found = self.find_place(user, activity, !user.skip_cookie).await;
         self.limit_strangers(user, self.hide_logout(found))
     }
 
-    async fn find_place(&self, user: &User, activity: Activity) -> Found {
+    async fn find_place(&self, user: &User, activity: Activity, brings_ticket: bool) -> Found {
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         if user.tokens.iter().any(is_seat) {
             retry_while(Option::is_none, || self.front_end.get()).await;
@@ -327,6 +332,7 @@ impl Admission {
             activity,
             class: class.as_deref(),
             is_from_portal: user.key.is_some() && user.address.is_none(),
+            brings_ticket,
         };
         let mut found = self.find_by_tokens(asks, user).await;
         if let Some(person) = &user.person {
@@ -353,10 +359,13 @@ impl Admission {
             match self.poll(asks, token, Some(token)).await {
                 Some(answer) if answer.is_gone() => {
                     let id = unverified_id(token);
-                    if let Some(successor) = id.and_then(|id| self.successor(id, user))
-                        && let Some(answer) = self.poll(asks, &successor, None).await
-                    {
-                        return Found::Place(answer, successor);
+                    if let Some(successor) = id.and_then(|id| self.successor(id, user)) {
+                        if asks.brings_ticket {
+                            self.unseen.keep(&successor);
+                        }
+                        if let Some(answer) = self.poll(asks, &successor, None).await {
+                            return Found::Place(answer, successor);
+                        }
                     }
                     if matches!(found, Found::Nothing) {
                         found = Found::Gone(answer, id);

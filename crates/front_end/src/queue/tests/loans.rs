@@ -95,15 +95,19 @@ fn silent_ticket_rejoins_by_its_arrival_and_gives_one_session() {
 }
 
 #[test]
-fn withdrawn_place_comes_back_with_its_ticket_and_a_session_is_never_withdrawn() {
+fn withdrawn_place_stays_gone_and_a_session_is_never_withdrawn() {
     let (mut queue, ticket) = after_silence();
     queue.rejoin(at(100), &ticket);
-    assert!(queue.withdraw(at(100), ticket.id));
+    queue.withdraw(at(100), ticket.id);
+    queue.rejoin(at(101), &ticket);
     assert_eq!(queue.waiting(), 0);
+    queue.check();
+
+    let (mut queue, ticket) = after_silence();
     queue.rejoin(at(101), &ticket);
     queue.granted(at(101), LATE, &grant(101, 1, &[(0, 1, 101)]));
     queue.poll(at(101), ticket.id);
-    assert!(!queue.withdraw(at(101), ticket.id));
+    queue.withdraw(at(101), ticket.id);
     assert!(queue.is_seated(ticket.id));
     queue.check();
 }

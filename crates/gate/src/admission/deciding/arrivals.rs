@@ -3,12 +3,10 @@
 use std::time::{Duration, Instant};
 
 use client::queue::NoEntry;
-use client::tokens::unverified_id;
+use client::tokens::TokenError;
 use client::{FrontEnd, QueueAnswer};
-use front_end::gates::Gate;
 
 use super::lending::HOLD;
-use crate::admission::hints::Hint;
 use crate::admission::{Activity, Admission, Answer, Found, redemption_id};
 use crate::request::User;
 
@@ -46,7 +44,14 @@ impl Admission {
             Found::Place(_, token) => Some(token.clone()),
             _ => None,
         };
-        let answer = self.arrive(user, found);
+        // A user with a name finds their place without a ticket.
+        let is_unseen = user.skip_cookie && user.is_nameless();
+        let mut _unseen = None;
+        let answer = self.arrive_with(user, found, |front_end, ticket| {
+            if is_unseen {
+                _unseen = self.unseen.add(front_end, ticket);
+            }
+        });
         if answer.is_known_here()
             && !answer.is_in()
             && let Some(front_end) = self.front_end.get()
@@ -59,8 +64,31 @@ impl Admission {
     }
 
     fn arrive(&self, user: &User, found: Found) -> Answer {
+        self.arrive_with(user, found, |_, _| ())
+    }
+
+    /// `on_new_ticket` runs before another request can find the new place.
+    fn arrive_with<'a>(
+        &'a self,
+        user: &User,
+        found: Found,
+        on_new_ticket: impl FnOnce(&'a FrontEnd, &str),
+    ) -> Answer {
         let Some(front_end) = self.front_end.get() else {
             return found.into_answer();
+        };
+        let queue = |invitation| {
+            let answer = self.queue_by_class(front_end, user, invitation)?;
+            if let QueueAnswer::Waiting { ticket, .. } = &answer {
+                on_new_ticket(front_end, ticket);
+            }
+            Ok(answer)
+        };
+        let poll = |token: &str| {
+            if !user.skip_cookie {
+                self.unseen.keep(token);
+            }
+            front_end.poll(token)
         };
         let queue_answer = match found {
             Found::Invitation(id, invitation) => {
@@ -69,12 +97,10 @@ impl Admission {
                 {
                     return self.statuses.working(&invitation).into();
                 }
-                let arrive = || self.queue_by_class(front_end, user, Some(id));
-                self.invitations
-                    .redeem(id, arrive, |token| front_end.poll(token))
+                self.invitations.redeem(id, || queue(Some(id)), poll)
             }
             // A portal has vouched for this user, so they need neither invitation nor work.
-            Found::Nothing if user.key.is_some() => self.queue_by_class(front_end, user, None),
+            Found::Nothing if user.key.is_some() => queue(None),
             Found::Gone(answer, Some(id)) => {
                 if let Err(wait) = self.count_stranger(user) {
                     return self.statuses.rate_limited(wait).into();
@@ -82,7 +108,7 @@ impl Admission {
                 if !self.admits_newcomer("", user) {
                     return answer;
                 }
-                let place = self.succeed(front_end, id, user);
+                let place = self.succeed(redemption_id(id, user), || queue(None), poll);
                 if let Ok(QueueAnswer::Waiting { ticket, .. }) = &place {
                     self.pass_on_late_seat(user, id, ticket);
                 }
@@ -102,43 +128,24 @@ impl Admission {
 
     /// Gives a user whose place is gone a new one. A page sends many requests with the old token
     /// at once, and they all get the same place.
-    fn succeed(&self, front_end: &FrontEnd, id: u64, user: &User) -> Result<QueueAnswer, NoEntry> {
-        self.successors
-            .update(redemption_id(id, user).into(), |successor| {
-                if let Some(Ok(answer)) = successor.as_ref().map(|token| front_end.poll(token)) {
-                    return Ok(answer);
-                }
-                let answer = self.queue_by_class(front_end, user, None)?;
-                if let QueueAnswer::Seated { seat: token, .. }
-                | QueueAnswer::Waiting { ticket: token, .. } = &answer
-                {
-                    *successor = Some(token.clone());
-                }
-                Ok(answer)
-            })
-    }
-
-    /// Withdraws a new place whose ticket can't reach its user, as with the answer to a picture.
-    /// No one would take its turn.
-    pub(super) fn withdraw_unseen_place(&self, front_end: &FrontEnd, user: &User, answer: &Answer) {
-        let shown = || user.tokens.iter().filter_map(|it| unverified_id(it));
-        let is_new = |&id: &u64| user.is_nameless() && shown().all(|it| it != id);
-        let Some((id, ticket)) = answer.id_of(user).filter(is_new).zip(answer.new_token()) else {
-            return;
-        };
-        let withdraw = |gate: &mut Gate, now| {
-            self.hints.get(Hint::Ticket { id }).is_none() && gate.queue.withdraw(now, id)
-        };
-        if !user.skip_cookie {
-            // Pictures that came along share the place. If one has withdrawn it, this restores it.
-            self.hints.set(Hint::Ticket { id }, 1);
-            let _ = front_end.peek(ticket);
-        } else if front_end.peers().with(withdraw) {
-            for old in shown() {
-                let key = redemption_id(old, user).into();
-                self.successors.update(key, |it| *it = None);
+    fn succeed(
+        &self,
+        id: u64,
+        arrive: impl FnOnce() -> Result<QueueAnswer, NoEntry>,
+        poll: impl FnOnce(&str) -> Result<QueueAnswer, TokenError>,
+    ) -> Result<QueueAnswer, NoEntry> {
+        self.successors.update(id.into(), |successor| {
+            if let Some(Ok(answer)) = successor.as_deref().map(poll) {
+                return Ok(answer);
             }
-        }
+            let answer = arrive()?;
+            if let QueueAnswer::Seated { seat: token, .. }
+            | QueueAnswer::Waiting { ticket: token, .. } = &answer
+            {
+                *successor = Some(token.clone());
+            }
+            Ok(answer)
+        })
     }
 
     pub(in crate::admission) fn remember_new(

@@ -212,7 +212,6 @@ impl Admission {
         if answer.is_in() {
             return answer.into();
         }
-        self.withdraw_unseen_place(front_end, user, &answer);
         // A pupil who can't log out leaves their account open on a shared computer.
         if wanted.is_logout_page {
             Hint::logout_of(user).inspect(|&hint| self.hints.set(hint, 1));

@@ -14,3 +14,4 @@ pub mod overtime;
 pub mod places;
 pub mod questions;
 pub mod token_map;
+pub mod unseen_places;

@@ -1,0 +1,98 @@
+//! Pictures of an ended session in a full portal. Their answers can't bring a ticket.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use crate::browser::nginx;
+use crate::grace::{FRAME, LOG_OUT, RULES, status};
+use crate::site::Site;
+use crate::user::{BROWSER, IMAGE, User, attribute};
+
+/// Time after which a gate holds a request that was just sent.
+const HELD_AFTER: Duration = Duration::from_millis(200);
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for held requests"]
+async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
+    let (site, first, mut second) = full_after_a_logout().await;
+    let mut third = User::new(site.gate(0).port);
+    assert_eq!(pictures(&first).await, [429; 20]);
+    assert_eq!(places(&site).await, 0);
+    third.queue().await;
+    second.leave().await;
+    third.wait_for_state("seated").await;
+    // With one free slot, the pictures of a page share it.
+    third.leave().await;
+    sleep(Duration::from_secs(3)).await;
+    assert_eq!(pictures(&first).await, [200; 20]);
+}
+
+/// nginx asks twice about a refused page, and only the second answer reaches the browser.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for held requests"]
+async fn page_that_came_with_pictures_gets_their_place() {
+    let (site, first, _second) = full_after_a_logout().await;
+    let Some((proxy, _)) = nginx(&site).await else {
+        return;
+    };
+    for port in [site.gate(0).port, proxy.port] {
+        let mut pupil = first.clone();
+        let tab = pupil.at(port).clone();
+        let (parts, page) = tokio::join!(pictures(&tab), pupil.get("/", BROWSER));
+        assert_eq!(parts, [429; 20]);
+        assert_eq!(places(&site).await, 1);
+        assert_eq!(attribute(&page.unwrap(), "data-state"), "waiting");
+        pupil.leave().await;
+        assert_eq!(places(&site).await, 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for held requests"]
+async fn logout_that_came_with_pictures_leaves_no_place() {
+    let (site, first, _second) = full_after_a_logout().await;
+    let logout = async {
+        sleep(HELD_AFTER).await;
+        status(&mut first.clone(), LOG_OUT, FRAME).await
+    };
+    assert_eq!(tokio::join!(pictures(&first), logout), (vec![429; 20], 200));
+    assert_eq!(places(&site).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for held requests"]
+async fn picture_of_a_closed_tab_leaves_no_place() {
+    let (site, first, _second) = full_after_a_logout().await;
+    let headers = "Sec-Fetch-Dest: image\r\nSec-Fetch-Mode: no-cors";
+    let connection = first.begin("/logo.png", headers).await;
+    sleep(HELD_AFTER).await;
+    // So soon after a request, the gate would take an orderly close for a half-close.
+    connection.set_zero_linger().unwrap();
+    drop(connection);
+    assert_eq!(places(&site).await, 0);
+}
+
+/// Loads the pictures of a page at once, and returns their statuses.
+async fn pictures(user: &User) -> Vec<u16> {
+    join_all((0..20).map(async |_| status(&mut user.clone(), "/logo.png", IMAGE).await)).await
+}
+
+async fn places(site: &Site) -> u64 {
+    // Metrics may be a second old.
+    sleep(Duration::from_secs(2)).await;
+    site.metric_at(0, "queue_users").await.unwrap()
+}
+
+/// Returns a portal with one slot, a user with the cookie from before their logout, and the next.
+async fn full_after_a_logout() -> (Site, User, User) {
+    let site = Site::with_defaults(1, "", &RULES.concat()).await;
+    let [mut first, mut second] = [(); 2].map(|()| User::new(site.gate(0).port));
+    first.get_in().await;
+    first.clone().leave().await;
+    second.get_in().await;
+    // No one waits, and the gate has forgotten by then that it found no slot.
+    sleep(Duration::from_secs(3)).await;
+    (site, first, second)
+}
