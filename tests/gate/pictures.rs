@@ -1,4 +1,4 @@
-//! Pictures of an ended session in a full portal. Their answers can't bring a ticket.
+//! Pictures and other requests of an ended session whose answers bring no ticket.
 
 use std::time::Duration;
 
@@ -6,10 +6,12 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use crate::browser::nginx;
-use crate::grace::{FRAME, LOG_OUT, RULES, status};
+use crate::grace::{FRAME, LOG_OUT, RULES, look_until, post, status};
 use crate::site::Site;
-use crate::user::{BROWSER, IMAGE, User, attribute};
+use crate::user::{APP, BROWSER, IMAGE, User, attribute};
 
+/// More than the default of `ticket_burst`.
+const PICTURES: usize = 80;
 /// Time after which a gate holds a request that was just sent.
 const HELD_AFTER: Duration = Duration::from_millis(200);
 
@@ -18,7 +20,7 @@ const HELD_AFTER: Duration = Duration::from_millis(200);
 async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
     let (site, first, mut second) = full_after_a_logout().await;
     let mut third = User::new(site.gate(0).port);
-    assert_eq!(pictures(&first).await, [429; 20]);
+    assert_eq!(pictures(&first).await, [429; PICTURES]);
     assert_eq!(places(&site).await, 0);
     third.queue().await;
     second.leave().await;
@@ -26,7 +28,7 @@ async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
     // With one free slot, the pictures of a page share it.
     third.leave().await;
     sleep(Duration::from_secs(3)).await;
-    assert_eq!(pictures(&first).await, [200; 20]);
+    assert_eq!(pictures(&first).await, [200; PICTURES]);
 }
 
 /// nginx asks twice about a refused page, and only the second answer reaches the browser.
@@ -41,7 +43,7 @@ async fn page_that_came_with_pictures_gets_their_place() {
         let mut pupil = first.clone();
         let tab = pupil.at(port).clone();
         let (parts, page) = tokio::join!(pictures(&tab), pupil.get("/", BROWSER));
-        assert_eq!(parts, [429; 20]);
+        assert_eq!(parts, [429; PICTURES]);
         assert_eq!(places(&site).await, 1);
         assert_eq!(attribute(&page.unwrap(), "data-state"), "waiting");
         pupil.leave().await;
@@ -57,7 +59,10 @@ async fn logout_that_came_with_pictures_leaves_no_place() {
         sleep(HELD_AFTER).await;
         status(&mut first.clone(), LOG_OUT, FRAME).await
     };
-    assert_eq!(tokio::join!(pictures(&first), logout), (vec![429; 20], 200));
+    assert_eq!(
+        tokio::join!(pictures(&first), logout),
+        (vec![429; PICTURES], 200)
+    );
     assert_eq!(places(&site).await, 0);
 }
 
@@ -68,15 +73,32 @@ async fn picture_of_a_closed_tab_leaves_no_place() {
     let headers = "Sec-Fetch-Dest: image\r\nSec-Fetch-Mode: no-cors";
     let connection = first.begin("/logo.png", headers).await;
     sleep(HELD_AFTER).await;
-    // So soon after a request, the gate would take an orderly close for a half-close.
+    // The gate takes an orderly close right after a request for a half-close.
     connection.set_zero_linger().unwrap();
     drop(connection);
     assert_eq!(places(&site).await, 0);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for an idle limit"]
+async fn script_that_hands_in_late_leaves_no_place() {
+    let site = Site::with_defaults(1, "idle_s = 20", "").await;
+    let [mut first, mut second] = [(); 2].map(|()| User::new(site.gate(0).port));
+    first.get_in().await;
+    sleep(Duration::from_secs(20)).await;
+    look_until(&first, "over").await;
+    second.get_in().await;
+    sleep(Duration::from_secs(3)).await;
+    let seat = first.token.clone();
+    assert_eq!(post(&mut first, "/save", APP).await.status, 429);
+    assert_eq!((places(&site).await, &first.token), (0, &seat));
+    second.leave().await;
+    assert_eq!(post(&mut first, "/save", APP).await.status, 200);
+}
+
 /// Loads the pictures of a page at once, and returns their statuses.
 async fn pictures(user: &User) -> Vec<u16> {
-    join_all((0..20).map(async |_| status(&mut user.clone(), "/logo.png", IMAGE).await)).await
+    join_all((0..PICTURES).map(async |_| status(&mut user.clone(), "/logo.png", IMAGE).await)).await
 }
 
 async fn places(site: &Site) -> u64 {

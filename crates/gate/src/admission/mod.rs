@@ -115,10 +115,8 @@ struct Asks<'a> {
     activity: Activity,
     /// The user's class now, if it may have changed.
     class: Option<&'a str>,
-    /// Whether a portal asks. Its calls don't count as the user's polls.
-    is_from_portal: bool,
-    /// Whether the answer would bring a new ticket to the user.
-    brings_ticket: bool,
+    /// Whether the question counts as one of the user's polls. A portal's calls don't.
+    is_limited: bool,
 }
 
 impl Asks<'_> {
@@ -132,6 +130,7 @@ impl Asks<'_> {
 }
 
 /// Result of looking for a user's place.
+#[derive(Clone)]
 enum Found {
     /// A place in the queue or a session, and its token.
     Place(Answer, String),
@@ -313,11 +312,11 @@ impl Admission {
             }
             return Found::NoPlace(Observer::answer(user));
         }
-        let found = self.find_place(user, activity, !user.skip_cookie).await;
+        let found = self.find_place(user, activity).await;
         self.limit_strangers(user, self.hide_logout(found))
     }
 
-    async fn find_place(&self, user: &User, activity: Activity, brings_ticket: bool) -> Found {
+    async fn find_place(&self, user: &User, activity: Activity) -> Found {
         let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
         if user.tokens.iter().any(is_seat) {
             retry_while(Option::is_none, || self.front_end.get()).await;
@@ -331,8 +330,7 @@ impl Admission {
             front_end,
             activity,
             class: class.as_deref(),
-            is_from_portal: user.key.is_some() && user.address.is_none(),
-            brings_ticket,
+            is_limited: user.key.is_none() || user.address.is_some(),
         };
         let mut found = self.find_by_tokens(asks, user).await;
         if let Some(person) = &user.person {
@@ -359,13 +357,10 @@ impl Admission {
             match self.poll(asks, token, Some(token)).await {
                 Some(answer) if answer.is_gone() => {
                     let id = unverified_id(token);
-                    if let Some(successor) = id.and_then(|id| self.successor(id, user)) {
-                        if asks.brings_ticket {
-                            self.unseen.keep(&successor);
-                        }
-                        if let Some(answer) = self.poll(asks, &successor, None).await {
-                            return Found::Place(answer, successor);
-                        }
+                    if let Some(successor) = id.and_then(|id| self.successor(id, user))
+                        && let Some(answer) = self.poll_successor(asks, user, &successor).await
+                    {
+                        return Found::Place(answer, successor);
                     }
                     if matches!(found, Found::Nothing) {
                         found = Found::Gone(answer, id);
@@ -436,7 +431,7 @@ impl Admission {
         let is_seat = Kind::of(token)? == Kind::Seat;
         // A client can be in by its ticket, if no answer could give it the seat yet.
         if !is_seat
-            && !asks.is_from_portal
+            && asks.is_limited
             && let Err(wait) = self.tickets.acquire(token, self.started.elapsed())
             && !unverified_id(token).is_some_and(|id| asks.front_end.is_seated(id))
         {
@@ -476,6 +471,15 @@ impl Admission {
             Err(_) => return None,
         };
         Some(status.into())
+    }
+
+    async fn poll_successor(&self, mut asks: Asks<'_>, user: &User, token: &str) -> Option<Answer> {
+        if user.gets_ticket() {
+            self.unseen.keep(token);
+        }
+        // The parts of one page would use up the polls before the browser has the ticket.
+        asks.is_limited = false;
+        self.poll(asks, token, None).await
     }
 
     /// Returns the token that a user got after the place with this id was gone.

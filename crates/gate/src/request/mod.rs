@@ -135,6 +135,7 @@ impl RequestReader {
             step: None,
             is_trial: false,
             drops_pass: false,
+            skip_ticket: false,
         }
     }
 

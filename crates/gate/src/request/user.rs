@@ -47,6 +47,9 @@ pub struct User {
     /// Whether the answer deletes the pass, to which the browser's next user has no right.
     #[serde(skip)]
     pub drops_pass: bool,
+    /// Whether the answer may set a seat, but no ticket.
+    #[serde(skip)]
+    pub skip_ticket: bool,
 }
 
 impl User {
@@ -58,6 +61,11 @@ impl User {
     /// Whether only a token can lead to the user's place or seat.
     pub fn is_nameless(&self) -> bool {
         !self.is_named() && self.credential.is_none()
+    }
+
+    /// Whether the answer would bring the ticket of a new place.
+    pub fn gets_ticket(&self) -> bool {
+        !self.skip_cookie && !self.skip_ticket
     }
 
     /// The same user without any token.

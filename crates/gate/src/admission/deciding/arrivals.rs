@@ -45,12 +45,10 @@ impl Admission {
             _ => None,
         };
         // A user with a name finds their place without a ticket.
-        let is_unseen = user.skip_cookie && user.is_nameless();
-        let mut _unseen = None;
+        let before = (!user.gets_ticket() && user.is_nameless()).then(|| found.clone());
+        let mut unseen = None;
         let answer = self.arrive_with(user, found, |front_end, ticket| {
-            if is_unseen {
-                _unseen = self.unseen.add(front_end, ticket);
-            }
+            unseen = before.and_then(|it| Some((self.unseen.add(front_end, ticket)?, it)));
         });
         if answer.is_known_here()
             && !answer.is_in()
@@ -60,7 +58,8 @@ impl Admission {
         {
             return self.statuses.for_queue_answer(seat, None);
         }
-        answer
+        // An unseen place ends here, so the user stands as before.
+        unseen.map_or(answer, |(_place, before)| before.into_answer())
     }
 
     fn arrive(&self, user: &User, found: Found) -> Answer {
@@ -85,7 +84,7 @@ impl Admission {
             Ok(answer)
         };
         let poll = |token: &str| {
-            if !user.skip_cookie {
+            if user.gets_ticket() {
                 self.unseen.keep(token);
             }
             front_end.poll(token)

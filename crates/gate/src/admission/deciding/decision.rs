@@ -123,6 +123,7 @@ impl Admission {
         }
         let deadline = Instant::now() + HOLD;
         let kept = self.add_kept_token(user, wanted);
+        user.skip_ticket = self.skips_ticket(user, wanted);
         let found = self.find_for(user, wanted, activity(wanted)).await;
         let decision = match (found, self.front_end.get()) {
             (Found::Place(answer, token), _) if answer.is_in() => {
@@ -161,6 +162,7 @@ impl Admission {
     /// Returns the answer for a request that [`Admission::decide`] has just refused.
     pub async fn explain(&self, user: &mut User, wanted: &PortalRequest) -> Answer {
         self.add_kept_token(user, wanted);
+        user.skip_ticket = self.skips_ticket(user, wanted);
         match wanted.kind {
             RequestKind::Form => self.check_or_arrive(user).await,
             RequestKind::Page if self.observer.is_none() => {
@@ -169,6 +171,12 @@ impl Admission {
             }
             _ => self.check(user, activity(wanted)).await,
         }
+    }
+
+    /// The portal answers a logout page, and a script that hands in late keeps its ended seat.
+    fn skips_ticket(&self, user: &User, wanted: &PortalRequest) -> bool {
+        wanted.is_logout_page
+            || wanted.kind == RequestKind::Other && self.may_submit_late(user, wanted)
     }
 
     async fn without_seat(

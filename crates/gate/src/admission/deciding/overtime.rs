@@ -23,9 +23,7 @@ impl Admission {
         wanted: &PortalRequest,
         activity: Activity,
     ) -> Found {
-        // A logout page passes without a slot, so the portal answers it.
-        let brings_ticket = !user.skip_cookie && !wanted.is_logout_page;
-        let found = self.find_place(user, activity, brings_ticket).await;
+        let found = self.find_place(user, activity).await;
         let Some((front_end, id)) = self.front_end.get().zip(found.session_id()) else {
             return found;
         };
@@ -40,7 +38,7 @@ impl Admission {
                     && front_end.end_overtime(id)
             };
         match has_ended {
-            true => self.find_place(user, activity, brings_ticket).await,
+            true => self.find_place(user, activity).await,
             false => found,
         }
     }

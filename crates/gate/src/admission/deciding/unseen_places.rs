@@ -1,4 +1,4 @@
-//! Places in the queue that were made for a request whose answer sets no cookie, such as a picture.
+//! Places in the queue for a request whose answer brings no ticket, such as a picture.
 //!
 //! No one would take the turn of such a place, so it ends with its request. It stays if another
 //! request of the same browser, such as a page, finds it meanwhile and brings the ticket.
