@@ -24,7 +24,7 @@ async fn picture_of_a_pupil_who_has_left_takes_no_turn_from_the_next_one() {
     assert_eq!(places(&site).await, 0);
     third.queue().await;
     second.leave().await;
-    third.wait_for_state("seated").await;
+    third.get_in().await;
     // With one free slot, the pictures of a page share it.
     third.leave().await;
     sleep(Duration::from_secs(3)).await;
@@ -45,7 +45,9 @@ async fn page_that_came_with_pictures_gets_their_place() {
         let (parts, page) = tokio::join!(pictures(&tab), pupil.get("/", BROWSER));
         assert_eq!(parts, [429; PICTURES]);
         assert_eq!(places(&site).await, 1);
-        assert_eq!(attribute(&page.unwrap(), "data-state"), "waiting");
+        let page = page.unwrap();
+        assert_eq!(page.status, 503);
+        assert_eq!(attribute(&page, "data-state"), "waiting");
         pupil.leave().await;
         assert_eq!(places(&site).await, 0);
     }
