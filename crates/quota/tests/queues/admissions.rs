@@ -82,7 +82,7 @@ impl FrontEnds {
                     } else {
                         let is_earlier = since(class, second) < since(a.class, last_s);
                         a.class == PARENTS && class != PARENTS
-                            || overdue(class, second) && is_earlier
+                            || overdue(class, second) && is_earlier && !self.was_overtaken(at, a)
                     }
                 };
                 if is_open(reported) || admissions.iter().any(jumped) {
@@ -94,6 +94,23 @@ impl FrontEnds {
             overtaken <= free,
             "{overtaken} users were overtaken, and {free} slots are left: {reported:?}"
         );
+    }
+
+    pub(super) fn note_admitted(&mut self, at: usize, reported: &QueueGrant) {
+        if is_open(reported) || reported.mode != Mode::Open {
+            return;
+        }
+        for admission in &reported.admissions {
+            let key = (region_of(at), admission.class);
+            let latest_s = self.admitted_s.entry(key).or_default();
+            *latest_s = (admission.step.before_s - 1).max(*latest_s);
+        }
+    }
+
+    /// Users who were overtaken within their class go before the long waits of other classes.
+    fn was_overtaken(&self, at: usize, admission: &quota::Admission) -> bool {
+        let latest_s = self.admitted_s.get(&(region_of(at), admission.class));
+        latest_s.is_some_and(|&latest_s| admission.step.before_s <= latest_s)
     }
 
     /// Slots of a front-end that neither a session nor an admitted user has, as far as the state knows.

@@ -48,6 +48,8 @@ pub struct FrontEnds {
     pub without_queue: WithoutQueue,
     /// The modes of classes, in the pool or a region.
     pub classes: BTreeMap<(Option<usize>, u8), ClassStatus>,
+    /// The latest arrival second of a user who was admitted from the queue, by region and class.
+    pub admitted_s: BTreeMap<(&'static str, u8), u32>,
     /// Whether the cluster soon reclaims slots.
     pub reclaims: bool,
     /// Set if the front-ends are gates.
@@ -87,6 +89,7 @@ impl FrontEnds {
             earlier: Vec::new(),
             without_queue: WithoutQueue::default(),
             classes: BTreeMap::new(),
+            admitted_s: BTreeMap::new(),
             reclaims: reclaim_after_s.is_some(),
             gates: None,
         };
@@ -422,6 +425,7 @@ impl FrontEnds {
         }
         front_end.last = Some((report.clone(), reported.clone()));
         self.check_order(at, &reported);
+        self.note_admitted(at, &reported);
         if !lost {
             self.receive(at, &reported);
         }
