@@ -1,6 +1,7 @@
 //! The budget: pools, their regions, and how regions share the slots of a pool.
 
 pub(crate) mod calendar;
+pub(crate) mod kept_slots;
 pub(crate) mod mode;
 pub(crate) mod overrides;
 pub(crate) mod passes;

@@ -8,6 +8,7 @@ use smol_str::SmolStr;
 use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
+use crate::budget::kept_slots::KeptSlots;
 use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
@@ -57,8 +58,8 @@ pub(crate) struct Pool {
     pub reserved: u64,
     /// Reserves promised to holders.
     pub promised: u64,
-    /// Slots kept for overtaken users. See [`Region::kept_for_overtaken`].
-    pub overtaken: u64,
+    /// Slots kept for overtaken users.
+    pub kept: KeptSlots,
 
     /// Whether something that decides the shares has changed since the last rebalance.
     pub is_unbalanced: bool,
@@ -107,7 +108,7 @@ impl Pool {
             nominals: 0,
             reserved: 0,
             promised: 0,
-            overtaken: 0,
+            kept: KeptSlots::default(),
             is_unbalanced: false,
             rebalanced_at: ClusterTime(0),
         }
@@ -137,8 +138,9 @@ impl Pool {
     }
 
     /// Slots that no lease has, except those kept for overtaken users.
-    pub fn free(&self) -> u64 {
-        self.usable().saturating_sub(self.held + self.overtaken)
+    pub fn free(&self, version: u8) -> u64 {
+        self.usable()
+            .saturating_sub(self.held + self.kept.slots(version))
     }
 
     /// Whether the regions ask for more than there is.
@@ -224,7 +226,7 @@ impl Pool {
         };
         LeaseTarget {
             slots: part.min(lease.wanted),
-            room: room.min(self.free()),
+            room: room.min(self.free(version)),
         }
     }
 
@@ -282,9 +284,9 @@ impl Pool {
         change: impl FnOnce(&mut Region) -> T,
     ) -> T {
         let region = &mut self.regions[index];
-        let (limit, overtaken) = (region.limit(), region.kept_for_overtaken());
+        let (limit, kept) = (region.limit(), KeptSlots::of(region));
         let changed = change(region);
-        self.overtaken = self.overtaken - overtaken + region.kept_for_overtaken();
+        self.kept = self.kept.replacing(kept, KeptSlots::of(region));
         if limit != region.limit() {
             self.demand = self.demand - limit + region.limit();
             self.is_unbalanced = true;

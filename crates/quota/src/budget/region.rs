@@ -130,13 +130,6 @@ impl Region {
         self.demand().min(self.ceiling.unwrap_or(u64::MAX))
     }
 
-    /// Free slots that no other region gets: one for each overtaken user, as far as this region can use it.
-    pub fn kept_for_overtaken(&self) -> u64 {
-        let usable = self.usable().unwrap_or(u64::MAX);
-        let kept = self.overtaken.min(usable.saturating_sub(self.leases.held));
-        kept.max(self.assured_slots(self.leases.held))
-    }
-
     /// Slots for assured users, if the region has `held` others. A portal that has become slow
     /// doesn't take them away, but a limit that an operator has set does.
     pub fn assured_slots(&self, held: u64) -> u64 {

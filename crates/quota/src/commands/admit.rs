@@ -43,7 +43,7 @@ impl State {
         let part = pool.parts(region).with_queue;
         // Other front-ends of the region have to hear of a decision before it takes effect.
         let settle = region.leases.with_queue > 1;
-        let available = available(pool, region, part);
+        let available = available(pool, region, part, version);
         let reachable = part.min(region.leases.queue_held + available);
         let supply = match supply(region, reachable, now.second()) {
             // An opening that some front-ends lack the slots for is called off.
@@ -56,7 +56,7 @@ impl State {
         let free = match mode {
             // The front-end reuses its own slots, and no other one gets them.
             Mode::Frozen => held - queue.in_use,
-            Mode::Open => free(pool, region, part, kept - queue.in_use),
+            Mode::Open => free(pool, region, part, kept - queue.in_use, version),
             Mode::Paused | Mode::Draining | Mode::Closed => 0,
         };
         if version >= 3 && settle && region.walk_in.is_due_to_open(supply, now) {
@@ -202,7 +202,7 @@ fn entry_ms(class: &ClassQueue, second: u32, now: ClusterTime) -> u64 {
 
 /// Slots for the next users of a region that queues. The front-end's `idle` slots are among them. Slots for overtaken
 /// users are kept even if the region's part has become smaller since.
-fn free(pool: &Pool, region: &Region, part: u64, idle: u64) -> u64 {
+fn free(pool: &Pool, region: &Region, part: u64, idle: u64, version: u8) -> u64 {
     let usable = region.usable().unwrap_or(u64::MAX);
     let overtaken = region
         .overtaken
@@ -211,15 +211,21 @@ fn free(pool: &Pool, region: &Region, part: u64, idle: u64) -> u64 {
         .saturating_sub(region.leases.queue_held - idle)
         .max(overtaken);
     let unheld = pool.usable().saturating_sub(pool.held - idle);
-    let kept_for_others = pool.overtaken - region.kept_for_overtaken();
+    let for_others = pool.kept.without(region);
     let assured = region.assured_slots(region.leases.held - idle).min(unheld);
-    due.min(unheld.saturating_sub(kept_for_others)).max(assured)
+    let unclaimed = unheld.saturating_sub(for_others.slots(version));
+    let free = due.min(unclaimed).max(assured);
+    if version < 4 {
+        return free;
+    }
+    // With too few slots for all overtaken users, regions would otherwise wait for each other.
+    free.max(overtaken.min(unheld.saturating_sub(for_others.assured)))
 }
 
 /// Slots that an open region can still get.
-fn available(pool: &Pool, region: &Region, part: u64) -> u64 {
+fn available(pool: &Pool, region: &Region, part: u64, version: u8) -> u64 {
     let due = part.saturating_sub(region.leases.queue_held);
-    let taken = pool.held + pool.overtaken - region.kept_for_overtaken();
+    let taken = pool.held + pool.kept.without(region).slots(version);
     due.min(pool.usable().saturating_sub(taken))
 }
 

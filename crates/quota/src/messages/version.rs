@@ -12,6 +12,7 @@
 //! | | fences of gates; long calendars, whose records leave the audit trail first |
 //! | 4 | a pause stops leases without a queue; a revoked name can get its leases back |
 //! | | a region that opens admits no user ahead of those that are still to be reported |
+//! | | slots kept for overtaken users stall no other such users, and end with a pause |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;

@@ -33,6 +33,7 @@ proptest! {
     fn no_slot_is_idle_while_users_wait(
         events in prop::collection::vec(event(), 1..80),
         shut in prop::option::of((0..CLASSES, prop::sample::select(vec![Mode::Paused, Mode::Closed]))),
+        paused in prop::option::of(0..REGIONS.len()),
     ) {
         let mut front_ends = FrontEnds::new();
         for event in &events {
@@ -48,6 +49,10 @@ proptest! {
         if let Some((class, mode)) = shut {
             front_ends.play(&Event::ClassMode { region: None, class, mode });
         }
+        // Nor do those of a paused region.
+        if paused.is_some() {
+            front_ends.play(&Event::Mode { region: paused, mode: Mode::Paused });
+        }
         // The portals stay slow, and an operator switches their limits off.
         front_ends.ignore_portals();
         // Closing leases expire, while all front-ends go on reporting.
@@ -62,12 +67,15 @@ proptest! {
         let pool = front_ends.state.pool("ent").unwrap();
         let is_open = |class: u8| shut.is_none_or(|(shut, _)| shut != class);
         let queues = front_ends.state.queues("ent", &Forecast::default());
-        let classes = queues.iter().flat_map(|queue| &queue.classes);
+        let admits = |region: &str| paused.is_none_or(|paused| REGIONS[paused] != region);
+        let queues = queues.iter().filter(|queue| admits(&queue.region));
+        let classes = queues.flat_map(|queue| &queue.classes);
         let waiting: u64 = classes.filter(|class| is_open(class.class)).map(|class| class.waiting).sum();
         let usable = pool.capacity.saturating_sub(pool.reserved);
         prop_assert!(waiting == 0 || pool.held >= usable, "{waiting} wait: {pool:?}");
         // The state knows all users who wait, and every slot has a session.
-        let queued = front_ends.front_ends.iter().flat_map(|front_end| &front_end.queue);
+        let admitting = (0..FRONT_ENDS).filter(|&at| admits(region_of(at)));
+        let queued = admitting.flat_map(|at| &front_ends.front_ends[at].queue);
         let queued: u32 = queued.filter(|((class, _), _)| is_open(*class)).map(|(_, users)| users).sum();
         prop_assert_eq!(waiting, u64::from(queued));
         let in_use: u64 = front_ends.front_ends.iter().map(|front_end| front_end.in_use).sum();

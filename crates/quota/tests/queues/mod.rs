@@ -8,5 +8,6 @@ mod forecast;
 mod front_ends;
 mod gates;
 mod invariants;
+mod kept_slots;
 mod restarts;
 mod totals;
