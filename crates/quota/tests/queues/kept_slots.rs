@@ -75,7 +75,7 @@ impl FullPool {
     }
 }
 
-// Version 3 admits no user in these tests. That has to stay, since its logs must replay unchanged.
+// Version 3 must go on admitting no user in these tests, so that its logs replay unchanged.
 
 #[test]
 fn regions_with_overtaken_users_do_not_wait_for_each_other() {
