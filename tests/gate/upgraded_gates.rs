@@ -1,10 +1,10 @@
 //! Three gates of a release are upgraded one by one, before a full portal.
 
 use std::cell::Cell;
-use std::path::Path;
 use std::time::Duration;
 
 use testkit::paths::program;
+use testkit::releases::Release;
 use testkit::{Cluster, eventually, releases};
 use tokio::time::sleep;
 
@@ -21,15 +21,15 @@ const ADMISSIONS: usize = 6;
 #[ignore = "long: builds the release"]
 async fn gates_of_the_last_release_are_upgraded_one_by_one_while_users_come_and_go() {
     if let Some(old) = releases::last() {
-        upgrade_while_users_come_and_go(&old.program).await;
+        upgrade_while_users_come_and_go(&old).await;
     }
 }
 
-async fn upgrade_while_users_come_and_go(old: &Path) {
+async fn upgrade_while_users_come_and_go(old: &Release) {
     let Some(haproxy) = Proxy::Haproxy.find_or_skip().await else {
         return;
     };
-    let mut full = Full::on(Cluster::start_program(old).await).await;
+    let mut full = Full::on(Cluster::start_program(&old.program).await).await;
     let balancer = Proxy::Haproxy.start(&haproxy, &full.site).await;
     full.ports = vec![balancer.port];
     full.check_unnoticed(3).await;
@@ -39,7 +39,7 @@ async fn upgrade_while_users_come_and_go(old: &Path) {
     let operator = async {
         upgrade_nodes(&mut full.site).await;
         for nth in 0..3 {
-            is_stopping.set(true);
+            is_stopping.set(matches!(old.version, "0.2.0" | "0.3.0"));
             full.site.stop_gate(nth).await;
             is_stopping.set(false);
             start_gate(&mut full.site, nth).await;
@@ -116,7 +116,7 @@ async fn arrive(port: u16, is_release_stopping: bool) -> Option<User> {
 async fn gates_of_older_releases_are_upgraded_one_by_one() {
     for old in releases::older() {
         if old.version != "0.1.0" {
-            upgrade_while_users_come_and_go(&old.program).await;
+            upgrade_while_users_come_and_go(&old).await;
             continue;
         }
         let mut full = Full::on(Cluster::start_program(&old.program).await).await;

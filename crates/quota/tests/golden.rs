@@ -8,6 +8,7 @@
 mod access;
 mod fences;
 mod gates;
+mod overtaken;
 mod queues;
 mod revocation;
 mod versions;
@@ -316,6 +317,7 @@ fn log_and_snapshot_of_fences_keep_their_meaning() {
 #[test]
 fn log_and_snapshot_of_version_4_keep_their_meaning() {
     check_golden("revocation", revocation::story(), revocation::tail());
+    check_golden("overtaken", overtaken::story(), overtaken::tail());
 }
 
 #[test]

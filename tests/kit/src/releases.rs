@@ -14,6 +14,7 @@ const RELEASES: &[(&str, &str, u8)] = &[
     ("e8aadfe4488082057ba57a16e7493250855a77ae", "0.1.0", 1),
     ("e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8", "0.2.0", 2),
     ("0b34a1f2ae44deeb0e5d27477155929758238fa1", "0.3.0", 3),
+    ("25885de6e8cb72b91db4da88d7cfe4b7f511372f", "0.4.0", 4),
 ];
 
 /// A release that has been built.

@@ -467,7 +467,15 @@ mod tests {
 
     #[test]
     fn the_file_of_release_0_3_0_opens_whole() {
-        let sample = include_str!("lease-0.3.0.txt");
+        check_opens_whole(include_str!("lease-0.3.0.txt"));
+    }
+
+    #[test]
+    fn the_file_of_release_0_4_0_opens_whole() {
+        check_opens_whole(include_str!("lease-0.4.0.txt"));
+    }
+
+    fn check_opens_whole(sample: &str) {
         let run = parse(sample.as_bytes()).unwrap().unwrap();
         assert!(run.gates.promises.has_partners());
         let lines = sample.strip_prefix("preau-lease-2 ").unwrap().lines();

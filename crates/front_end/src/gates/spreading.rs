@@ -6,7 +6,7 @@ use std::time::Duration;
 use quota::{Fence, ListedFence};
 
 use super::Gate;
-use super::messages::{MAX_ROWS, Stage};
+use super::messages::{MAX_ROWS, Seat, Stage};
 use super::peers::Peer;
 use crate::queue::records::{End, Record};
 use crate::tokens::TOKEN_LIFE_S;
@@ -15,6 +15,9 @@ use crate::tokens::TOKEN_LIFE_S;
 const FEW: usize = 1_024;
 /// Nodes refuse a renewal of over 64 KiB. Its other parts take up to 10 KiB.
 const RELAY_BYTES: usize = 52 << 10;
+
+/// The records in a renewal. A session that no copy has comes with its issuer and its seat.
+type Relayed = Vec<(Record, Option<(u32, Seat)>)>;
 
 impl Gate {
     /// Whether a session's logout at `since` outlasts this gate, and the gates within reach have
@@ -52,7 +55,7 @@ impl Gate {
         let stranded = self.stranded(now);
         self.add_left(fence, &stranded);
         let seat = |id| self.joining.as_ref()?.last_seats.get(&id).copied();
-        let mut some = Vec::from_iter(stranded.iter().map(|&it| (it, seat(it.id))));
+        let mut some = Relayed::from_iter(stranded.iter().map(|&it| (it, seat(it.id))));
         some.sort_by_key(|it| it.1.is_none());
         some.truncate(FEW);
         while !some.is_empty() && fence.records.is_empty() {
@@ -67,7 +70,7 @@ impl Gate {
     /// Takes the records in an answer. Call this before [`Gate::listed`], where an heir needs them.
     pub fn take_relayed(&mut self, now: Duration, all: &[ListedFence]) {
         for fence in all.iter().filter_map(|listed| listed.fence.as_ref()) {
-            let relayed = serde_json::from_slice::<Vec<(Record, Option<_>)>>(&fence.records);
+            let relayed = serde_json::from_slice::<Relayed>(&fence.records);
             for (record, seat) in relayed.unwrap_or_default() {
                 self.write(now, record, None);
                 if let Some(seat) = seat.filter(|_| self.record(record.id).end.is_none()) {
@@ -87,5 +90,15 @@ impl Gate {
                 self.queue.records.forget(id);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn relayed_records_of_release_0_4_0_keep_their_form() {
+        let sample = include_str!("relayed-0.4.0.json").trim_end();
+        let read: super::Relayed = serde_json::from_str(sample).unwrap();
+        assert_eq!(serde_json::to_string(&read).unwrap(), sample);
     }
 }

@@ -45,6 +45,7 @@ impl History {
 mod tests {
     use super::*;
 
+    /// A file of release 0.4.0. It never changes.
     const SAVED: &str = r#"{"ent":{"classes":["everyone"],"next_window":373,
         "arrivals":{"corse":[[[1807002000,0],[1807002010,900]]]},
         "lifetimes":{"1807002000":[{"sessions":[{"all":4096,"ended":1024}],
@@ -56,6 +57,7 @@ mod tests {
         let history = History::new(dir.path().join("history"));
         assert_eq!(history.past_days().await, Pools::new());
         let pools: Pools = serde_json::from_str(SAVED).unwrap();
+        testkit::golden::assert_kept(SAVED, &serde_json::to_string(&pools).unwrap());
         history.save_past_days(pools.clone()).await;
         assert_eq!(history.past_days().await, pools);
         for length in [0, 1, SAVED.len() / 2] {

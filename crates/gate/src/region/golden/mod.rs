@@ -35,3 +35,13 @@ fn messages_of_release_0_3_0_keep_their_form() {
 fn responses_of_release_0_3_0_keep_their_form() {
     check::<Response>(include_str!("responses-0.3.0.jsonl"));
 }
+
+#[test]
+fn messages_of_release_0_4_0_keep_their_form() {
+    check::<Message<'_>>(include_str!("messages-0.4.0.jsonl"));
+}
+
+#[test]
+fn responses_of_release_0_4_0_keep_their_form() {
+    check::<Response>(include_str!("responses-0.4.0.jsonl"));
+}
