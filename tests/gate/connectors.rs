@@ -376,7 +376,7 @@ struct ScriptedGate {
     answer: Mutex<Value>,
     /// A field that the gate refuses with a 400.
     refused: Mutex<&'static str>,
-    /// Whether the user's session has ended after their work, so that no more of it may come late.
+    /// Whether the session has ended after its work. A gate of 0.4.0 then takes no more of it.
     has_finished: Mutex<bool>,
     calls: Mutex<Vec<Value>>,
     /// Whether the last call allowed the gate to wait for a slot.
@@ -548,8 +548,8 @@ impl Scripted {
         *self.gate.refused.lock().unwrap() = "";
     }
 
-    async fn check_work_begins_only_with_a_session(&self) {
-        for (last_page, wanted) in [("/marks", true), (PAGE, true), ("/quiz", false)] {
+    async fn check_hand_in_passes_after_any_page(&self) {
+        for last_page in ["/marks", PAGE, "/quiz"] {
             self.gate.admit_for(0);
             let mut pupil = Pupil::log_in(self.port, "starter").await;
             assert_eq!(pupil.get(last_page).await.status, 200);
@@ -557,7 +557,7 @@ impl Scripted {
             let form = pupil
                 .send(Method::POST, "/quiz", BROWSER, "go".into())
                 .await;
-            assert_eq!(form.status == 503, wanted, "after {last_page}");
+            assert_eq!(form.status, 200, "after {last_page}");
         }
         self.gate.take_calls();
     }
@@ -683,7 +683,7 @@ async fn connectors_follow_a_scripted_gate_alike() {
         portal.check_session_is_only_read().await;
         portal.check_submissions().await;
         portal.check_work().await;
-        portal.check_work_begins_only_with_a_session().await;
+        portal.check_hand_in_passes_after_any_page().await;
         portal.check_hand_in_passes_late_but_never_a_start().await;
         portal.check_no_page_waits_in_the_portal(kind).await;
         portal.check_unconfirmed_logout_is_no_outage().await;

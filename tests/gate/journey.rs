@@ -8,17 +8,18 @@ use axum::http::Method;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use testkit::paths::repository;
-use testkit::{Cluster, Process, free_port, until};
+use testkit::{Cluster, Process, free_port, releases, until};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::connected_portal::{PORTAL, is_installed, settings};
 use crate::full::SETTINGS;
-use crate::grace::{LOG_OUT, QUIZ, RULES};
+use crate::grace::{LOG_OUT, QUIZ, RULES, post, status};
 use crate::site::Site;
 use crate::turnover::{EVERY, queue};
 use crate::user::{BROWSER, User};
 
+const PHP: &str = "deploy/connectors/php";
 const LOG_IN: &str = "/login/index.php";
 const JOURNEY: [(Method, &str); 10] = [
     (Method::GET, "/"),
@@ -53,6 +54,56 @@ async fn work_arrives_once_even_if_the_session_ends_during_the_quiz() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for a session to end"]
+async fn portal_that_marks_no_start_takes_a_late_hand_in_after_an_earlier_result() {
+    let guide = releases::file("0.3.0", "docs/src/how-to/connect.md");
+    let old = releases::file("0.3.0", &format!("{PHP}/src/Connector.php"));
+    let Some((guide, old)) = guide.zip(old).filter(|_| is_installed(&["php"])) else {
+        return;
+    };
+    let block = guide.split("```").find(|it| it.contains("/mod/quiz/"));
+    let lines = block.unwrap().replacen("php", "<?php", 1);
+    for connector in [old, shipped("src/Connector.php")] {
+        hand_in_after_an_earlier_result([lines.clone(), connector]).await;
+    }
+}
+
+async fn hand_in_after_an_earlier_result(files: [String; 2]) {
+    let cluster = Cluster::start(1).await;
+    let api = settings(&cluster, "", &[("moodle", PORTAL.into())]);
+    let site = Site::start_with(cluster, LIMITS, &format!("grace_s = 2\n{api}"), 1, 1).await;
+    let (port, _server) = moodle(&site, Some(files)).await;
+    let headers = [BROWSER, &[("x-pupil", "lea")]].concat();
+    let send = async |method, path| {
+        let mut pupil = User::new(port);
+        pupil
+            .send(method, path, &headers, Bytes::new())
+            .await
+            .unwrap()
+            .status
+    };
+    assert_eq!(send(Method::POST, LOG_IN).await, 200);
+    until("the quiz", async || send(Method::GET, QUIZ).await == 200).await;
+    assert_eq!(send(Method::GET, "/mod/quiz/review.php").await, 200);
+    // The next pupil gets the only slot, and keeps it by her work.
+    let next = [BROWSER, &[("x-pupil", "tom")]].concat();
+    post(&mut User::new(port), LOG_IN, &next).await;
+    until("the next pupil's turn", async || {
+        sleep(EVERY).await;
+        status(&mut User::new(port), QUIZ, &next).await == 200
+    })
+    .await;
+    // Only the first one passes by the connector's own memory.
+    for _ in 0..2 {
+        assert_eq!(
+            send(Method::POST, "/mod/quiz/processattempt.php").await,
+            200
+        );
+    }
+    assert_eq!(send(Method::GET, QUIZ).await, 303);
+}
+
 /// Plays all journeys. Returns what a pupil had done at each time that she was kept out.
 async fn play(setting: &str) -> Option<Vec<String>> {
     is_installed(&["php"]).then_some(())?;
@@ -60,7 +111,8 @@ async fn play(setting: &str) -> Option<Vec<String>> {
     let api = settings(&cluster, "", &[("moodle", PORTAL.into())]);
     let lines = format!("grace_s = 2\n{setting}\n{SETTINGS}\n{api}{}", RULES[3]);
     let mut site = Site::prepare(cluster, LIMITS, &lines, SLOTS, 1).await;
-    let (plain, connected) = (moodle(&site, false).await, moodle(&site, true).await);
+    let files = Some(["moodle.php", "src/Connector.php"].map(shipped));
+    let (plain, connected) = (moodle(&site, None).await, moodle(&site, files).await);
     site.set_upstream(0, &format!("http://127.0.0.1:{}", plain.0));
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
@@ -122,22 +174,27 @@ async fn journey(site: &Site, port: u16, pauses_before: usize) -> Vec<String> {
     stops
 }
 
-/// Starts the stand-in for Moodle, and returns its port.
-async fn moodle(site: &Site, is_connected: bool) -> (u16, Process) {
-    let (port, php) = (free_port(), repository().join("deploy/connectors/php"));
+fn shipped(name: &str) -> String {
+    std::fs::read_to_string(repository().join(PHP).join(name)).unwrap()
+}
+
+/// Starts the stand-in for Moodle, and returns its port. `files` are its lines and the connector.
+async fn moodle(site: &Site, files: Option<[String; 2]>) -> (u16, Process) {
+    let (port, mut server) = (free_port(), Command::new("php"));
     let file = |name: &str| site.cluster.file(name).display().to_string();
-    let lines = std::fs::read_to_string(php.join("moodle.php"))
-        .unwrap()
-        .replace(":8090", &format!(":{}", site.gate(0).api_port))
-        .replace("/etc/preau/moodle.secret", &file("moodle.secret"))
-        .replace("/usr/local/share/preau", php.join("src").to_str().unwrap());
-    std::fs::write(file("moodle.php"), lines).unwrap();
-    let mut server = Command::new("php");
+    if let Some([lines, connector]) = files {
+        let lines = lines
+            .replace(":8090", &format!(":{}", site.gate(0).api_port))
+            .replace("/etc/preau/moodle.secret", &file("moodle.secret"))
+            .replace("/usr/local/share/preau", &file(""));
+        std::fs::write(file("moodle.php"), lines).unwrap();
+        std::fs::write(file("Connector.php"), connector).unwrap();
+        server.env("CONNECTOR", file("moodle.php"));
+    }
     server
         .args(["-d", &format!("sys_temp_dir={}", file(""))])
         .args(["-S", &format!("127.0.0.1:{port}")])
-        .arg(repository().join("tests/sso/journey.php"))
-        .envs(is_connected.then(|| ("CONNECTOR", file("moodle.php"))));
+        .arg(repository().join("tests/sso/journey.php"));
     let server = Process::start(&mut server, &site.cluster.file(&format!("{port}.log"))).unwrap();
     until("PHP", async || User::new(port).get("/", &[]).await.is_ok()).await;
     (port, server)

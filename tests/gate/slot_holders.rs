@@ -126,15 +126,72 @@ async fn monitor_gives_its_slot_up_but_neither_a_reader_nor_a_program_that_comes
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for 30 s"]
+async fn apps_keep_their_sessions_in_a_full_portal_and_a_repeated_check_only_its_last() {
+    // Classmates share an address, and the name of their app.
+    let apps = [
+        "okhttp/4.12.0",
+        "okhttp/4.12.0",
+        "Cartable/3.1",
+        "",
+        "python-requests/2.31.0",
+    ];
+    let checks = ["curl/8.5.0", "curl/8.5.0", "Uptime-Kuma/1.23.0"];
+    let (site, mut users) = (
+        Site::with_defaults(9, "idle_s = 1_200", "").await,
+        Vec::new(),
+    );
+    let port = site.gate(0).port;
+    User::new(port).get_in().await;
+    for name in apps.into_iter().chain(checks) {
+        let (mut user, headers) = (User::new(port), [("user-agent", name)]);
+        for path in ["/", "/homework", "/marks"] {
+            assert_eq!(status(&mut user, path, &headers).await, 200, "{name}");
+        }
+        users.push((user, headers));
+    }
+    let mut waiting = [(); 9].map(|()| User::new(port));
+    for user in &mut waiting {
+        user.queue().await;
+    }
+    for _ in 0..15 {
+        sleep(Duration::from_secs(2)).await;
+        join_all(waiting.iter_mut().map(User::state)).await;
+    }
+    let answers = users.iter_mut().map(|(user, name)| status(user, "/", name));
+    assert_eq!(
+        join_all(answers).await,
+        [200, 200, 200, 200, 200, 429, 200, 429]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits after a logout"]
+async fn pupil_who_hesitates_in_a_logout_can_follow_a_link_back_to_her_quiz() {
+    let site = Site::with_defaults(1, "", &RULES.concat()).await;
+    let [mut pupil, _next] = fill(site.gate(0).port).await;
+    assert_eq!(status(&mut pupil, "/cas/logout", BROWSER).await, 200);
+    sleep(Duration::from_secs(7)).await;
+    let click = [("sec-fetch-site", "same-origin"), ("sec-fetch-user", "?1")];
+    for path in ["/course/view.php", QUIZ] {
+        assert_eq!(
+            status(&mut pupil, path, &[BROWSER, &click].concat()).await,
+            200
+        );
+    }
+    assert_eq!(pupil.state().await, "seated");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for sessions to end"]
-async fn after_a_sessions_end_work_is_handed_in_but_never_begun() {
+async fn after_a_sessions_end_work_is_handed_in_unless_a_rule_calls_it_a_start() {
     let (shipped, review) = (RULES.concat(), "/mod/quiz/review.php");
     let without_start = shipped.replace("action = \"start\"", "action = \"work\"");
-    for (rules, last_page, was_at_work, hand_in) in [
-        (&shipped, QUIZ, true, 307),
+    for (rules, last_page, was_at_work, starts) in [
+        (&shipped, QUIZ, true, 429),
         // That may be the result of an earlier quiz, beside an open one.
-        (&shipped, review, false, 307),
-        (&without_start, review, false, 429),
+        (&shipped, review, false, 429),
+        (&without_start, review, false, 307),
     ] {
         let cluster = Cluster::start(1).await;
         let api = settings(&cluster, "", &[("portal", PORTAL.into())]);
@@ -169,16 +226,13 @@ async fn after_a_sessions_end_work_is_handed_in_but_never_begun() {
         User::new(site.gate(0).port).queue().await;
 
         let late = acquire(json!({ "user": "pupil", "at_work": true, "token": token })).await;
-        assert_eq!(
-            [&late["admitted"], &late["may_submit"]],
-            [false, was_at_work]
-        );
+        assert_eq!([&late["admitted"], &late["may_submit"]], [false, true]);
         // A script's submission is redirected for as long as it waits for a loan.
         let script = [("sec-fetch-site", "same-origin")];
         let start = post(&mut pupil, "/mod/quiz/startattempt.php", &script).await;
-        assert_eq!(start.status, 429);
+        assert_eq!(start.status, starts);
         let work = post(&mut pupil, "/mod/quiz/processattempt.php", &script).await;
-        assert_eq!(work.status, hand_in);
+        assert_eq!(work.status, 307);
     }
 }
 

@@ -342,8 +342,8 @@ function guard(options) {
     try {
       const details = { userClass, returnPath, token: last?.token };
       answer = await client.acquire(id, { ...details, atWork });
-      // The gate takes work after a result page for a start, but the portal knows better.
-      if (handsIn && atWork && answer.may_submit === false && isStart) {
+      // A gate of release 0.4.0 takes work after a result page for a start.
+      if (handsIn && atWork && answer.may_submit === false) {
         answer.may_submit = (await client.acquire(id, details)).may_submit;
       }
     } catch (error) {
@@ -354,9 +354,7 @@ function guard(options) {
     const { admitted, token, ask_in_s, wait_url, may_submit } = answer;
     const untilMs = Date.now() + ask_in_s * 1000;
     remember(key, { token, admitted, untilMs, sessionId: store?.id, atWork });
-    // Work begins only with a session, or its clock would run while the user waits.
-    const mayBeLate = last?.admitted && (!atWork || last.atWork);
-    if (admitted || (handsIn && (mayBeLate || may_submit !== false))) return true;
+    if (admitted || (handsIn && (last?.admitted || may_submit !== false))) return true;
     const retry = { "Retry-After": Math.max(1, ask_in_s) };
     if (!wait_url || !isPage(req)) return turnAway(res, 429, retry, WAITING_TEXT);
     if (!submission) return turnAway(res, 303, { Location: wait_url }, "");

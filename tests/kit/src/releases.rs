@@ -38,6 +38,14 @@ pub fn older() -> impl Iterator<Item = Release> {
     RELEASES[..RELEASES.len() - 1].iter().filter_map(release)
 }
 
+/// Returns a file of a release. `None` if this source tree has no history.
+pub fn file(version: &str, path: &str) -> Option<String> {
+    let (commit, ..) = RELEASES.iter().find(|it| it.1 == version).unwrap();
+    let mut git = Command::new("git");
+    git.args(["show", &format!("{commit}:{path}")]);
+    needs::or_skip(needs::run(git.current_dir(repository())))
+}
+
 fn release(&(commit, version, cluster_version): &(&str, &'static str, u8)) -> Option<Release> {
     Some(Release {
         program: program(commit)?,

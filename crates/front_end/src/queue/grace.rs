@@ -204,7 +204,6 @@ impl Queue {
     /// Ends a session, whose user may still hand in work.
     pub(super) fn time_out(&mut self, at: u32, why: EndReason, now_s: u32) {
         self.timed_out.note_session(&self.users[at], now_s);
-        self.note_open_work(self.users[at].id, self.limits.stay(&self.users[at]), now_s);
         self.bury(at, End::RanOut);
         self.end(at, why);
     }

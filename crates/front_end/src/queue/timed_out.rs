@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::recent::Recent;
 use super::slab::{Entry, NONE, State};
-use super::{MAX_USERS, Queue, Stay, UserKey};
+use super::{MAX_USERS, Queue, UserKey};
 use crate::tokens::{TOKEN_LIFE_S, Token};
 
 /// Submissions for which an ended session may borrow a slot ahead of later arrivals.
@@ -34,8 +34,6 @@ enum Right {
 pub(super) struct TimedOut {
     is_enabled: bool,
     users: Recent<Right, GENERATION, TOKEN_LIFE_S>,
-    /// The sessions that ended at work, and whether each is still its user's last one.
-    at_work: Recent<bool, GENERATION, TOKEN_LIFE_S>,
     /// Apart from the users, so that a flood pushes none of them out.
     loans: Recent<(), GENERATION, LOAN_RETURNS_S>,
 }
@@ -146,23 +144,7 @@ impl Queue {
         if list.is_enabled && !list.users.contains(id) {
             list.users
                 .insert(id, Right::Submit(LATE_SUBMISSIONS), now_s);
-            self.note_open_work(id, self.records.get(id).stay(), now_s);
         }
-    }
-
-    pub(super) fn note_open_work(&mut self, id: u64, stay: Stay, now_s: u32) {
-        let list = &mut self.timed_out.at_work;
-        list.range_mut(UserKey::of(id).ids())
-            .for_each(|it| *it = false);
-        if self.limits.grace.has_open_work(stay) {
-            list.insert(id, true, now_s);
-        }
-    }
-
-    /// Whether a user's last session ran out before they had handed in their work.
-    #[doc(hidden)]
-    pub fn ended_at_work(&mut self, key: UserKey) -> bool {
-        self.timed_out.at_work.range_mut(key.ids()).any(|it| *it)
     }
 
     /// Whether the user of an ended session can ask for a slot to hand in work.

@@ -8,8 +8,6 @@ mod observing;
 mod polls;
 mod proof_of_work;
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -87,8 +85,6 @@ pub struct Admission {
     devices: deciding::devices::Devices,
     lender: Lender,
     grace: Grace,
-    /// Whether rules name the requests that start a clock, so that the gate needn't guess.
-    has_start_rules: AtomicBool,
     /// Set if the gate blocks nothing.
     pub observer: Option<Observer>,
     /// Whatever the gate knows to be wrong.
@@ -180,7 +176,6 @@ impl Admission {
             devices: deciding::devices::Devices::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
-            has_start_rules: AtomicBool::new(false),
             observer: config.observe.then(|| Observer::new(config.trial)),
             problems: Problems::default(),
             has_news: Notify::new(),
@@ -198,7 +193,6 @@ impl Admission {
         let work_s = self.grace.work_s * u32::from(has(Action::Start) || has(Action::Work));
         self.statuses
             .set(limits.polls_per_s, self.grace.page_s.max(work_s));
-        self.has_start_rules.store(has(Action::Start), Relaxed);
         self.default_class.store(config.class.clone().map(Arc::new));
         self.new_users.set(rates);
         self.tickets.set(rates.ticket_per_s, rates.ticket_burst);

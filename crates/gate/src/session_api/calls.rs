@@ -53,9 +53,7 @@ impl Calls {
         let Some(front_end) = self.front_end().await? else {
             return Ok(describe(&UserStatus::new(State::Seated), u64::MAX));
         };
-        // A seat doesn't show whether its user was at work, and work begins only with a session.
-        let had_seat =
-            Kind::of(&request.token) == Some(Kind::Seat) && request.at_work != Some(true);
+        let had_seat = Kind::of(&request.token) == Some(Kind::Seat);
         let step = request.at_work.map(|is_at_work| match is_at_work {
             true => Step::Work,
             false => Step::EndOfWork,

@@ -147,7 +147,6 @@ final class Connector
      * @param ?callable(): ?bool $atWork Returns true during work such as a quiz, false on the page
      *     after it, and else null.
      * @param ?bool $startsWork Whether the request starts a clock, and so must never pass late.
-     *     If null, any work after other pages may.
      */
     public function guard(
         callable $user,
@@ -194,7 +193,6 @@ final class Connector
      *     session id. In the session itself, it could undo a logout.
      * @param ?bool $atWork True during work, false on the page after it, and else null.
      * @param ?bool $startsWork Whether the request starts a clock, and so must never pass late.
-     *     If null, any work after other pages may.
      * @return ?Refusal The response to send, or null if the request passes.
      */
     public function check(
@@ -223,17 +221,14 @@ final class Connector
         // The waiting page leads back with a GET, which a form's address may not take.
         $returnPath = $submission ? '/' : $server['REQUEST_URI'] ?? '/';
         $token = $known ? $last['token'] : '';
-        // Work begins only with a session, or its clock would run while the user waits.
-        $mayBeLate = $wasIn && (!$atWork || ($last['atWork'] ?? false));
         // A page waits at the gate instead of here. Other requests can't, so one at a time may.
         $turn = $submission || !self::isPage($server) ? $this->turnToWait() : null;
         // A start passes only if the questions after it would.
         $handsIn = $submission && !$startsWork;
         try {
             $answer = $this->acquire($user, $userClass, $returnPath, $token, $atWork, (bool) $turn);
-            // The gate takes work after a result page for a start, but the portal knows better.
-            $isHeldBack = $handsIn && $atWork && !($answer['may_submit'] ?? true);
-            if ($isHeldBack && $startsWork === false) {
+            // A gate of release 0.4.0 takes work after a result page for a start.
+            if ($handsIn && $atWork && !($answer['may_submit'] ?? true)) {
                 $again = $this->acquire($user, $userClass, $returnPath, $token, null, false);
                 $answer['may_submit'] = $again['may_submit'] ?? true;
             }
@@ -250,7 +245,7 @@ final class Connector
             'untilMs' => self::nowMs() + $answer['ask_in_s'] * 1000,
             'atWork' => $atWork,
         ];
-        $maySubmit = $mayBeLate || ($answer['may_submit'] ?? true);
+        $maySubmit = $wasIn || ($answer['may_submit'] ?? true);
         if ($answer['admitted'] || ($handsIn && $maySubmit)) {
             return null;
         }

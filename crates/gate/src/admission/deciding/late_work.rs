@@ -1,11 +1,9 @@
 //! Lets a user hand in work after their session has ended.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
+use client::FrontEnd;
 use client::tokens::{Kind, unverified_id};
-use client::{FrontEnd, UserKey};
-use front_end::queue::Step;
 
 use super::lending::Borrowed;
 use crate::admission::hints::Hint;
@@ -86,14 +84,9 @@ impl Admission {
         let is_urgent = wanted
             .action
             .map_or(wanted.is_submission, |action| action == Action::Logout);
-        let seat = is_urgent.then(|| self.last_seat(user))??;
-        let key = UserKey::of(unverified_id(&seat)?);
-        // The guess would refuse a hand-in after the result of an earlier quiz in another tab.
-        let starts_work = match self.has_start_rules.load(Relaxed) {
-            true => wanted.is_start,
-            false => begins_work(self.front_end.get()?, key, wanted.step),
-        };
-        (!starts_work).then_some(seat)
+        // Only a rule can tell a start from a hand-in: a quiz may be open in another tab.
+        self.last_seat(user)
+            .filter(|_| is_urgent && !wanted.is_start)
     }
 
     fn last_seat(&self, user: &User) -> Option<String> {
@@ -107,10 +100,4 @@ impl Admission {
             Kind::Invitation => None,
         }
     }
-}
-
-/// Whether a step after a session's end begins work, and hands none in. The portal would start its
-/// clock for a user who can't read the questions.
-pub fn begins_work(front_end: &FrontEnd, key: UserKey, step: Option<Step>) -> bool {
-    step == Some(Step::Work) && !front_end.peers().with(|it, _| it.queue.ended_at_work(key))
 }

@@ -7,7 +7,6 @@ use client::tokens::{Kind, unverified_id};
 use front_end::gates::Gate;
 use serde::{Deserialize, Serialize};
 
-use super::late_work::begins_work;
 use crate::admission::hints::Hint;
 use crate::admission::{Activity, Admission, Answer, Basis, Decision, around_cuts};
 use crate::config::Action;
@@ -239,9 +238,7 @@ impl Admission {
         Reply {
             idle,
             covered_s,
-            was_just_in: keyed.map(|(front_end, key)| {
-                front_end.was_just_in(key) && !begins_work(front_end, key, user.step)
-            }),
+            was_just_in: keyed.map(|(front_end, key)| front_end.was_just_in(key)),
             ..Decision::from(answer).into()
         }
     }

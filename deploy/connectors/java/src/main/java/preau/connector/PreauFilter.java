@@ -99,10 +99,7 @@ public class PreauFilter extends HttpFilter {
     return null;
   }
 
-  /**
-   * Returns whether the request starts a clock, and so must never pass late. With null, any work
-   * after other pages may.
-   */
+  /** Returns true if the request starts a clock, and so must never pass late. */
   protected Boolean startsWork(HttpServletRequest request) {
     return null;
   }
@@ -205,16 +202,15 @@ public class PreauFilter extends HttpFilter {
     String returnPath =
         submission ? "/" : request.getRequestURI() + (query == null ? "" : "?" + query);
     // A start passes only if the questions after it would.
-    Boolean startsWork = startsWork(request);
-    boolean handsIn = submission && !Boolean.TRUE.equals(startsWork);
+    boolean handsIn = submission && !Boolean.TRUE.equals(startsWork(request));
     // A page waits at the gate instead of here. Other requests can't, so one at a time may.
     boolean waits = (submission || !isPage(request)) && turnToWait.tryAcquire();
     Decision decision;
     try {
       String userClass = userClass(request);
       decision = client.decide(id, userClass, returnPath, last.token(), atWork, waits).join();
-      // The gate takes work after a result page for a start, but the portal knows better.
-      if (handsIn && Boolean.TRUE.equals(atWork) && !decision.maySubmit() && startsWork != null) {
+      // A gate of release 0.4.0 takes work after a result page for a start.
+      if (handsIn && Boolean.TRUE.equals(atWork) && !decision.maySubmit()) {
         Decision again = client.decide(id, userClass, returnPath, last.token(), null, false).join();
         decision = new Decision(decision.answer(), again.maySubmit());
       }
@@ -233,10 +229,8 @@ public class PreauFilter extends HttpFilter {
       answers.put(
           session.getId(), new LastAnswer(key, answer.token(), answer.admitted(), untilMs, atWork));
     }
-    // Work begins only with a session, or its clock would run while the user waits.
-    boolean beginsWork = Boolean.TRUE.equals(atWork) && !atWork.equals(last.atWork());
     return answer.admitted()
-        || handsIn && (last.admitted() && !beginsWork || decision.maySubmit())
+        || handsIn && (last.admitted() || decision.maySubmit())
         || sendToWait(answer, submission, request, response);
   }
 
