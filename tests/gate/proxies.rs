@@ -153,6 +153,13 @@ async fn check_answers_without_seat(port: u16) {
     }
     assert!(page.status == 200 && page.header("content-type").starts_with("text/html"));
     assert!(page.set_cookies(COOKIE_NAME).is_empty());
+    // They would take that page for a lock, and for a calendar.
+    let outlook = [("user-agent", "Microsoft Office/16.0 (Microsoft Outlook 16)")];
+    for (method, name) in [("LOCK", &word), ("GET", &outlook)] {
+        let mut office = User::new(port);
+        let answer = office.send(method.parse().unwrap(), "/dav/a", name, Bytes::new());
+        assert_eq!(answer.await.unwrap().status, 429, "{method}");
+    }
     // Other sites send forms to this path, and so it needs no seat.
     let body = Bytes::from_static(b"a form");
     let form = User::new(port)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use testkit::Cluster;
 use tokio::time::sleep;

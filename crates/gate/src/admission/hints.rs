@@ -18,6 +18,8 @@ pub enum Hint<'a> {
     Seat { device: u64 },
     /// The id of the session whose device is about to send another site's form again.
     Form { device: u64, path: &'a str },
+    /// The id of the last session that a device's script has begun at a path.
+    Check { device: u64, path: &'a str },
     /// The second until which pages answer a form of the session with this id.
     Submitted { id: u64 },
     /// How often a script has repeated a submission with this ended seat.

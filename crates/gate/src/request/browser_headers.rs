@@ -114,13 +114,18 @@ pub fn is_office(headers: &HeaderMap) -> bool {
         " Excel/",
         " PowerPoint/",
     ];
-    text(headers, &USER_AGENT).is_some_and(|name| marks.iter().any(|it| name.contains(it)))
-        && !headers.contains_key(&FETCH_SITE)
+    // Outlook fetches calendars and feeds, and would take that page for one.
+    let tries_links =
+        |name: &str| marks.iter().any(|it| name.contains(it)) && !name.contains("Outlook");
+    text(headers, &USER_AGENT).is_some_and(tries_links) && !headers.contains_key(&FETCH_SITE)
 }
 
-/// Whether a click or a typed address may have caused a request, and no script or timer.
-pub fn may_be_by_user(headers: &HeaderMap) -> bool {
-    headers.contains_key(&FETCH_USER) || !headers.contains_key(&FETCH_SITE)
+/// Whether the user has typed an address or chosen a bookmark, and follows no link.
+pub fn is_typed(headers: &HeaderMap) -> bool {
+    match headers.get(&FETCH_SITE) {
+        Some(site) => site == "none",
+        None => !headers.contains_key(REFERER),
+    }
 }
 
 /// Whether a page loads a frame by itself, and not because its user has followed a link in it.

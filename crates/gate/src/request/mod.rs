@@ -5,6 +5,7 @@ mod cookies;
 mod credentials;
 pub mod identity;
 mod portal_request;
+mod robots;
 mod rules;
 mod sister_hosts;
 mod user;
@@ -24,6 +25,7 @@ pub use browser_headers::{
 };
 pub use cookies::{Cookies, across_sites, cookie_values};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
+pub use robots::Robot;
 pub use rules::{Target, plain_path};
 pub use user::User;
 

@@ -8,9 +8,10 @@ use axum::http::{HeaderMap, Method};
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
+use super::Robot;
 use super::browser_headers::{
     FETCH_SITE, is_anonymous_part, is_browser, is_cross_site, is_embedded, is_navigation,
-    is_same_origin, is_speculation, may_be_by_user,
+    is_same_origin, is_speculation, is_typed,
 };
 use crate::config::{Action, Rule};
 
@@ -49,12 +50,18 @@ pub struct PortalRequest {
     /// Whether the client is a browser. Gates of 0.3.0 don't say.
     #[serde(default)]
     pub is_browser: Option<bool>,
-    /// Whether the user opens a page, and neither a script nor another site sends them there.
+    /// Set if the client's name is that of a robot.
+    #[serde(default)]
+    pub robot: Option<Robot>,
+    /// Whether the user opens a page by its address, and no other page leads them there.
     #[serde(default)]
     pub is_by_user: bool,
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
+    /// Whether the method only reads. Those of WebDAV neither do that nor are submissions.
+    #[serde(skip)]
+    pub is_read: bool,
     /// The number of the rule that applies, from 1, and its own action.
     #[serde(skip)]
     pub rule: Option<(usize, Action)>,
@@ -93,8 +100,10 @@ impl PortalRequest {
             is_start: false,
             rule: None,
             is_browser: Some(is_browser(headers)),
-            is_by_user: opens_page && !is_cross_site && may_be_by_user(headers),
+            robot: Robot::of(headers),
+            is_by_user: opens_page && !is_cross_site && is_typed(headers),
             is_speculation,
+            is_read,
             path: local_path(&path).unwrap_or("/").to_owned(),
             kind,
             action: is_speculation.then_some(Action::Background),

@@ -276,7 +276,7 @@ impl WaitingRoom {
         let answer = &reply.answer;
         self.record(entry, answer, user);
         let path = &wanted.path;
-        if is_office(headers) && !wanted.is_submission && user.credential.is_none() {
+        if is_office(headers) && wanted.is_read && user.credential.is_none() && !answer.is_in() {
             // These proxies would take the page for a permission.
             return match entry {
                 EntryPoint::Forward => enter_queue(path),

@@ -206,7 +206,7 @@ impl Admission {
             Found::Place(..) if may_begin => self.enter(user, found, deadline).await,
             Found::Gone(..) | Found::Invitation(..) if may_begin && (has_room || is_app) => {
                 let answer = self.enter(user, found, deadline).await;
-                put_on_trial(front_end, user, wanted, &answer);
+                self.watch_robot(front_end, user, wanted, &answer);
                 answer
             }
             Found::Gone(..) | Found::Invitation(..) | Found::Nothing if has_room => {
@@ -261,7 +261,7 @@ impl Admission {
         if may_begin {
             decision.answer = self.statuses.for_queue_answer(seat, None);
             self.remember_new(front_end, user, &decision.answer);
-            put_on_trial(front_end, user, wanted, &decision.answer);
+            self.watch_robot(front_end, user, wanted, &decision.answer);
         }
         Some(decision)
     }
@@ -298,15 +298,6 @@ impl Admission {
             let device = user.device;
             self.hints.set(Hint::Form { device, path }, id);
         }
-    }
-}
-
-/// Lets the new session of a nameless program end early, unless that program comes back.
-fn put_on_trial(front_end: &FrontEnd, user: &User, wanted: &PortalRequest, answer: &Answer) {
-    let is_nameless = user.credential.is_none() && user.person.is_none();
-    let id = answer.new_token().and_then(|it| unverified_id(it));
-    if let Some(id) = id.filter(|_| is_nameless && wanted.is_browser == Some(false)) {
-        front_end.peers().with(|it, _| it.queue.put_on_trial(id));
     }
 }
 

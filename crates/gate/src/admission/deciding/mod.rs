@@ -10,6 +10,7 @@ mod keyed_hash;
 mod late_work;
 pub mod lending;
 pub mod logouts;
+mod monitors;
 pub mod overtime;
 pub mod places;
 pub mod questions;

@@ -109,7 +109,7 @@ impl Found {
 }
 
 /// Whether a request after a logout is from the computer's next user. They need a session of their
-/// own, because this one would end while they type.
+/// own, because this one would end while they type. A link may confirm or cancel the logout.
 fn is_next_visit(wanted: &PortalRequest, found: &Found) -> bool {
     let Found::Place(Answer::Status(status, _), _) = found else {
         return false;
