@@ -68,7 +68,7 @@ async fn users_notice_neither_a_short_cut_behind_the_gates_nor_hung_disks() {
         .await;
 }
 
-async fn cut_behind_gates(region: &mut Region, seconds: u64) {
+pub async fn cut_behind_gates(region: &mut Region, seconds: u64) {
     for nth in 0..3 {
         region.cut_from_peers(nth);
         region.proxies.links.part(&[caller(nth)], &[1, 2, 3]);

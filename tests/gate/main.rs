@@ -33,6 +33,7 @@ mod overseas;
 mod passes;
 mod pictures;
 mod places;
+mod plain_balancers;
 mod portal;
 mod proxies;
 mod proxy_process;

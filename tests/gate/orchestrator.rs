@@ -18,7 +18,7 @@ async fn rolling_restart_behind_a_balancer_without_retries_loses_no_request() {
         return;
     };
     let mut full = Full::start().await;
-    let balancer = ProxyProcess::plain_haproxy(&haproxy, &full.site).await;
+    let balancer = ProxyProcess::plain_haproxy(&haproxy, &full.site, "").await;
     for user in full.seated.iter_mut().chain(&mut full.waiting) {
         user.at(balancer.port);
     }

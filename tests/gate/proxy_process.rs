@@ -32,11 +32,13 @@ pub struct ProxyProcess {
 
 impl ProxyProcess {
     /// Starts HAProxy as a plain balancer before the gates: with its default checks, and no retry.
-    pub async fn plain_haproxy(binary: &Path, site: &Site) -> Self {
-        let (port, file) = (free_port(), site.cluster.file("balancer.cfg"));
+    /// `lines` may override that.
+    pub async fn plain_haproxy(binary: &Path, site: &Site, lines: &str) -> Self {
+        let port = free_port();
+        let file = site.cluster.file(&format!("balancer-{port}.cfg"));
         let mut config = format!(
             "listen gates\nbind 127.0.0.1:{port}\nmode http\nretries 0\nbalance roundrobin\n\
-             option httpchk GET /preau/ready\n"
+             option httpchk GET /preau/ready\n{lines}\n"
         );
         for gate in site.gates() {
             config += &format!("server gate-{0} 127.0.0.1:{0} check\n", gate.port);

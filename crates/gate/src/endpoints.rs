@@ -140,6 +140,9 @@ async fn pass_on(
     let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;
     if !reply.answer.is_in() {
         Box::pin(discard_body(headers, body)).await;
+        if let Some(redirect) = Box::pin(room.send_back(&user, &wanted, &parts)).await {
+            return redirect;
+        }
         let mut response = room.turn_away(EntryPoint::Proxy, &reply, &user, &wanted, headers);
         close_if_offered(headers, &mut response);
         return room.unless_cut(response, is_from_balancer(headers));

@@ -2,6 +2,15 @@
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// Time from a gate's last good health check to its pause, if checks come every 2 s.
+const UNTIL_PAUSE: Duration = Duration::from_secs(4);
+/// Most redirects of one request while a balancer has yet to notice a pause. Browsers follow 20.
+const REDIRECTS: u32 = 16;
 
 /// The reason that a gate gives if it alone can't reach the portal.
 pub const NO_PORTAL: &str = "this gate can't reach the portal, and other gates can; check its \
@@ -11,12 +20,36 @@ pub const NO_PORTAL: &str = "this gate can't reach the portal, and other gates c
 #[derive(Debug, Default)]
 pub struct Readiness {
     is_checked: AtomicBool,
+    /// Time of the last health check that passed.
+    passed: Mutex<Option<Instant>>,
+    /// Time after it for which a balancer may still send users.
+    trusted_for: Duration,
     is_stopping: AtomicBool,
     /// Whether other gates reach the portal, and this one doesn't.
     pub lacks_portal: AtomicBool,
 }
 
 impl Readiness {
+    /// Takes the time that balancers need to notice an unready gate.
+    pub fn new(drain_s: u32) -> Self {
+        Self {
+            trusted_for: UNTIL_PAUSE + Duration::from_secs(drain_s.into()),
+            ..Self::default()
+        }
+    }
+
+    /// Notes that a health check has passed.
+    pub fn note_passed(&self) {
+        *self.passed.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Returns the delay by which a user's redirects last until the balancer has noticed that the
+    /// gate is unready; `None` once it must have.
+    pub fn redirect_delay(&self) -> Option<Duration> {
+        let passed = (*self.passed.lock().unwrap_or_else(PoisonError::into_inner))?;
+        (passed.elapsed() < self.trusted_for).then(|| self.trusted_for / REDIRECTS)
+    }
+
     /// Answers a health check.
     ///
     /// # Errors

@@ -72,6 +72,13 @@ impl Gate {
         self.queue.lapse.start <= now + WARNING && now < self.queue.lapse.end
     }
 
+    /// Returns the time until the gate pauses or steps aside, unless its cut ends first.
+    pub fn time_to_pause(&self, now: Duration) -> Option<Duration> {
+        let lapse = (!self.needs_no_promise(now)).then_some(self.queue.lapse.start);
+        let at = lapse.into_iter().chain(self.steps_aside_at(now)).min()?;
+        Some(at.saturating_sub(now))
+    }
+
     /// Whether both the cluster and the witnesses are overdue, so that this gate may be cut off.
     pub fn is_unheard(&self, now: Duration) -> bool {
         let is_prompt = |gate| self.peer_is(gate, |it| !it.is_overdue(now));
@@ -153,7 +160,7 @@ impl Gate {
         self.joining.take_if(|_| all.is_empty());
         self.try_to_join(now);
         self.queue.is_joining = self.joining.is_some();
-        self.must_step_aside(cluster_ms, all)
+        self.must_step_aside(now, cluster_ms, all)
     }
 
     /// Like a lease, a promise counts from the sending of the request, less the clock drift.

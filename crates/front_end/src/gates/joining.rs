@@ -92,13 +92,28 @@ impl Gate {
     }
 
     /// Whether this gate has been the one to step aside for long enough.
-    pub(super) fn must_step_aside(&mut self, cluster_ms: u64, fences: &[ListedFence]) -> bool {
+    pub(super) fn must_step_aside(
+        &mut self,
+        now: Duration,
+        cluster_ms: u64,
+        fences: &[ListedFence],
+    ) -> bool {
         let is_chosen = self.known.as_ref().is_some_and(|(own, directory)| {
             choose(&directory.gates, fences).is_some_and(|gate| gate.lease == *own)
         });
-        let since_ms = self.chosen_since_ms.unwrap_or(cluster_ms);
-        self.chosen_since_ms = (is_chosen && self.stopping.is_none()).then_some(since_ms);
-        self.chosen_since_ms.is_some() && cluster_ms.saturating_sub(since_ms) >= ms(PATIENCE)
+        let since = self.chosen_since.unwrap_or((now, cluster_ms));
+        self.chosen_since = (is_chosen && self.stopping.is_none()).then_some(since);
+        // Health checks have counted on the time by this gate's clock.
+        let is_due =
+            now >= since.0 + PATIENCE && cluster_ms >= since.1.saturating_add(ms(PATIENCE));
+        self.chosen_since.is_some() && is_due
+    }
+
+    /// Returns the time from which the cluster's next answer makes this gate step aside.
+    pub(super) fn steps_aside_at(&self, now: Duration) -> Option<Duration> {
+        let at = self.chosen_since?.0 + PATIENCE;
+        // A gate that has lost the cluster meanwhile serves on.
+        (now < at + IN_TOUCH).then_some(at)
     }
 
     /// Drops all of an epoch but its records. The next reports say that it has stopped.

@@ -101,8 +101,8 @@ pub struct Gate {
     fencing: Option<Fencing>,
     promises: Promises,
     joining: Option<Joining>,
-    /// Cluster time since which this gate is the one to step aside, in milliseconds.
-    chosen_since_ms: Option<u64>,
+    /// Since when this gate is the one to step aside: by its clock, and in cluster milliseconds.
+    chosen_since: Option<(Duration, u64)>,
     list_age: ListAge,
     unconfirmed: Option<Unconfirmed>,
     /// When the current step of a stop began.

@@ -114,6 +114,12 @@ impl Region {
         front_end?.peers().with(|gate, now| gate.obstacle(now))
     }
 
+    /// Returns the time until a cut takes the gate out of service.
+    pub fn time_to_pause(&self) -> Option<Duration> {
+        let front_end = self.admission.front_end().filter(|_| self.is_shared());
+        front_end?.peers().with(|gate, now| gate.time_to_pause(now))
+    }
+
     /// Whether the gate turns all users away.
     pub fn is_out_of_service(&self) -> bool {
         self.obstacle().is_some_and(|it| it.stops_users())

@@ -39,6 +39,6 @@ impl Process for Monitored {
 
     /// Whether a load balancer should send users to this gate.
     async fn ready(&self) -> Result<(), String> {
-        self.room.ready()
+        self.room.ready().await
     }
 }

@@ -48,7 +48,7 @@ async fn limit_body(State(room): State<Arc<WaitingRoom>>, mut request: Request) 
 
 /// The health check for load balancers. Users can reach it, so only `/readyz` gives the reason.
 async fn ready(State(room): State<Arc<WaitingRoom>>) -> Response {
-    let status = match room.ready() {
+    let status = match room.ready().await {
         Ok(()) => StatusCode::OK,
         Err(_) => StatusCode::SERVICE_UNAVAILABLE,
     };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::BoxError;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::connect_info::ConnectInfo;
-use axum::http::header::{COOKIE, HOST};
+use axum::http::header::{CONNECTION, COOKIE, HOST};
 use axum::http::{HeaderValue, Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -92,7 +92,17 @@ impl<H: Handler> Connection<H> {
         });
         normalize(&mut request);
         request.extensions_mut().insert(ConnectInfo(self.peer));
-        let response = self.handler.answer(request, &self.state).await;
+        let is_http2 = request.version() == Version::HTTP_2;
+        let mut response = self.handler.answer(request, &self.state).await;
+        // HTTP/2 says `Connection: close` with GOAWAY.
+        if is_http2
+            && response
+                .headers_mut()
+                .remove(CONNECTION)
+                .is_some_and(|it| it == "close")
+        {
+            self.activity.close.cancel();
+        }
         if response.extensions().get::<Urgent>().is_some() {
             self.activity.note_urgent();
         }

@@ -1,5 +1,6 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
+mod balancer;
 mod stamp;
 mod watch;
 
@@ -32,7 +33,7 @@ use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
     PortalRequest, RequestKind, RequestReader, Target, User, accepted_languages, across_sites,
-    has_browser_name, is_from_balancer, is_office, peer,
+    has_browser_name, is_office, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::server::HangUp;
@@ -87,7 +88,7 @@ impl WaitingRoom {
             page: ArcSwap::from_pointee(page),
             requests: ArcSwap::from_pointee(requests),
             answers: AnswerCounts::default(),
-            readiness: Readiness::default(),
+            readiness: Readiness::new(options.drain_s),
             newcomers: Newcomers::default(),
             trials: Trials::default(),
             access_log: ArcSwapOption::empty(),
@@ -125,55 +126,6 @@ impl WaitingRoom {
     /// Counts and logs an answer, and books the poll that it asks for.
     pub fn record(&self, entry: EntryPoint, answer: &Answer, user: &User) {
         self.record_as(entry, answer.state_name(), answer, user);
-    }
-
-    /// Checks whether a load balancer should send users to this gate.
-    ///
-    /// # Errors
-    /// With the reason why not.
-    pub fn ready(&self) -> Result<(), String> {
-        self.readiness.check()?;
-        self.can_serve()
-    }
-
-    /// Checks whether the gate has a lease, and is in touch with its region.
-    ///
-    /// # Errors
-    /// With the reason why not.
-    pub fn can_serve(&self) -> Result<(), String> {
-        let why = match self.status_cache.get() {
-            None if self.admission.observer.is_some() => return Ok(()),
-            None => "the coordinator hasn't granted a lease yet",
-            Some(status) if status.queue.lease.superseded => {
-                "another gate with the same name has taken over the lease; give each gate its own \
-                 name"
-            }
-            Some(_) => return self.region.unreadiness().map_or(Ok(()), Err),
-        };
-        Err(why.into())
-    }
-
-    /// Returns an answer of the gate's own. A gate that is cut from its region hangs up instead if
-    /// the sender `may_retry`: proxies try another gate only after a failed connection.
-    pub fn unless_cut(&self, mut response: Response, may_retry: bool) -> Response {
-        if may_retry && self.region.is_out_of_service() {
-            response.extensions_mut().insert(HangUp::ToOtherGate);
-        }
-        response
-    }
-
-    /// Returns a refusal. If the user may be in, the gate hangs up as soon as it may be cut off.
-    pub fn unless_unsure(
-        &self,
-        mut response: Response,
-        user: &User,
-        headers: &HeaderMap,
-    ) -> Response {
-        let is_cut = || user.shows_seat() && self.region.is_cut();
-        if is_from_balancer(headers) && (is_cut() || self.region.is_cut_from_seat(user)) {
-            response.extensions_mut().insert(HangUp::ToOtherGate);
-        }
-        response
     }
 
     /// Decides about a request to the portal, and records the decision if the request passes.
