@@ -19,6 +19,8 @@ pub enum Usage {
 
 /// The fault that time mends, so that a reload tries again without a change of the files.
 pub const NOT_VALID_YET: &str = "it is not valid yet, by this machine's clock";
+/// The fault of a certificate whose time is over.
+pub const EXPIRED: &str = "it has expired";
 
 /// Says why no peer accepts a certificate now, whichever authorities it trusts.
 pub fn fault(certificate: &CertificateDer<'_>, usage: Usage) -> Option<&'static str> {
@@ -36,7 +38,7 @@ pub fn fault(certificate: &CertificateDer<'_>, usage: Usage) -> Option<&'static 
     // webpki checks the certificate itself before it misses the authority.
     let checked = certificate.verify_for_usage(&[], &[], &[], UnixTime::now(), usage, None, None);
     match checked.err()? {
-        Error::CertExpired { .. } => Some("it has expired"),
+        Error::CertExpired { .. } => Some(EXPIRED),
         Error::CertNotValidYet { .. } => Some(NOT_VALID_YET),
         Error::RequiredEkuNotFoundContext(_) => Some(lacks),
         _ => None,

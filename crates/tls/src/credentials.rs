@@ -16,7 +16,7 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use webpki::{EndEntityCert, KeyUsage};
 
-use crate::check::{NOT_VALID_YET, Usage, fault};
+use crate::check::{EXPIRED, NOT_VALID_YET, Usage, fault};
 use crate::files::{self, Files, Stamp, TlsError};
 use crate::names::Names;
 
@@ -182,15 +182,18 @@ impl Shared {
     fn reload(&self) {
         let stamp = self.files.stamp();
         let is_early = self.lock().refusal.iter().any(|it| it.why == NOT_VALID_YET);
-        if stamp == self.lock().stamp && !is_early {
+        // Others may well accept the new files, and surely refuse an expired certificate.
+        let has_expired = self.lock().loaded.has_expired();
+        let is_due = is_early || has_expired && self.lock().refusal.is_some();
+        if stamp == self.lock().stamp && !is_due {
             return;
         }
         let read = Loaded::read(&self.files);
         let mut current = self.lock();
         let read = read.and_then(
             |new| match new.worse_than(&current.loaded, &self.server_names) {
-                Some(why) => Err(unfit(&self.files, why)),
-                None => Ok(new),
+                Some(why) if !has_expired => Err(unfit(&self.files, why)),
+                _ => Ok(new),
             },
         );
         match read {
@@ -236,6 +239,10 @@ impl Loaded {
                 .map(drop),
             None => self.callers.verify_client_cert(own, issuers, now).map(drop),
         }
+    }
+
+    fn has_expired(&self) -> bool {
+        self.own_fault().is_some_and(|it| it == EXPIRED)
     }
 
     fn names(&self) -> Names {
@@ -571,6 +578,27 @@ mod tests {
         );
         write_node(&authority, &files, |_| {});
         assert_eq!(look(&node), (None, 1));
+    }
+
+    #[test]
+    fn refused_files_replace_a_certificate_once_it_has_expired() {
+        let (_dir, authority, files) = setting(5);
+        write_node(&authority, &files, |it| {
+            (it.not_before, it.not_after) = (it.not_before - 9 * DAY, it.not_after - 9 * DAY);
+        });
+        let expired = files::certificates("tls.cert", &files.cert).unwrap();
+        write_node(&authority, &files, |_| {});
+        let caller = Credentials::load(files.clone()).unwrap();
+        write_node(&authority, &files, |it| {
+            it.subject_alt_names[0] = rcgen::SanType::DnsName("other".try_into().unwrap());
+        });
+        crate::reload();
+        caller.0.reload();
+        assert!(caller.problem().is_some() && caller.reloads() == 0);
+        caller.0.lock().loaded.own = expired.into();
+        caller.0.reload();
+        assert_eq!(caller.problem(), None);
+        assert!(caller.0.lock().loaded.names().find("other").is_some());
     }
 
     #[test]
