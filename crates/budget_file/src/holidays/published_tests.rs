@@ -258,6 +258,17 @@ fn only_the_last_revision_of_an_event_counts() {
 }
 
 #[test]
+fn other_holidays_with_the_same_uid_are_no_revisions() {
+    let first = "UID:a\nSUMMARY:Carnaval";
+    let later = |title, day| format!("UID:a\nSEQUENCE:1\nSUMMARY:{title}\nDTSTART:YYYY03{day}");
+    check_days(&[
+        (&[first, &later("Pâques", 28)], &[1, 28]),
+        (&[first, &later("Carnaval", 28)], &[28]),
+        (&[first, &later("Carnaval (reporté)", 10)], &[10]),
+    ]);
+}
+
+#[test]
 fn a_night_is_no_day_off() {
     let night = "DTSTART:YYYY0310T180000\nDTEND:YYYY0311T070000";
     let two_nights = "DTSTART:YYYY0310T180000\nDTEND:YYYY0312T070000";

@@ -7,6 +7,9 @@ use quota::Day;
 use super::components::{Component, RANGE};
 use super::periods::Period;
 
+/// Most days by which a revision with a new title moves its event.
+const MOVED_DAYS: u32 = 14;
+
 /// A calendar with its events.
 type Calendar = (Component, Vec<Component>);
 
@@ -17,20 +20,33 @@ pub fn latest(mut calendars: Vec<Calendar>) -> Vec<Calendar> {
         (names.map(str::to_owned), event.day("RECURRENCE-ID"))
     };
     let sequence = |event: &Component| event.text("SEQUENCE").parse().unwrap_or(0_u64);
-    let mut highest = BTreeMap::new();
+    // Some programs give all events one UID. Those are no revisions of each other.
+    let (mut highest, mut firsts, mut shared) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for (calendar, events) in &calendars {
         for event in events.iter().filter(|it| !it.text("UID").is_empty()) {
             let known = highest.entry(key(calendar, event)).or_default();
             *known = sequence(event).max(*known);
+            let first = firsts.entry(key(calendar, event)).or_insert(event);
+            if are_unrelated(first, event) {
+                shared.insert(key(calendar, event));
+            }
         }
     }
+    highest.retain(|key, _| !shared.contains(key));
     for (calendar, events) in &mut calendars {
         let is_withdrawal = calendar.text("METHOD").eq_ignore_ascii_case("CANCEL");
-        // Some programs give all events one UID, so those with the same number all stay.
         events
             .retain(|it| !is_withdrawal && highest.get(&key(calendar, it)) <= Some(&sequence(it)));
     }
     calendars
+}
+
+/// Whether two events have other titles and lie weeks apart. A revision rarely changes that much.
+fn are_unrelated(one: &Component, other: &Component) -> bool {
+    let titles = [one, other].map(|it| it.text("SUMMARY"));
+    let starts = one.day("DTSTART").zip(other.day("DTSTART"));
+    let is_apart = starts.is_some_and(|(one, other)| one.abs_diff(other) > MOVED_DAYS);
+    is_apart && titles[0] != titles[1] && !titles.contains(&"")
 }
 
 /// The occurrences that were moved or cancelled. Each is an event of its own.
