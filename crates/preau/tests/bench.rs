@@ -138,3 +138,12 @@ fn errors_name_the_invalid_option_or_file() {
         assert!(errors.contains(named), "{args:?}: {errors}");
     }
 }
+
+#[test]
+fn run_without_tls_gets_past_the_name_in_the_environment() {
+    let mut bench = testkit::command();
+    bench.args(["bench", "lease", "--record", "/no/such/file"]);
+    let output = bench.env("PREAU_TLS_NAME", "marie").output().unwrap();
+    let errors = testkit::Ran::from(output).failed(2);
+    assert!(errors.contains("no/such/file"), "{errors}");
+}

@@ -71,6 +71,8 @@ Examples:
   preau bench lease --holders 1024 --report 64
   preau bench lease --nodes $PREAU_NODES --front-end-cert bench.pem --front-end-key bench.key
   preau bench lease --holders 16 --seconds 60 --nodes 127.0.0.1:4501 --record calls.jsonl --keep")]
+// A run without TLS must not trip over PREAU_TLS_NAME.
+#[command(mut_arg("tls_name", |it| it.requires(clap::builder::Resettable::Reset)))]
 struct Lease {
     /// Number of concurrent holders.
     #[arg(long, value_name = "N", default_value_t = 64,

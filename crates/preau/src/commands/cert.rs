@@ -205,11 +205,15 @@ impl Revoke {
             .map_err(|error| failed(&revoked, &error))?;
         let from = |ending: &str| self.ca.join(format!("{}.{ending}", self.name));
         let mut certificates = tls::certificates("NAME", &from("pem")).map_err(invalid)?;
-        for path in pem_files(&revoked, "")? {
+        for path in pem_files(&revoked, |_| true)? {
             certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
         }
         // The key that has leaked may be that from before a renewal.
-        for path in pem_files(&self.ca, &format!("{}.old-", self.name))? {
+        let is_earlier = |stem: &str| {
+            let parts = stem.rsplit_once(".old-");
+            parts.is_some_and(|(name, nth)| name == self.name && nth.parse::<u32>().is_ok())
+        };
+        for path in pem_files(&self.ca, is_earlier)? {
             certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
             let name = path.file_name().unwrap_or_default().display();
             let to = revoked.join(format!("{}-{name}", certificates.len()));
@@ -230,13 +234,17 @@ impl Revoke {
     }
 }
 
-/// Returns the PEM files of a directory whose names begin with `prefix`.
-fn pem_files(dir: &Path, prefix: &str) -> Result<Vec<PathBuf>, Failure> {
+/// Returns the PEM files of a directory whose names, without `.pem`, pass a test.
+fn pem_files(dir: &Path, test: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, Failure> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(dir).map_err(|error| failed(dir, &error))? {
         let entry = entry.map_err(|error| failed(dir, &error))?;
-        let is_pem = entry.path().extension().is_some_and(|it| it == "pem");
-        if is_pem && entry.file_name().to_string_lossy().starts_with(prefix) {
+        let name = entry.file_name();
+        if name
+            .to_string_lossy()
+            .strip_suffix(".pem")
+            .is_some_and(&test)
+        {
             files.push(entry.path());
         }
     }

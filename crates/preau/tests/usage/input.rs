@@ -296,7 +296,9 @@ fn revocation_covers_the_certificates_from_before_a_renewal() {
     };
     run("cert ca --out .");
     let revoked = [issue(), issue()];
+    run("cert new marie.old-site --ca . --out .");
     run("cert revoke marie --ca .");
+    let other = tls::certificates("other", &dir.path().join("marie.old-site.pem")).unwrap();
     let valid = issue();
     run("cert new luca --ca . --out .");
     run("cert revoke luca --ca .");
@@ -304,7 +306,7 @@ fn revocation_covers_the_certificates_from_before_a_renewal() {
     files.crl = Some(dir.path().join("crl.pem"));
     let node = tls::Credentials::load(files).unwrap();
     assert_eq!(revoked.map(|it| node.accepts(&it.into())), [false; 2]);
-    assert!(node.accepts(&valid.into()));
+    assert!(node.accepts(&valid.into()) && node.accepts(&other.into()));
 }
 
 #[test]
