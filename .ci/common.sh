@@ -16,7 +16,7 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}
     lib{grpc,protobuf,netty,netty-tcnative,perfmark,guava,geronimo-annotation-1.3-spec}-java
     mmdebstrap systemd-container
-    strace e2fsprogs iproute2)
+    strace e2fsprogs iproute2 patch)
 
 # With CI set, a test that lacks a program or a permission fails instead of skipping itself.
 export CI=true
