@@ -117,7 +117,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "the slot frees late",
         },
     ),
-    ("free-unacknowledged", gates(1, 7, "found Budget")),
+    ("free-unacknowledged", gates(1, 15, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
