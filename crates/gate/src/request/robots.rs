@@ -9,6 +9,8 @@ use super::browser_headers::{is_browser, text};
 
 /// Parts of the names of telephones' libraries. Beside them, an app may call itself anything.
 const APPS: &[&str] = &[
+    " ios",
+    "(ios",
     "alamofire",
     "android",
     "cfnetwork",
@@ -105,7 +107,9 @@ mod tests {
             ("ClassMonitor/7 CFNetwork/1490.0.4 Darwin/23.2.0", None),
             ("Mozilla/5.0 (compatible; MSIE 10.0; Windows NT 6.2)", None),
             ("Mozilla/5.0 (X11; Linux) Firefox/128.0 ExamMonitor", None),
-            ("MonItslearning/2 (iOS 17; +https://ent.example)", None),
+            ("MonItslearning/2 (+https://ent.example)", None),
+            ("Talbot/2 (iOS 17)", None),
+            ("Nagios", monitor),
             ("Cartable/3.1", None),
             ("", None),
         ] {
