@@ -85,8 +85,10 @@ impl Admission {
             .action
             .map_or(wanted.is_submission, |action| action == Action::Logout);
         // Only a rule can tell a start from a hand-in: a quiz may be open in another tab.
+        if !is_urgent || wanted.is_start {
+            return None;
+        }
         self.last_seat(user)
-            .filter(|_| is_urgent && !wanted.is_start)
     }
 
     fn last_seat(&self, user: &User) -> Option<String> {
