@@ -20,7 +20,7 @@ pub fn latest(mut calendars: Vec<Calendar>) -> Vec<Calendar> {
         (names.map(str::to_owned), event.day("RECURRENCE-ID"))
     };
     let sequence = |event: &Component| event.text("SEQUENCE").parse().unwrap_or(0_u64);
-    // Some programs give all events one UID. Those are no revisions of each other.
+    // Some programs give all events one UID, although no event revises another.
     let (mut highest, mut firsts, mut shared) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for (calendar, events) in &calendars {
         for event in events.iter().filter(|it| !it.text("UID").is_empty()) {

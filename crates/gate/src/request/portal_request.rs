@@ -59,7 +59,7 @@ pub struct PortalRequest {
     /// Whether the browser makes the request on speculation.
     #[serde(skip)]
     pub is_speculation: bool,
-    /// Whether the method only reads. Those of WebDAV neither do that nor are submissions.
+    /// Whether the method is GET, HEAD or OPTIONS. WebDAV's LOCK is no read and no submission.
     #[serde(skip)]
     pub is_read: bool,
     /// The number of the rule that applies, from 1, and its own action.
