@@ -80,7 +80,7 @@ struct Recorder {
 }
 
 impl Recorder {
-    /// Writes a line with one system call, so that a kill can't tear it.
+    /// Writes a line with one system call, so that the lines of two threads don't mix.
     fn write_line(&self, line: String) {
         (&self.file).write_all(line.as_bytes()).unwrap();
     }

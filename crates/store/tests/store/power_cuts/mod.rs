@@ -313,8 +313,7 @@ fn kills_lose_no_acknowledged_write() {
         thread::sleep(Duration::from_millis(5 + random.below(70)));
         process.kill().unwrap();
         process.wait().unwrap();
-        let text = fs::read_to_string(worker.history()).unwrap_or_default();
-        for line in text.lines().skip(lines) {
+        for line in worker.history_after_kill().lines().skip(lines) {
             history.line(line);
             lines += 1;
         }

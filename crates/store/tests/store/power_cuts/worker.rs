@@ -42,6 +42,17 @@ impl Worker {
         self.notes.path().join("history")
     }
 
+    /// Returns the history of a killed worker, and cuts a torn last line off the file.
+    ///
+    /// Linux ends a write between two pages if the process is killed. Such a line's request was
+    /// never made, or its acknowledgement was still on its way.
+    pub fn history_after_kill(&self) -> String {
+        let mut text = fs::read_to_string(self.history()).unwrap_or_default();
+        text.truncate(text.rfind('\n').map_or(0, |at| at + 1));
+        fs::write(self.history(), &text).unwrap();
+        text
+    }
+
     /// Starts a worker that makes `steps` steps, the first with request `number`. `prefix` is a command that runs it.
     pub fn spawn(
         &self,
