@@ -32,6 +32,8 @@ pub enum Record {
     Waits(Waits),
     /// A user stopped waiting.
     Served(Served),
+    /// The users of a pool's portals, about once a second.
+    Census(Census),
     /// A fault began or ended.
     Fault(Fault),
     /// All faults are over and a majority runs. From now on the cluster must serve requests again.
@@ -438,5 +440,7 @@ pub struct Fault {
     pub begins: bool,
 }
 
+mod census;
 mod file;
+pub use census::{Census, RegionCount};
 pub use file::{ReadError, Writer, read, read_file};

@@ -42,6 +42,18 @@ subjects! {
     HolderOrders: "searches for an order of one holder's requests",
     PoolOrders: "searches for an order of a whole pool's requests",
     BudgetOrders: "searches for an order of the budget's changes",
+    Borrowers: "seconds in which a region was above its nominal while an owner lacked slots",
+    Owners: "seconds in which a region used its guarantee while others lacked slots",
+    Returns: "seconds at the end of the time in which an owner must get its slots",
+    Debts: "seconds in which a region without a queue of its own owed slots",
+    Shortages: "seconds in which idle slots were counted while users waited",
+}
+
+impl Subject {
+    /// Whether only a history with a [`Census`](crate::history::Census) has this subject.
+    pub fn needs_census(self) -> bool {
+        self >= Self::Borrowers
+    }
 }
 
 /// How many comparisons of each subject the checkers have made.

@@ -13,6 +13,7 @@ pub mod lease_reads;
 pub mod linearizability;
 pub mod order_search;
 pub mod progress;
+pub mod sharing;
 mod touch;
 mod verdict;
 
@@ -73,6 +74,7 @@ pub fn judge_and_count(history: &[Record], limits: &Limits) -> (Vec<Violation>, 
         agreement::check(history, &mut judged),
         durability::check(history, &mut judged),
         admission_order::check(history, limits.order_slack_ns, &mut judged),
+        sharing::check(history, &mut judged),
         progress::check(history, limits.recover_ns, limits.drain_ns, &mut judged),
         lease_reads::check(history, &mut judged),
         linearizability::check(history, limits.max_steps, &mut judged),

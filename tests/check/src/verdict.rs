@@ -28,6 +28,16 @@ pub enum Rule {
     Agreement,
     /// Users are admitted in the order of their arrival seconds.
     Order,
+    /// No region above its nominal fills a slot that another lacks within its own.
+    GuaranteesFirst,
+    /// A region that uses its guarantee keeps it.
+    Isolation,
+    /// An owner has its guarantee within a reclaim time and a lease lifetime.
+    BoundedReturn,
+    /// A debt shortens no more sessions than its size, and none too early.
+    DebtSize,
+    /// No slot idles for a dead holder or as a needless spare while users wait.
+    PeopleFirst,
     /// A healed cluster serves requests again and loses no slots.
     Progress,
     /// The search reached its step limit, so the history may be right or wrong.

@@ -1,0 +1,60 @@
+//! Counts of users at the portals. Nothing in them comes from the cluster's own figures.
+
+use serde::{Deserialize, Serialize};
+
+/// The users of all regions of a pool at one time, and the pool's settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Census {
+    /// When the recorder counted.
+    pub at_ns: u64,
+    /// The pool.
+    pub pool: String,
+    /// Its capacity, which must not change.
+    pub capacity: u64,
+    /// Its reclaim time, in milliseconds.
+    pub reclaim_ms: u64,
+    /// The lifetime of its leases, in milliseconds.
+    pub ttl_ms: u64,
+    /// Whether it has `reclaim = "shorten"`.
+    pub shortens: bool,
+    /// Longest time between a front-end's request and the answer to its next one, in milliseconds.
+    pub round_ms: u64,
+    /// Its regions, always in the same order.
+    pub regions: Vec<RegionCount>,
+}
+
+/// The users of one region.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RegionCount {
+    /// The region.
+    pub name: String,
+    /// Its guaranteed slots.
+    pub nominal: u64,
+    /// Most slots that it may have.
+    pub ceiling: Option<u64>,
+    /// Its front-ends with a queue.
+    pub queues: u64,
+    /// Whether one of its running front-ends gets no answers.
+    pub is_cut_off: bool,
+    /// Whether its own operator or front-ends keep its users out. It is then promised nothing.
+    pub hinders_itself: bool,
+    /// Slots without a session that the cluster can't know to be idle. They are those of block
+    /// holders, dead front-ends and made-up users.
+    pub withheld: u64,
+    /// Slots that the cluster has reclaimed, and that may still carry sessions.
+    pub reclaimed: u64,
+    /// Users who are in.
+    pub sessions: u64,
+    /// Users who wait.
+    pub waiting: u64,
+    /// Users who have arrived so far.
+    pub arrived: u64,
+    /// Those of them who had to wait.
+    pub queued: u64,
+    /// Users who have entered so far.
+    pub entered: u64,
+    /// Sessions so far that were ended for the sake of other users.
+    pub shortened: u64,
+}

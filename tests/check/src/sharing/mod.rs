@@ -1,0 +1,200 @@
+//! The five promises of sharing between regions, judged by the users at the portals.
+//!
+//! The checkers know nothing of targets or weights, and share no code with the allocator. They
+//! judge every [`Census`], and report the first violation of each promise in each region.
+
+mod timeline;
+
+use std::collections::BTreeMap;
+
+use crate::history::{Census, Record};
+use crate::judged::{Judged, Subject};
+use crate::verdict::{Rule, Violation, violation};
+use timeline::{MS, Standing, Timeline};
+
+/// Time for which the wish of a silent holder still counts, besides the lag.
+const WISH_NS: u64 = 10_000 * MS;
+
+/// The position of a count, and what is wrong there.
+type Finding = Option<(usize, String)>;
+
+/// Checks the five promises.
+pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
+    let mut pools: BTreeMap<(&str, usize), Vec<&Census>> = BTreeMap::new();
+    for record in history {
+        if let Record::Census(census) = record {
+            let key = (census.pool.as_str(), census.regions.len());
+            pools.entry(key).or_default().push(census);
+        }
+    }
+    let mut found = Vec::new();
+    for ((_, regions), counts) in pools {
+        let time = Timeline::new(counts);
+        let all = |at| {
+            (0..regions)
+                .map(|region| time.standing(region, at))
+                .collect()
+        };
+        let standings = (0..time.counts.len()).map_while(all).collect();
+        let pool = Pool { time, standings };
+        for region in 0..regions {
+            let findings = [
+                (Rule::GuaranteesFirst, pool.guarantees_first(region, judged)),
+                (Rule::Isolation, pool.isolation(region, judged)),
+                (Rule::BoundedReturn, pool.bounded_return(region, judged)),
+                (Rule::DebtSize, pool.debt_size(region, judged)),
+                (Rule::PeopleFirst, pool.people_first(region, judged)),
+            ];
+            found.extend(findings.into_iter().filter_map(|(rule, finding)| {
+                let (at, what) = finding?;
+                let what = format!("{} {what}", pool.time.of(region, at).name);
+                Some(violation(rule, pool.time.counts[at].at_ns, what))
+            }));
+        }
+    }
+    found
+}
+
+struct Pool<'a> {
+    time: Timeline<'a>,
+    /// By time, and then by region.
+    standings: Vec<Vec<Standing>>,
+}
+
+impl Pool<'_> {
+    fn others(&self, region: usize, at: usize) -> impl Iterator<Item = (usize, &Standing)> {
+        let all = self.standings[at].iter().enumerate();
+        all.filter(move |&(other, _)| other != region)
+    }
+
+    /// A region above its nominal admits no user while an owner lacks slots. Reclaimed slots
+    /// count as given back: otherwise the region would pay for them again from its own guarantee.
+    fn guarantees_first(&self, region: usize, judged: &mut Judged) -> Finding {
+        (1..self.standings.len()).find_map(|at| {
+            let (now, before) = (self.time.of(region, at), self.time.of(region, at - 1));
+            if now.sessions <= now.nominal + now.reclaimed || self.standings[at][region].is_cut_off
+            {
+                return None;
+            }
+            // Admissions that were announced before the owner asked have finished by now.
+            let start = self.time.before(at - 1, self.time.lag_ns)?;
+            let lacks =
+                |owner: usize| (start..=at).all(|at| self.standings[at][owner].lacks_guarantee());
+            let (owner, it) = self.others(region, at).find(|&(owner, _)| lacks(owner))?;
+            judged.add(Subject::Borrowers, true);
+            let what = format!(
+                "admits users with {} sessions on a nominal of {}, while {} has {} of {}",
+                now.sessions,
+                now.nominal,
+                self.time.of(owner, at).name,
+                it.served,
+                it.due
+            );
+            (now.entered > before.entered).then_some((at, what))
+        })
+    }
+
+    /// A region keeps the guaranteed slots that it has had, for as long as it has users for them.
+    fn isolation(&self, region: usize, judged: &mut Judged) -> Finding {
+        let mut had = 0;
+        (0..self.standings.len()).find_map(|at| {
+            let Standing { served, steady, .. } = self.standings[at][region];
+            had = self.time.of(region, at).sessions.max(had).min(steady);
+            let is_contended = self.others(region, at).any(|(_, it)| it.is_short());
+            judged.add(Subject::Owners, had > 0 && is_contended);
+            (served < had).then(|| (at, format!("falls from {had} guaranteed slots to {served}")))
+        })
+    }
+
+    /// An owner has what it has asked for since a reclaim time and a lease lifetime.
+    fn bounded_return(&self, region: usize, judged: &mut Judged) -> Finding {
+        (0..self.standings.len()).find_map(|at| {
+            let start = self.time.before(at, self.return_ns(at))?;
+            let served = self.standings[at][region].served;
+            judged.add(
+                Subject::Returns,
+                self.standings[start][region].lacks_guarantee(),
+            );
+            let is_late = (start..=at).all(|at| served < self.standings[at][region].steady);
+            let due = self.standings[at][region].due;
+            is_late.then(|| {
+                (
+                    at,
+                    format!("still has only {served} of {due} guaranteed slots"),
+                )
+            })
+        })
+    }
+
+    fn return_ns(&self, at: usize) -> u64 {
+        let census = self.time.counts[at];
+        (census.reclaim_ms + census.ttl_ms) * MS + self.time.lag_ns
+    }
+
+    /// A region's sessions end early only as far as other regions need their slots. If its own
+    /// users wait beyond its nominal, that is another reason, and nothing is judged.
+    fn debt_size(&self, region: usize, judged: &mut Judged) -> Finding {
+        let count = |at| self.time.of(region, at);
+        let may_keep = |at: usize| {
+            let asked = self
+                .others(region, at)
+                .map(|(_, it)| it.most_users + it.withheld + it.spare);
+            let left = self.time.counts[at].capacity.saturating_sub(asked.sum());
+            left.max(count(at).nominal)
+                .saturating_sub(self.standings[at][region].withheld)
+        };
+        let mut last_excuse = None;
+        (1..self.standings.len()).find_map(|at| {
+            let (now, it) = (count(at), self.standings[at][region]);
+            let has_queue = now.waiting > 0 || now.queued > count(at - 1).queued;
+            if !it.is_sound || has_queue && it.most_users + it.withheld > now.nominal {
+                last_excuse = Some(at);
+            }
+            let start = self.time.before(at, self.return_ns(at)).unwrap_or(0);
+            if last_excuse >= Some(start) {
+                return None;
+            }
+            judged.add(Subject::Debts, now.sessions > may_keep(at));
+            if now.shortened == count(at - 1).shortened {
+                return None;
+            }
+            let census = self.time.counts[at];
+            let patience_ns = census.reclaim_ms * MS * u64::from(!census.shortens);
+            let last = self.time.before(at, patience_ns).unwrap_or(0);
+            let first = (start..=last).find(|&at| count(at).sessions > may_keep(at));
+            let owed = first.map_or(0, |first| {
+                let sessions = count(first).sessions + now.entered - count(first).entered;
+                sessions - (first..=at).map(may_keep).min().unwrap_or(0)
+            });
+            // Earlier sessions may have ended for an earlier reason.
+            let ended = now.shortened - count(first.map_or(at, |it| it.max(1)) - 1).shortened;
+            (ended > owed).then(|| {
+                (
+                    at,
+                    format!("ends {ended} sessions for a due debt of {owed}"),
+                )
+            })
+        })
+    }
+
+    /// While a region's users wait, every slot has a session or a reason to idle.
+    fn people_first(&self, region: usize, judged: &mut Judged) -> Finding {
+        let mut since_ns = None;
+        self.standings.iter().enumerate().find_map(|(at, all)| {
+            let census = self.time.counts[at];
+            let is_judged = all[region].is_short() && !all.iter().any(|it| it.is_cut_off);
+            judged.add(Subject::Shortages, is_judged);
+            let spare = |it: &Standing| if it.is_short() { 0 } else { it.spare };
+            let explained = all.iter().map(|it| it.served + it.withheld + spare(it));
+            let idle = census.capacity.saturating_sub(explained.sum());
+            since_ns = (is_judged && idle > 0).then(|| since_ns.unwrap_or(census.at_ns));
+            let waiting = self.time.of(region, at).waiting;
+            (census.at_ns > since_ns? + WISH_NS).then(|| {
+                (
+                    at,
+                    format!("has {waiting} waiting users beside {idle} idle slots"),
+                )
+            })
+        })
+    }
+}

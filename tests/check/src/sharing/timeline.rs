@@ -1,0 +1,104 @@
+//! The counts of one pool over time, and what follows from them for a region.
+
+use crate::history::{Census, RegionCount};
+
+pub const MS: u64 = 1_000_000;
+/// Time in which a free slot reaches a user, besides two rounds of renewals: a second for the
+/// arrival second to end, one for other gates to drop a seat, and the schedule's delay.
+const HAND_OVER_NS: u64 = 5_000 * MS;
+/// Arrivals justify spare slots for this long.
+const RECENT_NS: u64 = 20_000 * MS;
+
+/// The counts of a pool by time. `at` is a position in it, and `region` one in each count.
+pub struct Timeline<'a> {
+    pub counts: Vec<&'a Census>,
+    /// Time within which a change shows at the portals.
+    pub lag_ns: u64,
+}
+
+impl<'a> Timeline<'a> {
+    pub fn new(mut counts: Vec<&'a Census>) -> Self {
+        counts.sort_by_key(|it| it.at_ns);
+        let round_ms = counts.iter().map(|it| it.round_ms).max().unwrap_or(0);
+        let lag_ns = HAND_OVER_NS + 2 * round_ms * MS;
+        Self { counts, lag_ns }
+    }
+
+    pub fn of(&self, region: usize, at: usize) -> &'a RegionCount {
+        &self.counts[at].regions[region]
+    }
+
+    /// The last position that is at least this long ago.
+    pub fn before(&self, at: usize, time_ns: u64) -> Option<usize> {
+        let then_ns = self.counts[at].at_ns.checked_sub(time_ns)?;
+        let after = self.counts.partition_point(|it| it.at_ns <= then_ns);
+        after.checked_sub(1)
+    }
+
+    /// Returns a region's standing, unless the timeline ends within the lag.
+    pub fn standing(&self, region: usize, at: usize) -> Option<Standing> {
+        let end_ns = self.counts[at].at_ns + self.lag_ns;
+        let end = self.counts.partition_point(|it| it.at_ns < end_ns);
+        let last = self.counts.get(end).map(|it| &it.regions[region])?;
+        let start = self.before(at, self.lag_ns).unwrap_or(0);
+        let around = (start..=end).map(|at| self.of(region, at));
+        let (now, first) = (self.of(region, at), self.of(region, start));
+        let withheld = around.clone().map(|it| it.withheld + it.reclaimed).max()?;
+        let is_cut_off = around.clone().any(|it| it.is_cut_off);
+        let is_sound = !is_cut_off && !around.clone().any(|it| it.hinders_itself);
+        let users = (at..=end).map(|at| self.of(region, at));
+        let users = users.map(|it| it.sessions + it.waiting).min()?;
+        let up_to = |most: u64| users.min(most.saturating_sub(withheld)) * u64::from(is_sound);
+        let recent = self.before(at, RECENT_NS + self.lag_ns).unwrap_or(0);
+        let spare = match last.arrived.saturating_sub(self.of(region, recent).arrived) {
+            0 => 0,
+            _ if now.queues == 0 => 0,
+            arrived => arrived / 2 + 2 * now.queues,
+        };
+        let newcomers = now.arrived.saturating_sub(first.arrived);
+        let stayed = (now.sessions + now.waiting).saturating_sub(newcomers);
+        Some(Standing {
+            is_cut_off,
+            is_sound,
+            withheld,
+            spare,
+            served: now.sessions + last.entered.saturating_sub(now.entered),
+            wanted: up_to(now.ceiling.unwrap_or(u64::MAX)),
+            due: up_to(now.nominal),
+            steady: up_to(now.nominal).min(stayed),
+            most_users: first.sessions + first.waiting + last.arrived.saturating_sub(first.arrived),
+        })
+    }
+}
+
+/// How a region fares at one time. Each figure errs in the cluster's favour by at most the users
+/// who come and go within the lag.
+#[derive(Debug, Clone, Copy)]
+pub struct Standing {
+    pub is_cut_off: bool,
+    /// Whether it is neither cut off nor hinders itself.
+    pub is_sound: bool,
+    pub withheld: u64,
+    /// Most spare slots that its arrivals justify.
+    pub spare: u64,
+    /// Its sessions, and the users who enter within the lag.
+    pub served: u64,
+    /// Its users under the ceiling. This and the next two are 0 unless it is sound.
+    pub wanted: u64,
+    /// Its users within the guarantee.
+    pub due: u64,
+    /// The same without newcomers, between whom its demand may have dipped.
+    pub steady: u64,
+    /// Most users that the cluster can know of.
+    pub most_users: u64,
+}
+
+impl Standing {
+    pub fn lacks_guarantee(&self) -> bool {
+        self.served < self.due
+    }
+
+    pub fn is_short(&self) -> bool {
+        self.served < self.wanted
+    }
+}
