@@ -203,6 +203,26 @@ pub const ALL: &[Bug] = &[
         "second-turn-anew",
         "a page that closes during its turn holds a slot for a second turn",
     ),
+    bug(
+        "first-to-renew",
+        "a borrower fills a slot that an owner lacks",
+    ),
+    bug(
+        "guarantee-up-for-grabs",
+        "one owner takes the guaranteed slot that another has just freed",
+    ),
+    bug(
+        "keep-while-stopped",
+        "nothing is reclaimed from a region that is paused or closed",
+    ),
+    bug(
+        "debt-shortens-all",
+        "a region that owes one slot shortens all of its sessions",
+    ),
+    bug(
+        "wish-outlives-holder",
+        "slots stay free for the wish of a dead holder",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

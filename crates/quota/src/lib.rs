@@ -37,6 +37,7 @@
 //! | --- | --- |
 //! | `commands` | what each command does, one file each; starts at [`State::apply`] |
 //! | `view`, `snapshot` | reads the state; writes it to bytes and restores it |
+//! | `hand_out` | the slots and admissions that a renewal gets; `legacy` replays old logs |
 //! | `draft` | the settings as a request would leave them, and each setting as a change |
 //! | `state` | the whole state with the access list and the audit trail, and what happens as time passes |
 //! | `budget` | pools and regions, sharing, reserves, modes, calendars, passes |
@@ -44,9 +45,9 @@
 //! | `messages` | commands, replies, settings and schedules, with the checks of their fields |
 //!
 //! - *Where does a region lend a slot to another?* `budget/sharing.rs` computes how many slots each region may have, and
-//!   `commands/renew.rs` hands them out.
+//!   `budget/allocator.rs` how many of them it may take now.
 //! - *Why can't a lease expire early?* See the top of `state/timers.rs`.
-//! - *What if a front-end never returns a slot?* `commands/reclaim.rs` takes back those that others need.
+//! - *What if a front-end never returns a slot?* `hand_out/reclaim.rs` takes back those that others need.
 //! - *What if the cluster loses all its data?* `commands/recover.rs` learns from front-ends which slots are in use.
 //! - *Who may do what?* `commands/permissions.rs` has the rules.
 //! - *Who has changed what?* [`State::audit`] tells. `messages/audit.rs` lists what is recorded, and `state/audit.rs`
@@ -60,6 +61,7 @@ mod codec;
 mod commands;
 mod draft;
 mod forecast;
+mod hand_out;
 mod index;
 mod leases;
 pub mod limits;
@@ -112,3 +114,4 @@ pub use view::leases::{LeasePhase, LeaseView};
 pub use view::overrides::OverrideView;
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};
 pub use view::queues::{ClassView, QueueView, ReportView};
+pub use view::terms::Terms;

@@ -16,6 +16,9 @@ pub const MAX_POOLS: usize = 1_024;
 pub const MAX_REGIONS_PER_POOL: usize = 4_096;
 /// Most leases of all pools together, including ended leases that are remembered.
 pub const MAX_LEASES: usize = 1_000_000;
+/// A region with fewer leases than this can take more while others have used up [`MAX_LEASES`].
+/// 48,576 further leases are kept for all such regions together.
+pub const FEW_LEASES: u64 = 16_384;
 /// Most changes in one [`Configure`](crate::Configure).
 pub const MAX_CHANGES: usize = 5_000;
 /// Most calls in one [`Batch`](crate::Batch).
@@ -83,7 +86,8 @@ pub const MAX_CALENDAR: usize = 256;
 pub const MAX_CALENDAR_ENTRIES: usize = 8_192;
 /// Most periods that one calendar entry leaves out.
 pub const MAX_EXCEPTIONS: usize = 512;
-/// Maximum number of passes of one pool. Passes that have ended count too. Front-ends get all of them whenever one changes.
+/// Most passes of one region, and most passes for a whole pool. Passes that have ended count too.
+/// Before cluster version 5, it is the limit for all of them together.
 pub const MAX_PASSES: usize = 256;
 /// Most users of one pass.
 pub const MAX_PASS_USERS: u32 = 10_000_000;

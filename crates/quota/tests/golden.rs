@@ -6,6 +6,7 @@
 //! are missing.
 
 mod access;
+mod allocator;
 mod fences;
 mod gates;
 mod overtaken;
@@ -318,6 +319,11 @@ fn log_and_snapshot_of_fences_keep_their_meaning() {
 fn log_and_snapshot_of_version_4_keep_their_meaning() {
     check_golden("revocation", revocation::story(), revocation::tail());
     check_golden("overtaken", overtaken::story(), overtaken::tail());
+}
+
+#[test]
+fn log_and_snapshot_of_version_5_keep_their_meaning() {
+    check_golden("allocator", allocator::story(), allocator::tail());
 }
 
 #[test]

@@ -46,12 +46,13 @@ pub fn table_of_limits() -> String {
             MAX_CALENDAR_ENTRIES;
         "The same before cluster version 3" MAX_CALENDAR;
         "Periods off of one calendar entry, holidays included" MAX_EXCEPTIONS;
-        "Passes of a pool, including ended ones" MAX_PASSES;
+        "Passes of one region, and passes for a whole pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;
         "Changes in one request of an operator" MAX_CHANGES;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;
         "Leases of all pools, including ended ones that the cluster remembers" MAX_LEASES;
+        "Leases up to which a region can still take more then, out of a further 48,576" FEW_LEASES;
         "Leases of one holder in one pool, including superseded ones that still count" MAX_CLOSING_PER_HOLDER;
         "How long the cluster remembers an ended lease, in ms" REMEMBER_ENDED_MS;
         "Buckets in one report of a queue" MAX_BUCKETS;

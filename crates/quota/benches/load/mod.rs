@@ -37,7 +37,7 @@ impl std::fmt::Display for Shape {
 /// Shapes with few and many holders, in one region, in the regions of one pool, and in many pools.
 pub fn shapes() -> impl Iterator<Item = Shape> {
     [10, 1_000, 100_000].into_iter().flat_map(|holders| {
-        [(1, 1), (1, 1_000), (100, 10)].map(|(pools, regions)| Shape {
+        [(1, 1), (1, 18), (1, 1_000), (100, 10)].map(|(pools, regions)| Shape {
             pools,
             regions,
             holders,
@@ -169,7 +169,7 @@ impl Country {
     }
 
     fn without_leases(shape: Shape, capacity: u64) -> Self {
-        let mut state = State::default();
+        let mut state = State::newest();
         let mut changes = Vec::new();
         for pool in 0..shape.pools {
             let name = format!("pool-{pool:02}");

@@ -124,6 +124,13 @@ impl RecentArrivals {
         self.in_windows(now_s, 0, 1)
     }
 
+    /// Returns the users of that window, or of the one before if they are more.
+    pub fn busiest(&self, now_s: u32) -> u64 {
+        let missed = (now_s / WINDOW_S).saturating_sub(self.window) as usize;
+        let recent = self.counts.iter().take(2_usize.saturating_sub(missed));
+        recent.copied().max().unwrap_or(0)
+    }
+
     /// Arrivals in some windows, counted back from the one of `now_s`.
     fn in_windows(&self, now_s: u32, from: usize, until: usize) -> f64 {
         let missed = (now_s / WINDOW_S).saturating_sub(self.window) as usize;

@@ -17,28 +17,58 @@ use crate::messages::time::ClusterTime;
 pub(crate) fn hold_back(
     queue: &RegionQueue,
     priority: &Priority,
-    (now, version): (ClusterTime, u8),
+    now: ClusterTime,
     next: &mut UsersByClass,
 ) {
-    let (complete_s, next_s) = (priority.complete_before_s, now.second().saturating_add(1));
-    let newest_s = queue.newest_complete_s().max(next_s);
-    let lags = newest_s > complete_s.saturating_add(1);
-    let is_held_up = |(class, terms): (&ClassQueue, &ClassTerms)| {
-        let has_any = |from: u32, to: u32| class.seconds.range(from..to.max(from)).next().is_some();
+    hold_back_for_lag(queue, priority, now, next);
+    let ahead_s = priority
+        .complete_before_s
+        .max(now.second().saturating_add(1));
+    let newest_s = queue.newest_complete_s();
+    hold_back_if(queue, priority, next, |class, terms| {
         // After a closure, front-ends of 0.2.0 have places by lot in seconds that are yet to come.
         let lots_end_s = terms.opened_s.saturating_add(LOTTERY_S) * u32::from(terms.opened_s > 0);
         // A second that is ahead of cluster time lasts two, and says nothing of its users' wait.
-        let ahead_s = complete_s.max(next_s);
-        let is_ahead = has_any(ahead_s, newest_s) || has_any(ahead_s.max(lots_end_s), u32::MAX);
-        terms.goes_before_last()
-            && (lags && has_any(complete_s, newest_s) || version >= 3 && is_ahead)
-    };
-    if queue.classes.iter().zip(&priority.terms).any(is_held_up) {
+        has_any(class, ahead_s, newest_s) || has_any(class, ahead_s.max(lots_end_s), u32::MAX)
+    });
+}
+
+/// The part of [`hold_back`] for a front-end that is behind the others.
+pub(crate) fn hold_back_for_lag(
+    queue: &RegionQueue,
+    priority: &Priority,
+    now: ClusterTime,
+    next: &mut UsersByClass,
+) {
+    let complete_s = priority.complete_before_s;
+    let newest_s = queue
+        .newest_complete_s()
+        .max(now.second().saturating_add(1));
+    if newest_s > complete_s.saturating_add(1) {
+        hold_back_if(queue, priority, next, |class, _| {
+            has_any(class, complete_s, newest_s)
+        });
+    }
+}
+
+fn hold_back_if(
+    queue: &RegionQueue,
+    priority: &Priority,
+    next: &mut UsersByClass,
+    is_held_up: impl Fn(&ClassQueue, &ClassTerms) -> bool,
+) {
+    let mut classes = queue.classes.iter().zip(&priority.terms);
+    if classes.any(|(class, terms)| terms.goes_before_last() && is_held_up(class, terms)) {
         let classes = next.iter_mut().zip(&priority.terms);
         for (next, _) in classes.filter(|(_, terms)| terms.goes_last()) {
             *next = 0;
         }
     }
+}
+
+fn has_any(class: &ClassQueue, from_s: u32, until_s: u32) -> bool {
+    let mut seconds = class.seconds.range(from_s..until_s.max(from_s));
+    seconds.next().is_some()
 }
 
 /// If a decision admits users who go last, schedules all other users of complete seconds, and lets

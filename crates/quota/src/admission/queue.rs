@@ -259,6 +259,15 @@ impl RegionQueue {
         }
     }
 
+    /// Users of open classes who arrived in the window of the last report, or in the window before
+    /// if they are more.
+    pub fn recent_arrivals(&self) -> u64 {
+        let classes = self.classes.iter().zip(&self.terms);
+        let open = classes.filter(|(_, terms)| !terms.is_shut);
+        let users = open.map(|(class, _)| class.arrived.busiest(self.window * WINDOW_S));
+        users.fold(0, u64::saturating_add)
+    }
+
     /// When a new window begins, adds what the last one has taught to the `lifetimes`. The region has `slots`, and
     /// `in_use` of them have a session.
     pub fn begin_window(&mut self, now_s: u32, slots: u64, in_use: u64, lifetimes: &mut Lifetimes) {

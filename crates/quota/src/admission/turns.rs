@@ -1,7 +1,7 @@
 //! Lets the new demand of a holder without a queue take its turn among the region's waiting users.
 //!
 //! Such a holder reports no arrival seconds. Its demand counts as having arrived with the request
-//! that first named it, and is left out of the sharing until all earlier users are in.
+//! that first named it, and gets none of the region's slots until all earlier users are in.
 
 use crate::budget::region::{Region, Turn};
 use crate::index::LeaseIndex;
@@ -15,7 +15,7 @@ impl Region {
         (kept, wanted): (u64, u64),
         (now_s, longest_s): (u32, u64),
     ) -> u64 {
-        let last = self.turns.remove(&lease);
+        let last = self.end_turn(lease);
         if wanted <= kept || self.leases.with_queue == 0 {
             return wanted;
         }
@@ -34,12 +34,23 @@ impl Region {
             slots,
             deferred: wanted - due,
         };
-        self.turns.insert(lease, turn);
+        self.add_turn(lease, turn);
         due
+    }
+
+    pub fn add_turn(&mut self, lease: LeaseIndex, turn: Turn) {
+        let before = self.turns.insert(lease, turn);
+        self.deferred = self.deferred - before.map_or(0, |it| it.deferred) + turn.deferred;
+    }
+
+    pub fn end_turn(&mut self, lease: LeaseIndex) -> Option<Turn> {
+        let turn = self.turns.remove(&lease)?;
+        self.deferred -= turn.deferred;
+        Some(turn)
     }
 
     /// Slots that all holders want, whether their turn has come or not.
     pub fn wanted(&self) -> u64 {
-        self.leases.wanted + self.turns.values().map(|turn| turn.deferred).sum::<u64>()
+        self.leases.wanted + self.deferred
     }
 }

@@ -1,9 +1,12 @@
 //! The budget: pools, their regions, and how regions share the slots of a pool.
 
+pub(crate) mod allocator;
 pub(crate) mod calendar;
-pub(crate) mod kept_slots;
+pub(crate) mod debts;
+pub(crate) mod demand;
 pub(crate) mod mode;
 pub(crate) mod overrides;
+pub(crate) mod parts;
 pub(crate) mod passes;
 pub(crate) mod pool;
 pub(crate) mod region;

@@ -1,5 +1,7 @@
 //! The passes of a pool: how operators change them, and how their users are counted.
 
+use std::collections::BTreeSet;
+
 use crate::limits::MAX_PASSES;
 use crate::messages::check::invalid;
 use crate::messages::queue_report::PassCount;
@@ -28,7 +30,7 @@ pub(crate) fn count_users(passes: &mut [PassStatus], counts: &[PassCount], regio
 }
 
 /// Adds a pass, or changes the one with its name. A new code begins without users.
-pub(crate) fn set(passes: &mut Vec<PassStatus>, pass: &Pass) -> Result<(), Refusal> {
+pub(crate) fn set(passes: &mut Vec<PassStatus>, pass: &Pass, version: u8) -> Result<(), Refusal> {
     let same_code = passes.iter().find(|p| p.pass.code_hash == pass.code_hash);
     if let Some(other) = same_code.filter(|other| other.pass.name != pass.name) {
         let expected = format!(
@@ -42,12 +44,18 @@ pub(crate) fn set(passes: &mut Vec<PassStatus>, pass: &Pass) -> Result<(), Refus
         pass: pass.clone(),
         users,
     };
+    let beside = passes.iter().filter(|it| it.pass.region == pass.region);
+    let (count, what) = match &pass.region {
+        _ if version < 5 => (passes.len(), "passes of one pool"),
+        None => (beside.count(), "passes of one pool"),
+        Some(_) => (beside.count(), "passes of one region"),
+    };
     match passes.iter().position(|p| p.pass.name == pass.name) {
         Some(at) => passes[at] = status,
-        None if passes.len() < MAX_PASSES => passes.push(status),
+        None if count < MAX_PASSES => passes.push(status),
         None => {
             return Err(Refusal::TooMany {
-                what: "passes of one pool".into(),
+                what: what.into(),
                 most: MAX_PASSES as u64,
             });
         }
@@ -57,12 +65,9 @@ pub(crate) fn set(passes: &mut Vec<PassStatus>, pass: &Pass) -> Result<(), Refus
 
 /// Whether a pool can have these passes.
 pub(crate) fn are_sound(passes: &[PassStatus]) -> bool {
-    let is_unique = |(at, status): (usize, &PassStatus)| {
-        let mut before = passes[..at].iter().map(|other| &other.pass);
-        let pass = &status.pass;
-        !before.any(|other| other.name == pass.name || other.code_hash == pass.code_hash)
-    };
-    passes.len() <= MAX_PASSES
-        && passes.iter().all(|p| p.pass.check(str::to_owned).is_ok())
-        && passes.iter().enumerate().all(is_unique)
+    let (mut names, mut codes) = (BTreeSet::new(), BTreeSet::new());
+    passes.iter().all(|PassStatus { pass, .. }| {
+        let is_unique = names.insert(&pass.name) && codes.insert(pass.code_hash);
+        is_unique && pass.check(str::to_owned).is_ok()
+    })
 }

@@ -8,12 +8,12 @@ use smol_str::SmolStr;
 use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
-use crate::budget::kept_slots::KeptSlots;
+use crate::budget::demand::Demand;
 use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
-use crate::budget::sharing::{Part, RegionRequest, fill, guaranteed, share_by_name};
+use crate::budget::sharing::{RegionRequest, fill, guaranteed, share_by_name};
 use crate::index::{LeaseId, LeaseIndex, RegionIndex, Slab};
 use crate::leases::holders::Holders;
 use crate::leases::lease::{Granted, Lease};
@@ -46,39 +46,42 @@ pub(crate) struct Pool {
     pub regions: Slab<RegionIndex, Region>,
     pub holders: Holders,
     pub lifetimes: Lifetimes,
+    pub accounts: &'static dyn Accounts,
 
     /// Slots counted against the capacity.
     pub held: u64,
     /// Leases with a queue.
     pub with_queue: u64,
-    /// Slots that the regions ask for under their ceilings.
-    pub demand: u64,
+    pub demand: Demand,
     pub nominals: u64,
+    /// The slots that all nominals guarantee, and their sum, as `demand` has counted them.
+    guarantees: (u64, u64),
     /// Slots that reserves take off the capacity.
     pub reserved: u64,
     /// Reserves promised to holders.
     pub promised: u64,
-    /// Slots kept for overtaken users.
-    pub kept: KeptSlots,
 
     /// Whether something that decides the shares has changed since the last rebalance.
     pub is_unbalanced: bool,
     pub rebalanced_at: ClusterTime,
+    /// Whether a rebalance has come since the debts were noted. Never so between two batches.
+    has_new_shares: bool,
 }
 
-/// How the leases of a region share its target: those without a queue, and those with one.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Parts {
-    pub without_queue: u64,
-    pub with_queue: u64,
-}
-
-/// Slots that the sharing rules give a lease.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct LeaseTarget {
-    pub slots: u64,
-    /// By how much the lease can grow now.
-    pub room: u64,
+/// The part of the [hand-out](crate::hand_out) that keeps a pool's sums and answers reads.
+pub(crate) trait Accounts: std::fmt::Debug + Sync + std::panic::RefUnwindSafe {
+    /// Returns what a region adds to the pool's demand, after it has given back `freed` slots.
+    fn count_demand(&self, region: &mut Region, guarantee: u64, freed: u64) -> Demand;
+    /// Notes which regions owe slots after a rebalance.
+    fn note_debts(&self, pool: &mut Pool, now: ClusterTime);
+    /// Returns the slots that the sharing rules give a region.
+    fn target(&self, pool: &Pool, region: &Region) -> u64;
+    /// Returns the target of a live lease without a queue.
+    fn block_target(&self, pool: &Pool, index: LeaseIndex, lease: &Lease) -> u64;
+    /// Returns the slots that a live lease may keep for any time.
+    fn lease_share(&self, pool: &Pool, index: LeaseIndex, lease: &Lease) -> u64;
+    /// Whether `when_waiting_s` applies to all sessions of a region.
+    fn others_wait(&self, pool: &Pool, region: &Region) -> bool;
 }
 
 /// Regions that add a millisecond to the time between two rebalances. Pools with
@@ -86,7 +89,13 @@ pub(crate) struct LeaseTarget {
 const REGIONS_PER_MS: u64 = 64;
 
 impl Pool {
-    pub fn new(name: &str, capacity: u64, ttl_ms: u64, drift_ppm: u32) -> Self {
+    pub fn new(
+        name: &str,
+        capacity: u64,
+        ttl_ms: u64,
+        drift_ppm: u32,
+        accounts: &'static dyn Accounts,
+    ) -> Self {
         Self {
             name: name.into(),
             capacity,
@@ -104,12 +113,14 @@ impl Pool {
             lifetimes: Lifetimes::default(),
             held: 0,
             with_queue: 0,
-            demand: 0,
+            demand: Demand::default(),
+            guarantees: (0, 0),
             nominals: 0,
             reserved: 0,
             promised: 0,
-            kept: KeptSlots::default(),
+            accounts,
             is_unbalanced: false,
+            has_new_shares: false,
             rebalanced_at: ClusterTime(0),
         }
     }
@@ -137,15 +148,20 @@ impl Pool {
         }
     }
 
-    /// Slots that no lease has, except those kept for overtaken users.
-    pub fn free(&self, version: u8) -> u64 {
-        self.usable()
-            .saturating_sub(self.held + self.kept.slots(version))
+    /// Slots that no lease has.
+    pub fn unheld(&self) -> u64 {
+        self.usable().saturating_sub(self.held)
+    }
+
+    /// Slots that a region's nominal guarantees.
+    pub fn guarantee(&self, region: &Region) -> u64 {
+        let (slots, nominals) = self.guarantees;
+        guaranteed(region.nominal, slots, nominals.into())
     }
 
     /// Whether the regions ask for more than there is.
     pub fn is_contended(&self) -> bool {
-        self.demand > self.usable()
+        self.demand.wish > self.usable()
     }
 
     /// A grant on the pool's terms.
@@ -158,39 +174,6 @@ impl Pool {
         }
     }
 
-    /// Slots that the sharing rules give a region.
-    pub fn target(&self, region: &Region) -> u64 {
-        if !self.is_contended() {
-            region.limit()
-        } else if self.with_queue > 0 {
-            // Rebalances are further apart then. A region need not wait for one to get its guaranteed slots.
-            let guaranteed = guaranteed(region.nominal, self.usable(), self.nominals.into());
-            region.share.max(region.limit().min(guaranteed))
-        } else {
-            region.share
-        }
-    }
-
-    /// Slots that a region may keep for any time. A slow portal lowers the target, but costs no session its slot: the
-    /// region keeps what it is guaranteed, and everything that no other region asks for.
-    fn lasting_target(&self, region: &Region) -> u64 {
-        let limit = region.limit_of_healthy_portal();
-        let guaranteed = guaranteed(region.nominal, self.usable(), self.nominals.into());
-        let others_ask_for = self.demand - region.limit();
-        let left = self.usable().saturating_sub(others_ask_for);
-        self.target(region).max(limit.min(guaranteed.max(left)))
-    }
-
-    /// Splits the target of a region between its leases with and without a queue.
-    pub fn parts(&self, region: &Region) -> Parts {
-        split(region, self.target(region))
-    }
-
-    /// The parts that the leases may keep for any time.
-    pub fn lasting_parts(&self, region: &Region) -> Parts {
-        split(region, self.lasting_target(region))
-    }
-
     /// Whether the modes keep every new user out of a region.
     pub fn is_stopped(&self, region: &Region) -> bool {
         let is_shut = |(class, _)| region.queue.is_shut(class);
@@ -198,83 +181,63 @@ impl Pool {
             || (0..).zip(&self.rules.classes).all(is_shut)
     }
 
-    /// The target of a live lease, by the rules of a cluster version.
-    pub fn lease_target(&self, index: LeaseIndex, lease: &Lease, version: u8) -> LeaseTarget {
-        if lease.queue.is_some() {
-            // It was decided with the last report.
-            let slots = lease.granted.target;
-            return LeaseTarget { slots, room: 0 };
+    /// The target of a live lease. With a queue, it was decided with the last report.
+    pub fn lease_target(&self, index: LeaseIndex, lease: &Lease) -> u64 {
+        match lease.queue {
+            Some(_) => lease.granted.target,
+            None => self.accounts.block_target(self, index, lease),
         }
-        let region = &self.regions[lease.region];
-        if version >= 4 && self.is_stopped(region) {
-            // Only the target can stop such a holder. Its share stays, and so do its sessions.
-            return LeaseTarget::default();
-        }
-        if !region.admits {
-            let slots = match self.status_in(region).mode {
-                Mode::Draining => 0,
-                _ => lease.slots.min(lease.wanted),
-            };
-            return LeaseTarget { slots, room: 0 };
-        }
-        let amount = self.parts(region).without_queue;
-        let part = region.demands.part(index, lease.demand(), amount);
-        let leases = &region.leases;
-        let room = match leases.with_queue {
-            0 => self.target(region).saturating_sub(leases.held),
-            _ => amount.saturating_sub(leases.held - leases.closing - leases.queue_held),
-        };
-        LeaseTarget {
-            slots: part.min(lease.wanted),
-            room: room.min(self.free(version)),
-        }
-    }
-
-    /// Slots that a live lease may keep for any time, even if its holder wants fewer. The cluster reclaims the others.
-    pub fn lease_share(&self, index: LeaseIndex, lease: &Lease) -> u64 {
-        let region = &self.regions[lease.region];
-        if !region.admits {
-            return match self.status_in(region).mode {
-                Mode::Draining => 0,
-                _ => lease.slots,
-            };
-        }
-        let parts = self.lasting_parts(region);
-        if lease.queue.is_none() {
-            return region
-                .demands
-                .part(index, lease.demand(), parts.without_queue);
-        }
-        // Leases above an equal share have to make up for the whole excess of the region. Otherwise the slots of several
-        // holders that ignore their targets would take several reclaim times to come back.
-        let excess = region.excess(parts.with_queue);
-        let equal_share = parts.with_queue / region.leases.with_queue.max(1);
-        lease.slots.saturating_sub(excess).max(equal_share)
     }
 
     /// Replaces what a lease added to the totals `before` by what it adds now.
     pub fn count(
         &mut self,
-        region: RegionIndex,
+        index: RegionIndex,
         lease: LeaseIndex,
         before: &LeaseTotals,
         now: &LeaseTotals,
     ) {
         self.held = self.held - before.held + now.held;
         self.with_queue = self.with_queue - before.with_queue + now.with_queue;
-        self.change_region(region, |region| {
-            region.leases.replace(before, now);
-            let (old, new) = (before.plain_demand(), now.plain_demand());
-            if old != new {
-                if let Some(demand) = old {
-                    region.demands.remove(lease, demand);
-                }
-                match new {
-                    Some(demand) => region.demands.insert(lease, demand),
-                    None => drop(region.turns.remove(&lease)),
-                }
+        let region = &mut self.regions[index];
+        region.leases.replace(before, now);
+        let (old, new) = (before.plain_demand(), now.plain_demand());
+        if old != new {
+            if let Some(demand) = old {
+                region.demands.remove(lease, demand);
             }
-        });
+            match new {
+                Some(demand) => region.demands.insert(lease, demand),
+                None => drop(region.end_turn(lease)),
+            }
+        }
+        let taken = now.held.saturating_sub(before.held);
+        region.kept.slots = region.kept.slots.saturating_sub(taken);
+        self.count_demand(index, before.own().saturating_sub(now.own()));
+    }
+
+    fn count_demand(&mut self, index: RegionIndex, freed: u64) {
+        let (region, (slots, nominals)) = (&mut self.regions[index], self.guarantees);
+        let guarantee = guaranteed(region.nominal, slots, nominals.into());
+        let now = self.accounts.count_demand(region, guarantee, freed);
+        let before = std::mem::replace(&mut region.counted, now);
+        self.demand = self.demand.replacing(before, now);
+        self.is_unbalanced |= (before.need, before.wish) != (now.need, now.wish);
+    }
+
+    /// Counts the demand of all regions again.
+    pub fn recount(&mut self) {
+        self.guarantees = (self.usable().min(self.nominals), self.nominals);
+        for index in Vec::from_iter(self.region_names.values().copied()) {
+            self.count_demand(index, 0);
+        }
+    }
+
+    /// Follows a change of the capacity, the reserves or the nominals.
+    fn update_guarantees(&mut self) {
+        if self.guarantees != (self.usable().min(self.nominals), self.nominals) {
+            self.recount();
+        }
     }
 
     /// Changes a region, and the sums that follow from it.
@@ -283,14 +246,8 @@ impl Pool {
         index: RegionIndex,
         change: impl FnOnce(&mut Region) -> T,
     ) -> T {
-        let region = &mut self.regions[index];
-        let (limit, kept) = (region.limit(), KeptSlots::of(region));
-        let changed = change(region);
-        self.kept = self.kept.replacing(kept, KeptSlots::of(region));
-        if limit != region.limit() {
-            self.demand = self.demand - limit + region.limit();
-            self.is_unbalanced = true;
-        }
+        let changed = change(&mut self.regions[index]);
+        self.count_demand(index, 0);
         changed
     }
 
@@ -314,11 +271,9 @@ impl Pool {
         });
     }
 
-    /// Updates the number of overtaken users of a region.
-    pub fn count_overtaken(&mut self, region: RegionIndex) {
-        self.change_region(region, |region| {
-            (region.overtaken, region.assured) = region.queue.count_overtaken();
-        });
+    /// Updates what follows from the queue of a region.
+    pub fn count_queue(&mut self, region: RegionIndex) {
+        self.change_region(region, Region::count_queue);
     }
 
     /// Changes the reserves of a region, and the sums that follow from them.
@@ -353,7 +308,7 @@ impl Pool {
             if before != terms {
                 changed.insert(index, before);
             }
-            self.count_overtaken(index);
+            self.count_queue(index);
         }
         changed
     }
@@ -396,54 +351,43 @@ impl Pool {
     }
 
     pub fn rebalance_if_due(&mut self, now: ClusterTime) {
+        self.update_guarantees();
         if self.rebalance_due().is_some_and(|due| due <= now) {
             self.rebalance(now);
         }
     }
 
-    /// Shares the capacity among the regions, by what they ask for now.
+    /// Shares the capacity among the regions: by their needs, and the rest by their wishes.
     pub fn rebalance(&mut self, now: ClusterTime) {
+        self.update_guarantees();
         let requests = self.regions_by_name().map(|region| RegionRequest {
             name: &region.name,
-            demand: region.demand(),
+            demand: region.counted.need,
             nominal: region.nominal,
-            ceiling: region.usable(),
+            ceiling: None,
             weight: region.weight,
         });
-        let parts = share_by_name(self.usable(), requests);
+        let mut parts = share_by_name(self.usable(), self.nominals.into(), requests);
+        if self.demand.need < self.usable() {
+            for (part, region) in parts.iter_mut().zip(self.regions_by_name()) {
+                part.wants = region.counted.wish - region.counted.need;
+            }
+            fill(self.usable() - self.demand.need, &mut parts);
+        }
         for (&index, part) in self.region_names.values().zip(parts) {
             self.regions[index].share = part.slots;
         }
         self.is_unbalanced = false;
         self.rebalanced_at = now;
+        self.has_new_shares = true;
     }
-}
 
-/// Splits a region's slots. If it has both kinds of leases, they share like two regions whose weights are the numbers of
-/// leases.
-fn split(region: &Region, slots: u64) -> Parts {
-    let leases = &region.leases;
-    // Closing leases keep what they have.
-    let amount = slots.saturating_sub(leases.closing);
-    let (without_queue, with_queue) = match (leases.without_queue, leases.with_queue) {
-        (_, 0) => (amount, 0),
-        (0, _) => (0, amount),
-        (without_queue, with_queue) => {
-            let part = |wants, leases: u64| Part {
-                slots: 0,
-                wants,
-                weight: u32::try_from(leases).unwrap_or(u32::MAX),
-            };
-            let mut parts = [
-                part(region.demands.sum(), without_queue),
-                part(leases.queue_demand, with_queue),
-            ];
-            fill(amount, &mut parts);
-            (parts[0].slots, parts[1].slots)
+    /// Brings the shares and the debts up to date. Once for each batch is enough for the debts,
+    /// because a renewal looks at that of its own region.
+    pub fn settle(&mut self, now: ClusterTime) {
+        self.rebalance_if_due(now);
+        if std::mem::take(&mut self.has_new_shares) {
+            self.accounts.note_debts(self, now);
         }
-    };
-    Parts {
-        without_queue,
-        with_queue,
     }
 }

@@ -9,13 +9,15 @@ use crate::admission::claims::Claims;
 use crate::admission::portal_health::{PortalHealth, RegionLoad};
 use crate::admission::queue::RegionQueue;
 use crate::admission::walk_in::WalkIn;
+use crate::budget::demand::Demand;
 use crate::budget::mode::Modes;
 use crate::budget::reserves::Reserves;
-use crate::index::LeaseIndex;
+use crate::index::{LeaseId, LeaseIndex};
 use crate::leases::demand_index::DemandIndex;
 use crate::leases::totals::LeaseTotals;
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::portal::PortalSettings;
+use crate::messages::time::ClusterTime;
 
 /// A region of a pool.
 #[derive(Debug)]
@@ -34,6 +36,11 @@ pub(crate) struct Region {
     pub admits: bool,
     /// Slots that the last rebalance gave the region.
     pub share: u64,
+    /// The region's part in the demand of its pool.
+    pub counted: Demand,
+    pub kept: Kept,
+    /// Start of the region's reclaim time, while it [owes](super::debts) slots.
+    pub owes_since: Option<ClusterTime>,
     /// Totals of the region's leases.
     pub leases: LeaseTotals,
     /// The demands of live leases without a queue.
@@ -42,6 +49,10 @@ pub(crate) struct Region {
     pub queue: RegionQueue,
     /// The new demand of live leases without a queue. Always empty in version 1.
     pub turns: BTreeMap<LeaseIndex, Turn>,
+    /// Sum of the slots that the turns defer.
+    pub deferred: u64,
+    /// Users who arrived within ten seconds, [lately](RegionQueue::recent_arrivals).
+    pub arrivals: u64,
     /// Overtaken users: they still wait, although a later user of their class was admitted.
     pub overtaken: u64,
     /// Overtaken users who are [assured](crate::admission::queue::ClassQueue::assured) of a slot.
@@ -52,6 +63,25 @@ pub(crate) struct Region {
     pub claims: Claims,
     /// Leases with a queue, by their fingerprint as [issuers](crate::issuer) of tokens.
     pub issuers: BTreeSet<(u32, LeaseIndex)>,
+    /// Those of them that are gates.
+    pub gates: BTreeSet<LeaseId>,
+}
+
+/// Free slots that a region was allowed to take, and that its front-ends have yet to fetch.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Kept {
+    pub slots: u64,
+    /// When the allocator last allowed all of them.
+    pub allowed_at: ClusterTime,
+}
+
+impl Kept {
+    pub fn set(&mut self, slots: u64) {
+        *self = match slots {
+            0 => Self::default(),
+            _ => Self { slots, ..*self },
+        };
+    }
 }
 
 /// The place of a lease's new demand in the region's queue.
@@ -78,6 +108,11 @@ impl Region {
             options: RegionOptions::default(),
             admits: true,
             share: 0,
+            counted: Demand::default(),
+            kept: Kept::default(),
+            owes_since: None,
+            deferred: 0,
+            arrivals: 0,
             leases: LeaseTotals::default(),
             demands: DemandIndex::default(),
             queue: RegionQueue::default(),
@@ -89,6 +124,7 @@ impl Region {
             health: PortalHealth::default(),
             claims: Claims::default(),
             issuers: BTreeSet::new(),
+            gates: BTreeSet::new(),
         }
     }
 
@@ -120,14 +156,10 @@ impl Region {
         (self.nominal / 4).max(1)
     }
 
-    /// The demand, as far as the region can use the slots.
-    pub fn limit(&self) -> u64 {
-        self.demand().min(self.usable().unwrap_or(u64::MAX))
-    }
-
-    /// The demand under the ceiling, whatever the portal can carry.
-    pub fn limit_of_healthy_portal(&self) -> u64 {
-        self.demand().min(self.ceiling.unwrap_or(u64::MAX))
+    /// Updates what follows from the queue. The pool has to count the region's demand next.
+    pub fn count_queue(&mut self) {
+        (self.overtaken, self.assured) = self.queue.count_overtaken();
+        self.arrivals = self.queue.recent_arrivals();
     }
 
     /// Slots for assured users, if the region has `held` others. A portal that has become slow
@@ -157,14 +189,5 @@ impl Region {
         let min = self.min_slots();
         let limit = self.health.limit;
         self.health.limit = limit.map(|limit| limit.saturating_sub(slots).max(min));
-    }
-
-    /// Slots that the leases with a queue have beyond their part.
-    pub fn excess(&self, part: u64) -> u64 {
-        if self.admits {
-            self.leases.queue_held.saturating_sub(part)
-        } else {
-            0
-        }
     }
 }

@@ -44,20 +44,21 @@ impl RegionRequest<'_> {
 pub fn share(capacity: u64, requests: &[RegionRequest<'_>]) -> Vec<u64> {
     let mut order: Vec<usize> = (0..requests.len()).collect();
     order.sort_unstable_by_key(|&i| requests[i].name);
+    let nominals = requests.iter().map(|it| u128::from(it.nominal)).sum();
     let mut granted = vec![0; requests.len()];
-    let parts = share_by_name(capacity, order.iter().map(|&i| requests[i]));
+    let parts = share_by_name(capacity, nominals, order.iter().map(|&i| requests[i]));
     for (i, part) in order.into_iter().zip(parts) {
         granted[i] = part.slots;
     }
     granted
 }
 
-/// Does the same as [`share`] for requests that are sorted by name.
+/// Does the same as [`share`] for requests that are sorted by name. `nominals` is their sum.
 pub(crate) fn share_by_name<'a>(
     capacity: u64,
-    requests: impl Iterator<Item = RegionRequest<'a>> + Clone,
+    nominals: u128,
+    requests: impl Iterator<Item = RegionRequest<'a>>,
 ) -> Vec<Part> {
-    let nominals = requests.clone().map(|c| u128::from(c.nominal)).sum();
     let mut left = capacity;
     let part = |request: RegionRequest<'_>| {
         let limit = request.limit();
@@ -124,12 +125,13 @@ pub(crate) fn fill(amount: u64, parts: &mut [Part]) {
     }
     // Each part in `rest` gets its proportion, which is strictly less than it wants.
     // Rounding up by one never gives too much.
-    let (level, more) = (left / weights, left % weights);
+    let (level, more) = divide(left, weights);
     for (i, remainder) in &mut rest {
         let part = &mut parts[*i];
         let weight = u128::from(part.weight);
-        let whole = level * weight + more * weight / weights;
-        *remainder = more * weight % weights;
+        let (extra, fraction) = divide(more * weight, weights);
+        let whole = level * weight + extra;
+        *remainder = fraction;
         part.slots += u64::try_from(whole).unwrap_or(part.wants);
         left -= whole;
     }
@@ -137,5 +139,13 @@ pub(crate) fn fill(amount: u64, parts: &mut [Part]) {
     let left = usize::try_from(left).unwrap_or(usize::MAX);
     for &(i, _) in rest.iter().take(left) {
         parts[i].slots += 1;
+    }
+}
+
+/// Returns the quotient and the remainder. A division of 128 bits is several times slower.
+fn divide(amount: u128, by: u128) -> (u128, u128) {
+    match (u64::try_from(amount), u64::try_from(by)) {
+        (Ok(amount), Ok(by)) => ((amount / by).into(), (amount % by).into()),
+        _ => (amount / by, amount % by),
     }
 }

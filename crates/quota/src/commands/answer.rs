@@ -45,7 +45,6 @@ impl State {
         let pool = &self.pools[lease.pool];
         let region = &pool.regions[lease.region];
         let status = pool.status_in(region);
-        let part = pool.lasting_parts(region).with_queue;
         QueueGrant {
             grant: lease.grant(),
             admissions: queue.answer.admissions.to_vec(),
@@ -56,7 +55,7 @@ impl State {
             mode: status.mode,
             reason: status.reason.clone(),
             class_modes: pool.class_modes_in(region),
-            others_wait: region.queue.others_wait() || region.excess(part) > 0,
+            others_wait: pool.accounts.others_wait(pool, region),
             session: pool.rules.session,
             now_ms: self.now.0,
             closed_s: pool.modes.all.last_closed(&region.modes.all).closed_s,

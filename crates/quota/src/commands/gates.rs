@@ -40,14 +40,21 @@ impl State {
             self.outlast(from, index);
         }
         let is_gate = self.leases[index].gate().is_some();
-        if is_gate || self.gates_of(self.region_of(index)).len() < MAX_GATES {
-            self.leases[index].expect_queue_mut().gate = Some(Box::new(LeaseGate {
+        if is_gate || self.may_become_gate(index) {
+            let gate = LeaseGate {
                 address: gate.address.clone(),
                 readers: gate.readers.clone(),
                 heir: None,
-            }));
+            };
+            self.set_gate(index, gate);
         }
         Ok(reply)
+    }
+
+    fn may_become_gate(&self, index: LeaseIndex) -> bool {
+        let (pool, region) = (&self.pools[self.leases[index].pool], self.region_of(index));
+        // Each new heir would keep overdue slots for another time to live.
+        region.gates.len() < MAX_GATES && !pool.has_overdue_bequests(region, self.now)
     }
 
     /// Makes the renewal's checks ahead of it, because a refused command must move no slots.

@@ -1,13 +1,11 @@
 //! The commands, each in its file. The state machine starts at [`State::apply`].
 
-mod admit;
 mod answer;
 mod claim_tokens;
 pub(crate) mod configure;
 mod fence;
 mod gates;
 mod permissions;
-mod reclaim;
 pub(crate) mod recover;
 mod remove_holder;
 mod renew;

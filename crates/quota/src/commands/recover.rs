@@ -16,7 +16,7 @@ use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
 use crate::leases::LOST_CLUSTER;
 use crate::leases::holders::HolderId;
 use crate::leases::lease::{Lease, Phase};
-use crate::limits::MAX_CLOSING_PER_HOLDER;
+use crate::limits::{MAX_CLOSING_PER_HOLDER, MAX_LEASES};
 use crate::messages::audit::AuditEvent;
 use crate::messages::reply::{Configured, Reply};
 use crate::messages::settings::change::Change;
@@ -153,7 +153,7 @@ impl State {
         let count = regions.len().min(MAX_CLOSING_PER_HOLDER);
         let mut left = self.pools[pool].capacity;
         for (nth, region) in (1..).zip(regions.into_iter().take(count)) {
-            if self.leases.is_used_up() || self.make_room().is_err() {
+            if self.leases.is_used_up() || self.make_room(MAX_LEASES).is_err() {
                 return;
             }
             let of = &self.pools[pool];

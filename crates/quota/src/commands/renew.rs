@@ -1,6 +1,5 @@
 //! Renews a lease: the holder keeps some of its slots for another time to live, and asks for more.
 
-use crate::budget::pool::LeaseTarget;
 use crate::index::LeaseIndex;
 use crate::leases::lease::{AnswerKind, Phase};
 use crate::messages::check::{self, invalid};
@@ -47,62 +46,13 @@ impl State {
         kept: u64,
         wanted: u64,
     ) -> Reply {
-        let has_queue = self.leases[index].queue.is_some();
-        if has_queue {
-            // This is a `Take`, which doesn't report the queue. The lease gets no more slots until the next report.
-            self.mark_queue_stale(index);
-        }
-        let wanted = match has_queue {
-            true => 0,
-            false => self.wanted_in_turn(index, kept, wanted),
-        };
-        self.set_lease(index, Phase::Live, kept, wanted);
-        let (lease, version) = (&self.leases[index], self.version());
-        let pool = &mut self.pools[lease.pool];
-        pool.rebalance_if_due(self.now);
-        let target = if has_queue {
-            LeaseTarget {
-                slots: kept,
-                room: 0,
-            }
-        } else {
-            pool.lease_target(index, lease, version)
-        };
-        let room = if mutation::on("grow-past-capacity") {
-            wanted
-        } else {
-            target.room
-        };
-        let slots = kept + target.slots.saturating_sub(kept).min(room);
-        let granted = pool.grant(slots, target.slots);
-        let may_hoard = has_queue || lease.may_hoard(&granted);
-        if mutation::on("lower-at-once") {
-            self.set_lease(index, Phase::Live, slots.min(target.slots), wanted);
-        }
-        if slots > kept {
-            self.set_lease(index, Phase::Live, slots, wanted);
-        }
-        let granted = match may_hoard {
-            true => self.reclaim(index, granted),
-            false => granted,
-        };
+        // A `Take` doesn't report the queue. Such a lease gets no more slots until its next report.
+        self.mark_queue_stale(index);
+        let granted = self.hand_out().to_block(self, index, kept, wanted);
         self.answer(index, seq, AnswerKind::Grant, granted);
-        self.last_answer(index)
-    }
-
-    fn wanted_in_turn(&mut self, index: LeaseIndex, kept: u64, wanted: u64) -> u64 {
-        if self.version() < 2 {
-            return wanted;
+        if let Some(at) = self.leases[index].stale_at() {
+            self.stale_queues.add(index, at);
         }
-        let (now_s, version) = (self.now.second(), self.version());
-        let (lease, pool) = self.lease_and_pool(index);
-        let region = &pool.regions[lease.region];
-        // Users of shut classes are no demand: other regions can use the slots.
-        let wanted = match version >= 4 && region.admits && pool.is_stopped(region) {
-            true => wanted.min(kept),
-            false => wanted,
-        };
-        let longest_s = pool.rules.reclaim_after_ms() / 1_000;
-        pool.regions[lease.region].wanted_in_turn(index, (kept, wanted), (now_s, longest_s))
+        self.last_answer(index)
     }
 }

@@ -3,13 +3,14 @@
 use crate::index::{CallerId, LeaseIndex, MAX_LEASE_NUMBER, PoolIndex, RegionIndex};
 use crate::leases::holders::HolderId;
 use crate::leases::lease::{AnswerKind, Granted, Lease, Phase};
-use crate::limits::{MAX_CLOSING_PER_HOLDER, MAX_LEASES};
+use crate::limits::MAX_CLOSING_PER_HOLDER;
 use crate::messages::check::invalid;
 use crate::messages::command::Take;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::Outcome;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
+use crate::state::room::too_many;
 
 /// A holder's word on its runs with lower epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +30,9 @@ impl State {
         let pool = &self.pools[pool_index];
         let region = pool.region_index(&take.region)?;
         let ttl_ms = pool.ttl_ms;
-        let next = self.leases.next();
+        let is_overdue = pool.is_overdue(&pool.regions[region], self.now);
+        let most = self.most_leases(pool_index, region);
+        let next = self.leases.next(most);
         let known = self.get_or_add_holder(pool_index, &holder, next);
         if let Some((_, current)) = known.filter(|&(_, current)| take.epoch < current) {
             let given = take.epoch;
@@ -58,6 +61,7 @@ impl State {
         if self.leases.is_used_up() {
             return Err(too_many("leases ever made", MAX_LEASE_NUMBER));
         }
+        let counting = self.leases.counting();
         // If this ends a lease, there is room for the new one, and nothing below refuses it.
         let taken_over = match earlier {
             EarlierRuns::HaveStopped if newest.is_some() => {
@@ -68,7 +72,7 @@ impl State {
         if newest.is_some() {
             self.make_room_for_holder(pool_index, &holder, MAX_CLOSING_PER_HOLDER)?;
         }
-        self.make_room()?;
+        self.make_room(most.max(counting))?;
         // If the old lease had ended, making room may have forgotten it.
         if let Some(index) = newest.filter(|&index| self.leases.get(index).is_some()) {
             self.supersede(index);
@@ -87,6 +91,7 @@ impl State {
             is_permitted: true,
             slots: 0,
             wanted: take.wanted,
+            patience: 0,
             until,
             above_share_since: ClusterTime::END,
             queue: None,
@@ -98,6 +103,8 @@ impl State {
         }
         self.count_new_lease(index);
         let kept = self.recover_slots(pool_index, region, take.kept);
+        // A new lease would keep overdue slots for another time to live.
+        let taken_over = if is_overdue { 0 } else { taken_over };
         let kept = kept.max(taken_over.min(take.wanted));
         Ok(self.keep_and_grow(index, take.seq, kept, take.wanted))
     }
@@ -146,42 +153,6 @@ impl State {
         Some((holder.newest, self.leases.epoch_of(holder)))
     }
 
-    /// Makes room for one more lease of a known holder, which can have `most`, by forgetting one that has ended.
-    pub(crate) fn make_room_for_holder(
-        &mut self,
-        pool: PoolIndex,
-        id: &HolderId,
-        most: usize,
-    ) -> Result<(), Refusal> {
-        let holder = self.pools[pool].holders.get(id);
-        let older = holder.map_or(&[][..], |holder| holder.older());
-        if older.len() + 1 < most {
-            return Ok(());
-        }
-        let has_ended = |&&index: &&LeaseIndex| self.leases[index].phase == Phase::Ended;
-        match older.iter().find(has_ended).copied() {
-            Some(index) => {
-                self.forget_lease(index);
-                Ok(())
-            }
-            None => {
-                let what = format!("leases of holder {:?} that have not expired", id.name);
-                Err(too_many(what, most as u64))
-            }
-        }
-    }
-
-    /// Makes room for one more lease, by forgetting the one that ended first.
-    pub(crate) fn make_room(&mut self) -> Result<(), Refusal> {
-        if self.leases.is_full() {
-            match self.leases.oldest_ended() {
-                Some((_, index)) => self.forget_lease(index),
-                None => return Err(too_many("leases", MAX_LEASES as u64)),
-            }
-        }
-        Ok(())
-    }
-
     /// The holder has restarted or was removed. The slots of its old lease count until this expires, because the old
     /// process may still use them.
     pub(crate) fn supersede(&mut self, index: LeaseIndex) {
@@ -194,9 +165,4 @@ impl State {
             _ => {}
         }
     }
-}
-
-fn too_many(what: impl Into<String>, most: u64) -> Refusal {
-    let what = what.into();
-    Refusal::TooMany { what, most }
 }

@@ -61,6 +61,11 @@ impl State {
             self.pools.values_mut().for_each(Pool::override_with_stops);
         }
         self.version = Version(version.max(self.version()));
+        let hand_out = self.hand_out();
+        for pool in self.pools.values_mut() {
+            pool.accounts = hand_out;
+            pool.recount();
+        }
         Ok(self.revision_reply())
     }
 }

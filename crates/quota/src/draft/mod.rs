@@ -190,7 +190,7 @@ impl Draft {
                     draft.region(pool, region)?;
                 }
                 draft.check_class("set_pass.pass.class", &pass.class)?;
-                passes::set(&mut draft.passes, pass)?;
+                passes::set(&mut draft.passes, pass, state.version())?;
             }
             Change::RemovePass { pool, name } => {
                 let passes = &mut self.pool(state, pool)?.passes;

@@ -202,7 +202,8 @@ impl Outlook {
         });
         let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
         let usable = usable.map_or(0, |(_, slots)| slots.saturating_mul(PARTS));
-        let shares = share_by_name(usable, requests);
+        let nominals = requests.clone().map(|it| u128::from(it.nominal)).sum();
+        let shares = share_by_name(usable, nominals, requests);
         let held: f64 = self.regions.iter().map(|region| region.held).sum();
         let free = usable.saturating_sub(parts(held));
         // Each front-end takes what is free when it reports.

@@ -33,6 +33,9 @@ pub(crate) struct Lease {
     pub slots: u64,
     /// Slots wanted; 0 unless the lease is live.
     pub wanted: u64,
+    /// How long a block holder's wish for more slots outlasts its last request, in units of
+    /// [`SILENT_MS`]. 0 if no wish is to lapse.
+    pub patience: u8,
     /// When the lease expires. Once it has ended: when it ended.
     pub until: ClusterTime,
     /// Since when each renewal has kept more than the lease's share. The end of time if the last one did not.
@@ -46,6 +49,8 @@ const _: () = assert!(size_of::<Lease>() <= 128);
 pub(crate) struct LeaseQueue {
     pub in_use: u64,
     pub spare: u64,
+    /// The part of the lease's `wanted` that is for arrivals: one or two times `spare`.
+    pub stock: u64,
     /// Users who wait and were not admitted, by class and arrival second. Empty once the report is stale.
     pub waiting: Vec<Bucket>,
     /// Every user who arrived before this second was reported. `None` once the report is stale.
@@ -138,6 +143,7 @@ impl Lease {
             is_permitted: false,
             slots,
             wanted: 0,
+            patience: 0,
             until,
             above_share_since: ClusterTime::END,
             queue: None,
@@ -215,9 +221,17 @@ impl Lease {
         self.phase != Phase::Live || self.queue.as_deref().is_some_and(is_overdue)
     }
 
-    /// When the queue's report becomes stale; `None` if there is no report, or it already is.
+    /// When the lease got its last grant. It reads later if the time to live has been lowered.
+    pub fn granted_at(&self) -> ClusterTime {
+        ClusterTime(self.until.0.saturating_sub(self.granted.ttl_ms.into()))
+    }
+
+    /// When the last request's waiting users and wishes stop counting; `None` if it has none left.
     pub fn stale_at(&self) -> Option<ClusterTime> {
-        let queue = self.queue.as_ref()?;
+        let Some(queue) = &self.queue else {
+            let patience_ms = u64::from(self.patience) * SILENT_MS;
+            return (patience_ms > 0).then(|| self.granted_at().plus_ms(patience_ms));
+        };
         queue.complete_before_s?;
         Some(queue.reported_at.plus_ms(STALE_MS))
     }

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 use std::ops::{Index, IndexMut};
 
-use crate::index::{LeaseId, LeaseIndex, MAX_LEASE_NUMBER};
+use crate::index::{INDEX_BITS, LeaseId, LeaseIndex, MAX_LEASE_NUMBER};
 use crate::leases::deadlines::Deadlines;
 use crate::leases::holders::Holder;
 use crate::leases::lease::{Lease, Phase};
 use crate::limits::MAX_LEASES;
 use crate::messages::refusal::Refusal;
 use crate::messages::time::ClusterTime;
+
+/// Number of indices. Those beyond [`MAX_LEASES`] are for regions with few leases.
+pub(crate) const TABLE_SIZE: usize = 1 << INDEX_BITS;
 
 /// Leases of a block. Few enough that little memory lies idle, and enough that there are few blocks.
 const BLOCK: usize = 256;
@@ -130,6 +133,11 @@ impl LeaseTable {
         self.leases.get(index)
     }
 
+    /// All leases, by index.
+    pub fn iter(&self) -> impl Iterator<Item = &Lease> {
+        self.leases.blocks.iter().flatten().flatten()
+    }
+
     /// The highest epoch seen of a holder.
     pub fn epoch_of(&self, holder: Holder<'_>) -> u64 {
         holder.epoch(self[holder.newest].epoch)
@@ -137,14 +145,9 @@ impl LeaseTable {
 
     /// The index of the next lease, or `None` if there can be no other. If the table is full, it is the index of the
     /// lease that has to be forgotten first.
-    pub fn next(&self) -> Option<LeaseIndex> {
-        if self.is_used_up() {
-            None
-        } else if self.is_full() {
-            self.oldest_ended().map(|(_, index)| index)
-        } else {
-            Some(self.lowest_free())
-        }
+    pub fn next(&self, most: usize) -> Option<LeaseIndex> {
+        let has_room = !self.is_used_up() && self.counting() < most;
+        has_room.then(|| self.to_forget().unwrap_or_else(|| self.lowest_free()))
     }
 
     fn lowest_free(&self) -> LeaseIndex {
@@ -157,9 +160,15 @@ impl LeaseTable {
         self.next_number > MAX_LEASE_NUMBER
     }
 
-    /// Whether a lease has to be forgotten before another one can be added.
-    pub fn is_full(&self) -> bool {
-        self.free.is_empty() && self.leases.len() as usize >= MAX_LEASES
+    /// Number of leases that have not ended.
+    pub fn counting(&self) -> usize {
+        self.leases.len - self.free.len() - self.ended.len()
+    }
+
+    /// The ended lease that makes room for the next one, if the table is full.
+    pub fn to_forget(&self) -> Option<LeaseIndex> {
+        let is_full = self.free.is_empty() && self.leases.len >= MAX_LEASES;
+        Some(is_full.then(|| self.oldest_ended())??.1)
     }
 
     /// The remembered lease that ended first, and when it did.

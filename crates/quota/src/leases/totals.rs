@@ -26,6 +26,10 @@ pub(crate) struct LeaseTotals {
     pub in_use: u64,
     /// Spare slots wanted for arrivals, as reported with the queues.
     pub spare: u64,
+    /// The part of `queue_demand` that is for no session and no waiting user.
+    pub stock: u64,
+    /// Sessions that the last answers have shortened.
+    pub shortened: u64,
 }
 
 impl LeaseTotals {
@@ -50,6 +54,11 @@ impl LeaseTotals {
                 queue_demand: demand,
                 in_use: queue.in_use,
                 spare: queue.spare,
+                stock: match queue.stock {
+                    0 => 0,
+                    stock => demand - lease.wanted.saturating_sub(stock),
+                },
+                shortened: queue.answer.shorten,
                 ..counted
             },
             (Phase::Closing, _) => Self {
@@ -60,6 +69,16 @@ impl LeaseTotals {
             },
             (Phase::Ended, _) => Self::default(),
         }
+    }
+
+    /// Slots held, without the reclaimed ones.
+    pub fn own(&self) -> u64 {
+        self.plain_held + self.queue_held + self.closing
+    }
+
+    /// Slots for the sessions and waiting users of the queues.
+    pub fn queue_users(&self) -> u64 {
+        self.queue_demand - self.stock
     }
 
     /// The demand of a single live lease without a queue.
@@ -90,5 +109,7 @@ impl LeaseTotals {
         );
         change(&mut self.in_use, before.in_use, now.in_use);
         change(&mut self.spare, before.spare, now.spare);
+        change(&mut self.stock, before.stock, now.stock);
+        change(&mut self.shortened, before.shortened, now.shortened);
     }
 }

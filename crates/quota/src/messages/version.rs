@@ -13,6 +13,7 @@
 //! | 4 | a pause stops leases without a queue; a revoked name can get its leases back |
 //! | | a region that opens admits no user ahead of those that are still to be reported |
 //! | | slots kept for overtaken users stall no other such users, and end with a pause |
+//! | 5 | one allocator, which serves guarantees first; limits of passes and leases by region |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -24,7 +25,7 @@ use crate::messages::settings::edit::Edit;
 /// Version of a new state.
 pub const FIRST_VERSION: u8 = 1;
 /// Newest version that this release supports.
-pub const NEWEST_VERSION: u8 = 4;
+pub const NEWEST_VERSION: u8 = 5;
 
 /// The version of a state.
 #[derive(Debug, Clone, Copy)]

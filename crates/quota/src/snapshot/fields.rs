@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::budget::overrides::{Key, Override};
-use crate::budget::region::Turn;
+use crate::budget::region::{Kept, Turn};
 use crate::codec::DecodeError;
 use crate::draft::drafted;
 use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
@@ -13,6 +13,7 @@ use crate::leases::lease::{LeaseGate, Phase};
 use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
+use crate::messages::time::ClusterTime;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
 
@@ -47,6 +48,18 @@ pub(super) enum Field {
         fence: Fence,
     },
     Revoked(BTreeMap<String, CallerId>),
+    Stock {
+        lease: LeaseId,
+        slots: u64,
+    },
+    /// It follows the other fields of its region, which bound the kept slots.
+    Balance {
+        pool: String,
+        region: String,
+        kept: Kept,
+        owes_since: Option<ClusterTime>,
+    },
+    Patience(Vec<(LeaseId, u8)>),
 }
 
 impl State {
@@ -91,15 +104,38 @@ impl State {
                     lease: self.leases[index].id,
                     turn,
                 }));
+                fields.extend(region.issuers.iter().filter_map(|&(_, index)| {
+                    let lease = &self.leases[index];
+                    let (lease, slots) = (lease.id, lease.queue.as_ref()?.stock);
+                    (slots > 0).then_some(Field::Stock { lease, slots })
+                }));
+                if region.kept.slots > 0 || region.owes_since.is_some() {
+                    fields.push(Field::Balance {
+                        pool: pool.name.to_string(),
+                        region: region.name.to_string(),
+                        kept: region.kept,
+                        owes_since: region.owes_since,
+                    });
+                }
             }
+        }
+        let wishing = self.leases.iter().filter(|lease| lease.patience > 0);
+        let wishing = Vec::from_iter(wishing.map(|lease| (lease.id, lease.patience)));
+        if !wishing.is_empty() {
+            fields.push(Field::Patience(wishing));
         }
         fields
     }
 
     pub(super) fn restore_fields(&mut self, fields: &[Field]) -> Result<(), DecodeError> {
+        let unbalanced = Vec::from_iter(self.pools.values_mut().map(|it| it.is_unbalanced));
         for field in fields {
             let restored = self.restore_field(field);
             restored.ok_or_else(|| damaged(format!("{field:?} is not valid")))?;
+        }
+        // Restoring a region's demand is no change of it.
+        for (pool, is_unbalanced) in self.pools.values_mut().zip(unbalanced) {
+            pool.is_unbalanced = is_unbalanced;
         }
         ensure(self.fields() == fields, || {
             "its fields are repeated or out of order".into()
@@ -127,7 +163,7 @@ impl State {
                 let pool = &mut self.pools[pool];
                 let classes = &mut pool.regions[region].queue.classes;
                 classes.get_mut(usize::from(*class))?.assured = *users;
-                pool.count_overtaken(region);
+                pool.count_queue(region);
             }
             Field::Overrides { pool, overrides } => {
                 let (index, draft) = (self.pool_index(pool).ok()?, drafted(self, pool)?);
@@ -141,7 +177,8 @@ impl State {
                 let index = self.leases.find(*lease).ok()?;
                 let lease = &mut self.leases[index];
                 (gate.heir.is_none() || lease.phase == Phase::Closing).then_some(())?;
-                lease.queue.as_mut()?.gate = Some(Box::new(gate.clone()));
+                lease.queue.as_ref()?;
+                self.set_gate(index, gate.clone());
             }
             Field::Fence { lease, fence } => {
                 fence.check().ok().filter(|()| self.version() >= 3)?;
@@ -158,7 +195,35 @@ impl State {
                 let is_plain = lease.phase == Phase::Live && lease.queue.is_none();
                 let most = turn.slots.max(lease.wanted.checked_add(turn.deferred)?);
                 (is_plain && most <= MAX_SLOTS && turn.since_s <= now_s).then_some(())?;
-                pool.regions[lease.region].turns.insert(index, *turn);
+                pool.change_region(lease.region, |region| region.add_turn(index, *turn));
+            }
+            _ if self.version() < 5 => return None,
+            Field::Stock { lease, slots } => {
+                let index = self.leases.find(*lease).ok()?;
+                self.leases[index].queue.as_ref()?.complete_before_s?;
+                self.change_lease(index, |lease| lease.expect_queue_mut().stock = *slots);
+            }
+            Field::Balance {
+                pool,
+                region,
+                kept,
+                owes_since,
+            } => {
+                let latest = kept.allowed_at.max(owes_since.unwrap_or_default());
+                (latest <= self.now).then_some(())?;
+                let (pool, region) = self.find_region(pool, region)?;
+                self.pools[pool].change_region(region, |region| {
+                    (region.kept, region.owes_since) = (*kept, *owes_since);
+                });
+            }
+            Field::Patience(leases) => {
+                for &(lease, patience) in leases {
+                    let index = self.leases.find(lease).ok()?;
+                    let lease = &mut self.leases[index];
+                    (lease.phase == Phase::Live && lease.queue.is_none()).then_some(())?;
+                    lease.patience = patience;
+                    self.stale_queues.add(index, lease.stale_at()?);
+                }
             }
         }
         Some(())

@@ -12,9 +12,7 @@ use crate::codec::DecodeError;
 use crate::index::{LeaseIndex, MAX_LEASE_NUMBER, POOL_INDEX_END, PoolIndex};
 use crate::leases::holders::HolderId;
 use crate::leases::lease::{AnswerKind, Granted, Lease, Phase};
-use crate::limits::{
-    DRIFT_PPM, MAX_CLOSING_PER_HOLDER, MAX_LEASES, MAX_REGIONS_PER_POOL, MAX_SLOTS, TTL_MS,
-};
+use crate::limits::{DRIFT_PPM, MAX_CLOSING_PER_HOLDER, MAX_REGIONS_PER_POOL, MAX_SLOTS, TTL_MS};
 use crate::messages::check;
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
 use crate::messages::time::ClusterTime;
@@ -156,7 +154,13 @@ impl State {
                 && !self.pool_names.contains_key(&*name),
             invalid,
         )?;
-        let mut pool = Pool::new(&name, from.capacity, from.ttl_ms, from.drift_ppm);
+        let mut pool = Pool::new(
+            &name,
+            from.capacity,
+            from.ttl_ms,
+            from.drift_ppm,
+            self.hand_out(),
+        );
         pool.rebalanced_at = from.rebalanced_at;
         pool.rules = from.rules.into_owned().into();
         pool.rules_revision = from.rules_revision;
@@ -176,6 +180,7 @@ impl State {
             let restored = pool.regions.restore(index, region, MAX_REGIONS_PER_POOL);
             restored.ok_or_else(|| damaged(invalid()))?;
         }
+        pool.recount();
         pool.update_modes();
         let index = from.index;
         self.pool_names.insert(pool.name.clone(), index);
@@ -185,13 +190,13 @@ impl State {
             self.restore_holder(index, holder)?;
         }
         let pool = &mut self.pools[index];
-        pool.is_unbalanced = from.is_unbalanced;
         for (region, classes) in classes {
             // This comes after the queues, because adding users changes the passes of classes.
             let queue = &mut pool.regions[region].queue;
             ensure(queue.restore_classes(classes, self.now), invalid)?;
-            pool.count_overtaken(region);
+            pool.count_queue(region);
         }
+        pool.is_unbalanced = from.is_unbalanced;
         Ok(())
     }
 
@@ -247,7 +252,6 @@ impl State {
         let counts = from.phase != Phase::Ended;
         let is_over = from.until <= self.now;
         let is_sound = (1..self.leases.next_number).contains(&id.number())
-            && (index.0 as usize) < MAX_LEASES
             && self.leases.get(index).is_none()
             && (from.seq >= 1 || from.phase != Phase::Live && from.queue.is_none())
             && from.slots <= MAX_SLOTS
@@ -276,6 +280,7 @@ impl State {
             is_permitted: false,
             slots: from.slots,
             wanted: from.wanted,
+            patience: 0,
             until: from.until,
             above_share_since: from.above_share_since.unwrap_or(ClusterTime::END),
             queue: None,

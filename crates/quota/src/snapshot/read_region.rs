@@ -104,7 +104,7 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         let stale_at = from.reported_at.plus_ms(STALE_MS);
         let is_sound = from.in_use <= lease.slots
-            && from.spare <= MAX_SLOTS
+            && from.spare.max(from.answer.shorten) <= MAX_SLOTS
             && from.reported_at <= now
             && check_buckets("waiting", &from.waiting, pool.rules.classes.len()).is_ok()
             && from.answer.admissions.len() <= MAX_BUCKETS
@@ -125,6 +125,7 @@ impl State {
         lease.queue = Some(Box::new(LeaseQueue {
             in_use: from.in_use,
             spare: from.spare,
+            stock: 0,
             waiting: from.waiting.into_owned(),
             complete_before_s: from.complete_before_s,
             reported_at: from.reported_at,

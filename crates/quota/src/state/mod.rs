@@ -5,6 +5,7 @@ pub(crate) mod audit;
 pub(crate) mod queues;
 pub(crate) mod requests;
 pub(crate) mod restore_parts;
+pub(crate) mod room;
 pub(crate) mod timers;
 
 use std::collections::BTreeMap;
@@ -41,7 +42,7 @@ pub struct State {
     pub(crate) requests: Requests,
     /// A backup that is being restored, as far as it has arrived.
     pub(crate) restore_parts: RestoreParts,
-    /// When the queue reports of leases become stale.
+    /// When the queue reports and wishes of leases become stale.
     pub(crate) stale_queues: Deadlines,
 }
 
@@ -86,7 +87,8 @@ impl State {
     pub(crate) fn set_lease(&mut self, index: LeaseIndex, phase: Phase, slots: u64, wanted: u64) {
         if phase != Phase::Live {
             self.mark_queue_stale(index);
-            self.leases[index].above_share_since = ClusterTime::END;
+            let lease = &mut self.leases[index];
+            (lease.above_share_since, lease.patience) = (ClusterTime::END, 0);
         }
         self.change_lease(index, |lease| {
             (lease.phase, lease.slots, lease.wanted) = (phase, slots, wanted);

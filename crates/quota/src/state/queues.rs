@@ -1,4 +1,4 @@
-//! Which leases have a queue, and whether its last report still counts.
+//! Which leases have a queue, and whether a lease's last report or wish still counts.
 
 use crate::admission::queue::users_who_count;
 use crate::budget::region::Region;
@@ -17,6 +17,7 @@ impl State {
         }
         let issuer = issuer(&lease.holder.name, lease.epoch);
         pool.regions[lease.region].issuers.insert((issuer, index));
+        lease.patience = 0;
         self.change_lease(index, |lease| lease.queue = Some(Box::default()));
     }
 
@@ -25,16 +26,25 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         if lease.queue.take().is_some() {
             let issuer = issuer(&lease.holder.name, lease.epoch);
-            pool.regions[lease.region].issuers.remove(&(issuer, index));
+            let region = &mut pool.regions[lease.region];
+            region.issuers.remove(&(issuer, index));
+            region.gates.remove(&lease.id);
         }
     }
 
     /// Returns the leases of a region's gates that count, by id.
     pub(crate) fn gates_of(&self, region: &Region) -> Vec<(LeaseIndex, &LeaseGate)> {
-        let gate = |&(_, index): &(u32, LeaseIndex)| Some((index, self.leases[index].gate()?));
-        let mut gates: Vec<_> = region.issuers.iter().filter_map(gate).collect();
-        gates.sort_unstable_by_key(|&(index, _)| self.leases[index].id);
+        let gates = region.gates.iter().map(|id| id.index());
         gates
+            .filter_map(|index| Some((index, self.leases[index].gate()?)))
+            .collect()
+    }
+
+    /// Records that a lease with a queue is a gate's.
+    pub(crate) fn set_gate(&mut self, index: LeaseIndex, gate: LeaseGate) {
+        let (lease, pool) = self.lease_and_pool(index);
+        pool.regions[lease.region].gates.insert(lease.id);
+        lease.expect_queue_mut().gate = Some(Box::new(gate));
     }
 
     pub(crate) fn region_of(&self, index: LeaseIndex) -> &Region {
@@ -76,18 +86,31 @@ impl State {
         queue.replace(&known.waiting, &[]);
         queue.set_complete_before(known.complete_before_s, None);
         (known.waiting, known.complete_before_s) = (Vec::new(), None);
-        pool.count_overtaken(lease.region);
+        pool.count_queue(lease.region);
         self.change_lease(index, |lease| {
             lease.wanted = 0;
-            lease.expect_queue_mut().spare = 0;
+            let known = lease.expect_queue_mut();
+            (known.spare, known.stock) = (0, 0);
         });
     }
 
-    /// Marks the queues that were not reported for too long.
+    /// Drops what a silent block holder has wished for beyond its slots.
+    fn drop_wish(&mut self, index: LeaseIndex) {
+        let (lease, pool) = self.lease_and_pool(index);
+        pool.regions[lease.region].end_turn(index);
+        self.change_lease(index, |lease| {
+            (lease.wanted, lease.patience) = (lease.wanted.min(lease.slots), 0);
+        });
+    }
+
+    /// Drops the reports and wishes that were not repeated for too long.
     pub(crate) fn mark_stale_queues(&mut self) {
         let stale_at = |index| self.leases.get(index)?.stale_at();
         for index in self.stale_queues.due(self.now, stale_at) {
-            self.mark_queue_stale(index);
+            match self.leases[index].queue {
+                Some(_) => self.mark_queue_stale(index),
+                None => self.drop_wish(index),
+            }
         }
     }
 }

@@ -39,7 +39,7 @@ impl State {
 
     pub(crate) fn rebalance_pools(&mut self) {
         for pool in self.pools.values_mut() {
-            pool.rebalance_if_due(self.now);
+            pool.settle(self.now);
         }
     }
 

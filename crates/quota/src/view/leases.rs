@@ -103,11 +103,7 @@ impl State {
     pub fn lease_target(&self, lease: LeaseId) -> Option<(u64, Option<u64>)> {
         let index = self.leases.find(lease).ok()?;
         let lease = &self.leases[index];
-        let target = || {
-            self.pools[lease.pool]
-                .lease_target(index, lease, self.version())
-                .slots
-        };
+        let target = || self.pools[lease.pool].lease_target(index, lease);
         Some((lease.seq, (lease.phase == Phase::Live).then(target)))
     }
 
@@ -152,10 +148,7 @@ impl State {
         let lease = &self.leases[index];
         let pool = &self.pools[lease.pool];
         let (phase, target) = match lease.phase {
-            Phase::Live => (
-                LeasePhase::Live,
-                pool.lease_target(index, lease, self.version()).slots,
-            ),
+            Phase::Live => (LeasePhase::Live, pool.lease_target(index, lease)),
             Phase::Closing => (LeasePhase::Closing, 0),
             Phase::Ended => return None,
         };

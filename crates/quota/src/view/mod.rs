@@ -8,3 +8,4 @@ pub(crate) mod leases;
 pub(crate) mod overrides;
 pub(crate) mod pools;
 pub(crate) mod queues;
+pub(crate) mod terms;

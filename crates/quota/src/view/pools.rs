@@ -170,7 +170,7 @@ impl State {
             weight: region.weight,
             held: region.leases.held,
             wanted: region.wanted(),
-            target: pool.target(region),
+            target: pool.accounts.target(pool, region),
             borrowed: borrowed(region),
             lent: lent.slots,
             leases: region.leases.count,

@@ -111,7 +111,7 @@ impl FrontEnd {
 }
 
 fn started(ttl_ms: u64, reclaim_after_s: u32) -> State {
-    let mut state = State::default();
+    let mut state = State::newest();
     let pool = SetPool {
         name: "ent".into(),
         capacity: CAPACITY,
@@ -174,4 +174,85 @@ proptest! {
         }
         prop_assert_eq!(owner.map(|grant| grant.slots), Some(NOMINAL));
     }
+}
+
+/// Lets a hoarder act each second, and returns the second in which Bretagne has its slots.
+fn second_of_return(mut state: State, mut hoard: impl FnMut(&mut State, u64)) -> Option<u64> {
+    (0..100).find(|&second| {
+        let owner = take("bretagne", "owner", 1, second + 1, NOMINAL);
+        let slots = granted(run(&mut state, second * 1_000, owner)).slots;
+        hoard(&mut state, second);
+        slots == NOMINAL
+    })
+}
+
+/// Starts a gate of Normandie that names the next one as its heir.
+fn gate(state: &mut State, now_ms: u64, epoch: u64, slots: u64) -> LeaseId {
+    let take = take("normandie", &format!("gate-{epoch}"), epoch, 1, slots);
+    let grant = granted(run(state, now_ms, take));
+    let Command::Renew(renew) = Report::new(grant.lease, 2, grant.slots).command() else {
+        unreachable!()
+    };
+    let gate = quota::GateReport {
+        address: "http://gate".into(),
+        readers: vec![quota::issuer(&format!("gate-{}", epoch + 1), epoch + 1)],
+        inherit: Vec::new(),
+    };
+    run(
+        state,
+        now_ms,
+        Command::RenewGate(Box::new(quota::RenewGate { renew, gate })),
+    )
+    .unwrap();
+    grant.lease
+}
+
+#[test]
+fn a_chain_of_heirs_puts_no_return_off() {
+    let mut state = started(10_000, 5);
+    let mut last = gate(&mut state, 0, 1, CAPACITY);
+    let back_s = second_of_return(state, |state, second| {
+        let (now_ms, epoch) = (second * 1_000, second + 2);
+        let next = gate(state, now_ms, epoch, 0);
+        run(
+            state,
+            now_ms,
+            give_back(std::mem::replace(&mut last, next), 3),
+        )
+        .unwrap();
+    });
+    assert!((5..=15).contains(&back_s.unwrap()), "{back_s:?}");
+}
+
+#[test]
+fn a_holder_without_room_for_reclaimed_slots_gets_no_more_time() {
+    let mut state = started(60_000, 5);
+    let mut pool = SetPool {
+        name: "ent".into(),
+        capacity: 700,
+        ttl_ms: Some(60_000),
+        drift_ppm: None,
+    };
+    run(
+        &mut state,
+        0,
+        configure("larger", vec![Change::SetPool(pool.clone())]),
+    )
+    .unwrap();
+    for epoch in 1..=600 {
+        run(&mut state, 0, take("normandie", "rouen", epoch, 1, 1)).unwrap();
+    }
+    pool.ttl_ms = Some(10_000);
+    run(
+        &mut state,
+        0,
+        configure("shorter", vec![Change::SetPool(pool)]),
+    )
+    .unwrap();
+    let lease = granted(run(&mut state, 0, take("normandie", "rouen", 601, 1, 100))).lease;
+    let back_s = second_of_return(state, |state, second| {
+        // The lease ends at last.
+        let _ = run(state, second * 1_000, renew(lease, second + 2, 100, 100));
+    });
+    assert_eq!(back_s, Some(14));
 }

@@ -119,7 +119,10 @@ pub fn report(state: &State, lease: quota::LeaseId, line: &mut Line<'_>) -> Repo
         spare: line.maybe("spare").unwrap_or(0),
         waiting,
         complete_before_s: line.maybe("complete-before").unwrap_or(u32::MAX),
-        counts: Vec::new(),
+        counts: Vec::from_iter(line.maybe("arrived").map(|arrived| quota::ClassCount {
+            arrived,
+            ..Default::default()
+        })),
         passes: passes.collect(),
         reserve: line.maybe("reserve").unwrap_or(0),
         claims,

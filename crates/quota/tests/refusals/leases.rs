@@ -222,4 +222,14 @@ fn limit_of_all_leases() {
         take("corse", "one more", 1, 1, 0),
         "too many leases: the limit is 1000000",
     );
+    // That region locks no other out, and gets none of the room that is kept for them.
+    let mut run = |command| run(&mut f.state, NOW, command);
+    run(configure("other", vec![set_region("mayotte", 0, None, 1)])).unwrap();
+    run(take("mayotte", "a", 1, 1, 0)).unwrap_err();
+    run(quota::Command::RaiseVersion(5)).unwrap();
+    let lease = granted(run(take("mayotte", "a", 1, 1, 0))).lease;
+    run(give_back(lease, 2)).unwrap();
+    run(take("corse", "one more", 1, 1, 0)).unwrap_err();
+    run(take("mayotte", "b", 1, 1, 0)).unwrap();
+    quota::State::restore(&f.state.snapshot()).unwrap();
 }

@@ -67,3 +67,33 @@ fn a_pool_has_at_most_256_passes() {
     let words = "too many passes of one pool: the limit is 256";
     refused(&mut fixture(), set((0..=most).map(pass)), words);
 }
+
+#[test]
+fn passes_of_one_region_leave_room_for_those_of_others() {
+    let (mut state, most) = (quota::State::newest(), MAX_PASSES as u64);
+    let mut budget = vec![set_pool("ent", 10)];
+    budget.extend(["bretagne", "corse"].map(|it| set_region(it, 0, None, 1)));
+    run(&mut state, NOW, configure("budget", budget)).unwrap();
+    let mut add = |nth: u64, region: Option<&str>| {
+        let (region, class) = (region.map(Into::into), "everyone".into());
+        let (pool, pass) = (
+            "ent".into(),
+            Pass {
+                region,
+                class,
+                ..pass(nth)
+            },
+        );
+        run(
+            &mut state,
+            NOW,
+            configure(&nth.to_string(), vec![Change::SetPass { pool, pass }]),
+        )
+    };
+    assert!((0..most).all(|nth| add(nth, Some("bretagne")).is_ok()));
+    let refusal = add(most, Some("bretagne")).unwrap_err().to_string();
+    assert!(refusal.ends_with("too many passes of one region: the limit is 256"));
+    add(most + 1, Some("corse")).unwrap();
+    add(most + 2, None).unwrap();
+    quota::State::restore(&state.snapshot()).unwrap();
+}

@@ -117,6 +117,38 @@ pub const FINDERS: &[(&str, Finder)] = &[
             text: "the slot frees late",
         },
     ),
+    (
+        "first-to-renew",
+        story(
+            "stories::freed_slots_go_to_the_owner_whoever_renews_first",
+            "GuaranteesFirst",
+        ),
+    ),
+    (
+        "guarantee-up-for-grabs",
+        story(
+            "stories::owner_that_comes_back_takes_no_slot_from_one_that_lent_nothing",
+            "Isolation",
+        ),
+    ),
+    (
+        "keep-while-stopped",
+        story(
+            "stories::neither_a_mode_nor_restarts_put_a_reclaim_off",
+            "BoundedReturn",
+        ),
+    ),
+    (
+        "debt-shortens-all",
+        story(
+            "stories::debt_of_two_slots_shortens_at_most_two_sessions",
+            "DebtSize",
+        ),
+    ),
+    (
+        "wish-outlives-holder",
+        story("stories::wish_of_a_dead_holder_lapses", "PeopleFirst"),
+    ),
     ("free-unacknowledged", gates(1, 15, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
@@ -136,6 +168,14 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unknown-witness", gates(48, 39, "found Fence")),
     ("inherit-unchecked", gates(48, 1_535, "found Budget")),
 ];
+
+const fn story(name: &'static str, text: &'static str) -> Finder {
+    Finder::Test {
+        program: "--workspace --test promises",
+        name,
+        text,
+    }
+}
 
 const fn gates(step: usize, first: u64, text: &'static str) -> Finder {
     Finder::Seed {

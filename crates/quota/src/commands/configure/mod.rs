@@ -162,7 +162,7 @@ impl State {
         let index = match self.pool_names.get(name.as_str()) {
             Some(&index) => index,
             None => {
-                let pool = Pool::new(&name, to.capacity, to.ttl_ms, to.drift_ppm);
+                let pool = Pool::new(&name, to.capacity, to.ttl_ms, to.drift_ppm, self.hand_out());
                 let name = pool.name.clone();
                 let index = self.pools.insert(pool);
                 self.pool_names.insert(name, index);
@@ -223,7 +223,7 @@ impl State {
         for &index in removed {
             if let Some(region) = pool.regions.remove(index) {
                 pool.region_names.remove(&region.name);
-                pool.demand -= region.limit();
+                pool.demand = pool.demand.without(&region);
                 pool.nominals -= region.nominal;
                 pool.reserved -= region.reserves.reserved();
                 pool.promised -= region.reserves.promised;

@@ -14,26 +14,63 @@ use crate::state::State;
 const MAX_LEASES: usize = MAX_CLOSING_PER_HOLDER / 2;
 
 impl State {
-    /// Reclaims the slots that a live lease has above its share, if its holder has kept them for too long. Returns what is
+    /// Reclaims the slots that a live lease or its region has owed for too long. Returns what is
     /// left of the next answer's grant. Call this before the answer extends the lease.
-    #[cold]
-    pub(crate) fn reclaim(&mut self, index: LeaseIndex, granted: Granted) -> Granted {
+    pub(super) fn reclaim(
+        &mut self,
+        index: LeaseIndex,
+        granted: Granted,
+        may_hoard: bool,
+    ) -> Granted {
         let now = self.now;
         let (lease, pool) = self.lease_and_pool(index);
+        pool.note_debt(lease.region, now);
+        let region = &pool.regions[lease.region];
+        if !may_hoard && !pool.is_overdue(region, now) {
+            return granted;
+        }
         let (slots, share) = (lease.slots, pool.lease_share(index, lease));
-        if slots <= share {
-            lease.above_share_since = ClusterTime::END;
+        lease.above_share_since = match slots > share {
+            true => lease.above_share_since.min(now),
+            false => ClusterTime::END,
+        };
+        let paid = || slots.saturating_sub(pool.debt(region));
+        let mut left = match pool.debt_due(region) {
+            // Silent leases have expired by now. Holders that keep changing their wishes could
+            // each be within their share, and the region above its own.
+            Some(due) if due.plus_ms(pool.ttl_ms) <= now => paid(),
+            Some(due) if due <= now => paid().max(share),
+            _ => slots,
+        };
+        if lease
+            .above_share_since
+            .plus_ms(pool.rules.reclaim_after_ms())
+            <= now
+        {
+            left = left.min(share);
+        }
+        // Where slots can't be reclaimed, they come back when their leases expire.
+        let rest_ms = u32::try_from(lease.until.0 - now.0).unwrap_or(u32::MAX);
+        let ttl_ms = granted.ttl_ms.min(rest_ms);
+        if pool.has_overdue_bequests(region, now)
+            || left < slots && !self.has_room_to_reclaim(index)
+        {
+            return Granted { ttl_ms, ..granted };
+        }
+        if left >= slots {
             return granted;
         }
-        lease.above_share_since = lease.above_share_since.min(now);
-        let reclaim_at = lease.above_share_since;
-        let reclaim_at = reclaim_at.plus_ms(pool.rules.reclaim_after_ms());
-        if now < reclaim_at || !self.has_room_to_reclaim(index) {
-            return granted;
+        if left <= share {
+            self.leases[index].above_share_since = ClusterTime::END;
         }
+        self.cut_down(index, left, granted)
+    }
+
+    /// Moves a lease's slots above `share` to a lease of their own.
+    pub(super) fn cut_down(&mut self, index: LeaseIndex, share: u64, granted: Granted) -> Granted {
+        let slots = self.leases[index].slots;
         self.change_lease(index, |lease| {
             lease.slots = share;
-            lease.above_share_since = ClusterTime::END;
             if let Some(queue) = &mut lease.queue {
                 queue.in_use = queue.in_use.min(share);
             }
@@ -59,12 +96,13 @@ impl State {
     }
 
     /// Makes room for one more lease. If there is none, the next renewal tries again: some lease expires before long.
-    fn has_room_to_reclaim(&mut self, index: LeaseIndex) -> bool {
+    pub(super) fn has_room_to_reclaim(&mut self, index: LeaseIndex) -> bool {
         let lease = &self.leases[index];
         let (pool, holder) = (lease.pool, lease.holder.clone());
+        let most = self.most_leases(pool, lease.region);
         !self.leases.is_used_up()
             && self.make_room_for_holder(pool, &holder, MAX_LEASES).is_ok()
-            && self.make_room().is_ok()
+            && self.make_room(most).is_ok()
     }
 
     /// Adds a lease for slots that were reclaimed from a live one.

@@ -1,0 +1,98 @@
+//! Which slots a region has to give back, and since when.
+//!
+//! The reclaim time runs for the region as a whole. No restart, silence or move of slots between
+//! its front-ends makes it begin again.
+
+use crate::budget::pool::Pool;
+use crate::budget::region::Region;
+use crate::index::RegionIndex;
+use crate::messages::time::ClusterTime;
+
+impl Pool {
+    /// Slots that a region may keep for any time.
+    ///
+    /// A slow portal lowers the target, but costs no session its slot: the region keeps its
+    /// guarantee, and all that no other region has users for. A pause costs none while no other
+    /// region is short.
+    pub fn lasting_target(&self, region: &Region) -> u64 {
+        let others = self.demand.without(region);
+        if !region.admits && (others.short == 0 || mutation::on("keep-while-stopped")) {
+            return region.leases.own();
+        }
+        let guaranteed = region.need().min(self.guarantee(region));
+        let left = self.usable().saturating_sub(others.users);
+        let most = region.ceiling.unwrap_or(u64::MAX);
+        self.target(region).max(guaranteed.max(left).min(most))
+    }
+
+    /// Slots that the cluster reclaims from a region after the reclaim time.
+    pub fn debt(&self, region: &Region) -> u64 {
+        let own = region.leases.own();
+        own.saturating_sub(self.lasting_target(region))
+    }
+
+    /// Borrowed slots that a region may not fill again, because other regions lack guaranteed ones.
+    /// They can be within its target, if another borrower is slow to give back.
+    pub fn recalled(&self, region: &Region) -> u64 {
+        let borrowed = region.leases.own().saturating_sub(self.guarantee(region));
+        borrowed.min(self.lacking_beside(region))
+    }
+
+    /// Guaranteed slots that the other regions need, beyond those that are free.
+    fn lacking_beside(&self, region: &Region) -> u64 {
+        let free = self.unheld().saturating_sub(self.demand.kept);
+        (self.demand.unmet - region.counted.unmet).saturating_sub(free)
+    }
+
+    /// Whether a region would have room for all its users, alone with its guarantee. Its sessions
+    /// then needn't make way for those who wait for lent slots.
+    pub fn has_room_alone(&self, region: &Region) -> bool {
+        let leases = &region.leases;
+        let users = leases.demand - leases.stock + (leases.held - leases.own());
+        let most = region.usable().unwrap_or(u64::MAX);
+        region.admits && users <= self.guarantee(region).min(most)
+    }
+
+    /// Whether a region's reclaim time runs. It goes on until reclaimed slots have reached their
+    /// owner, whose demand may grow meanwhile.
+    fn owes(&self, region: &Region) -> bool {
+        let (leases, has_users) = (&region.leases, region.leases.own() <= region.counted.need);
+        if has_users && leases.held <= self.guarantee(region) {
+            return false;
+        }
+        leases.held > self.guarantee(region) && self.lacking_beside(region) > 0
+            || leases.own() > self.target(region) && self.debt(region) > 0
+    }
+
+    /// Starts or stops a region's reclaim time.
+    pub fn note_debt(&mut self, index: RegionIndex, now: ClusterTime) {
+        let owes = self.owes(&self.regions[index]);
+        let since = &mut self.regions[index].owes_since;
+        *since = owes.then(|| since.unwrap_or(now));
+    }
+
+    /// The same for all regions, also those whose front-ends are silent.
+    pub fn note_debts(&mut self, now: ClusterTime) {
+        let regions = self.regions.iter();
+        let changed = regions.filter(|(_, it)| self.owes(it) != it.owes_since.is_some());
+        for index in Vec::from_iter(changed.map(|(index, _)| index)) {
+            self.note_debt(index, now);
+        }
+    }
+
+    /// When a region's reclaim time ends.
+    pub fn debt_due(&self, region: &Region) -> Option<ClusterTime> {
+        Some(region.owes_since?.plus_ms(self.rules.reclaim_after_ms()))
+    }
+
+    /// Whether a region's reclaim time is over.
+    pub fn is_overdue(&self, region: &Region, now: ClusterTime) -> bool {
+        self.debt_due(region).is_some_and(|due| due <= now)
+    }
+
+    /// Whether closing leases alone keep an overdue region in debt. Nothing is reclaimed from them,
+    /// and they last as long as their heirs.
+    pub fn has_overdue_bequests(&self, region: &Region, now: ClusterTime) -> bool {
+        self.is_overdue(region, now) && region.leases.closing > self.lasting_target(region)
+    }
+}

@@ -1,0 +1,116 @@
+//! Decides what a renewal gets: slots, a target, and the users who enter.
+//!
+//! | question | file |
+//! | --- | --- |
+//! | How much does a region ask for? | `budget/demand.rs` |
+//! | How much does it get? | `budget/allocator.rs` |
+//! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
+//! | Who enters on those slots? | `admit.rs` |
+//! | What does it give back, and when? | `budget/debts.rs`, `reclaim.rs` |
+
+mod admit;
+mod block;
+mod legacy;
+mod queue;
+mod reclaim;
+
+use crate::budget::demand::Demand;
+use crate::budget::pool::{Accounts, Pool};
+use crate::budget::region::Region;
+use crate::index::LeaseIndex;
+use crate::leases::lease::{Granted, Lease, QueueAnswer};
+use crate::messages::command::Renew;
+use crate::messages::queue_report::QueueReport;
+use crate::messages::time::ClusterTime;
+use crate::state::State;
+use legacy::Legacy;
+
+/// The rules by which leases grow and shrink.
+pub(crate) trait HandOut: Accounts {
+    /// Resizes a live lease whose request has no queue.
+    fn to_block(&self, state: &mut State, index: LeaseIndex, kept: u64, wanted: u64) -> Granted;
+
+    /// Resizes a live lease whose queue has just been recorded. The answer has no claims yet.
+    fn to_queue(
+        &self,
+        state: &mut State,
+        index: LeaseIndex,
+        renew: &Renew,
+        queue: &QueueReport,
+    ) -> (Granted, QueueAnswer);
+}
+
+impl State {
+    /// Returns the rules of the cluster version.
+    pub(crate) fn hand_out(&self) -> &'static dyn HandOut {
+        match self.version() {
+            1 => &Legacy(1),
+            2 => &Legacy(2),
+            3 => &Legacy(3),
+            4 => &Legacy(4),
+            _ => &Current,
+        }
+    }
+}
+
+impl HandOut for Legacy {
+    fn to_block(&self, state: &mut State, index: LeaseIndex, kept: u64, wanted: u64) -> Granted {
+        legacy::resize_block(state, index, kept, wanted)
+    }
+
+    fn to_queue(
+        &self,
+        state: &mut State,
+        index: LeaseIndex,
+        renew: &Renew,
+        queue: &QueueReport,
+    ) -> (Granted, QueueAnswer) {
+        legacy::resize_queue(state, index, renew, queue)
+    }
+}
+
+#[derive(Debug)]
+struct Current;
+
+impl HandOut for Current {
+    fn to_block(&self, state: &mut State, index: LeaseIndex, kept: u64, wanted: u64) -> Granted {
+        state.resize_block(index, kept, wanted)
+    }
+
+    fn to_queue(
+        &self,
+        state: &mut State,
+        index: LeaseIndex,
+        renew: &Renew,
+        queue: &QueueReport,
+    ) -> (Granted, QueueAnswer) {
+        state.resize_queue(index, renew, queue)
+    }
+}
+
+impl Accounts for Current {
+    fn count_demand(&self, region: &mut Region, guarantee: u64, freed: u64) -> Demand {
+        region.count_demand(guarantee, freed)
+    }
+
+    fn note_debts(&self, pool: &mut Pool, now: ClusterTime) {
+        pool.note_debts(now);
+    }
+
+    fn target(&self, pool: &Pool, region: &Region) -> u64 {
+        pool.target(region)
+    }
+
+    fn block_target(&self, pool: &Pool, index: LeaseIndex, lease: &Lease) -> u64 {
+        pool.block_target(index, lease)
+    }
+
+    fn lease_share(&self, pool: &Pool, index: LeaseIndex, lease: &Lease) -> u64 {
+        pool.lease_share(index, lease)
+    }
+
+    fn others_wait(&self, pool: &Pool, region: &Region) -> bool {
+        region.queue.others_wait() && !pool.has_room_alone(region)
+            || mutation::on("debt-shortens-all") && pool.debt(region) > 0
+    }
+}

@@ -1,0 +1,281 @@
+//! Resizes the lease of a front-end that reports its queue.
+//!
+//! While a region has slots for all its users and a stock for the next ones, it is *open*: its
+//! front-ends let arrivals in at once. Otherwise it *queues*, and each slot comes with a user.
+
+use crate::admission::queue::users_who_count;
+use crate::admission::walk_in::Supply;
+use crate::budget::pool::Pool;
+use crate::budget::region::Region;
+use crate::index::LeaseIndex;
+use crate::leases::lease::{Granted, Lease, QueueAnswer};
+use crate::limits::{MAX_SLOTS, STALE_MS};
+use crate::messages::command::Renew;
+use crate::messages::queue_report::QueueReport;
+use crate::messages::reply::Admission;
+use crate::messages::settings::rules::{Mode, Reclaim};
+use crate::messages::time::ClusterTime;
+use crate::state::State;
+
+/// Front-ends that report once a second have reported every user who came this many seconds ago.
+pub(super) const LATE_S: u32 = 5;
+
+/// With fewer free slots, a region would switch between walk-in and queueing at each user.
+const FEWEST_FREE: u64 = 4;
+
+/// Which users a front-end admits.
+struct Decision {
+    admissions: Vec<Admission>,
+    /// Slots for its sessions, for these users, and for those who will walk in.
+    slots: u64,
+}
+
+impl Decision {
+    fn of(admissions: Vec<Admission>, in_use: u64) -> Self {
+        let users: u64 = admissions.iter().map(|it| u64::from(it.users)).sum();
+        let slots = in_use + users;
+        Self { admissions, slots }
+    }
+}
+
+impl State {
+    pub(super) fn resize_queue(
+        &mut self,
+        index: LeaseIndex,
+        renew: &Renew,
+        queue: &QueueReport,
+    ) -> (Granted, QueueAnswer) {
+        let (lease, pool) = self.lease_and_pool(index);
+        let mode = pool.status_in(&pool.regions[lease.region]).mode;
+        // A frozen region asks for what it has, so the slots that it fills again must still count.
+        let counted = if mode == Mode::Frozen {
+            lease.slots
+        } else {
+            renew.kept
+        };
+        self.record_demand(index, counted, renew.wanted - queue.needed(), queue);
+        let decision = match mode {
+            Mode::Open => self.decide(index),
+            _ => self.decide_without_growth(index, mode),
+        };
+        let slots = decision.slots.max(renew.kept);
+        self.change_lease(index, |lease| lease.slots = slots);
+
+        self.lower_reserve(index, queue.reserve);
+        let reserve = self.promise_reserve(index, queue.reserve);
+        let (lease, pool) = self.lease_and_pool(index);
+        let region = &pool.regions[lease.region];
+        let held = region.leases.queue_held;
+        let target = match mode {
+            Mode::Draining => 0,
+            Mode::Open if region.walk_in.ends_open() => decision.slots,
+            Mode::Open => {
+                let excess = held.saturating_sub(region.parts(pool.target(region)).with_queue);
+                slots - part_of(excess, slots, held)
+            }
+            _ => slots - part_of(pool.debt(region), slots, region.leases.own()),
+        };
+        let answer = QueueAnswer {
+            admissions: decision.admissions.into(),
+            shorten: sessions_to_shorten(pool, region, lease),
+            reserve,
+            ..QueueAnswer::default()
+        };
+        let granted = pool.grant(slots, target);
+        let may_hoard = lease.may_hoard(&granted);
+        (self.reclaim(index, granted, may_hoard), answer)
+    }
+
+    fn record_demand(&mut self, index: LeaseIndex, slots: u64, spare: u64, queue: &QueueReport) {
+        let now = self.now;
+        let (lease, pool) = self.lease_and_pool(index);
+        let region = &mut pool.regions[lease.region];
+        region.queue.take_back_future_turns(now);
+        region.count_queue();
+        let users = queue.in_use + users_who_count(&queue.waiting, region.queue.terms());
+        let wanted = (users + region.lots() * spare).min(MAX_SLOTS);
+        self.change_lease(index, |lease| {
+            (lease.slots, lease.wanted) = (slots, wanted);
+            let known = lease.expect_queue_mut();
+            (known.in_use, known.spare, known.stock) = (queue.in_use, spare, wanted - users);
+        });
+        let (lease, pool) = self.lease_and_pool(index);
+        pool.count_answers(lease.region, lease.id, queue.portal, pool.unheld(), now);
+        pool.rebalance_if_due(now);
+    }
+
+    /// Decides in a region whose mode admits users. The caller then sets the lease's slots.
+    fn decide(&mut self, index: LeaseIndex) -> Decision {
+        let now = self.now;
+        let (lease, pool) = self.lease_and_pool(index);
+        let (region, known) = (&pool.regions[lease.region], lease.expect_queue());
+        let (kept, in_use, users) = (lease.slots, known.in_use, lease.wanted - known.stock);
+        let (held, part) = (
+            region.leases.queue_held,
+            region.parts(pool.target(region)).with_queue,
+        );
+        let may_take = |idle| {
+            pool.may_take(region, idle)
+                .min(part.saturating_sub(held - idle))
+        };
+        // Announced admissions may finish, but no front-end can put them off for ever.
+        let announced = match now < region.kept.allowed_at.plus_ms(STALE_MS) {
+            true => region.announced().min(pool.unheld()),
+            false => 0,
+        };
+        let (allowed, reachable) = (pool.may_take(region, 0), may_take(held));
+        let available = allowed.min(part.saturating_sub(held)).max(announced);
+        let free = match kept - in_use {
+            // Until an idle slot is given back, it helps no owner.
+            idle @ 1.. if pool.recalled(region) == 0 => may_take(idle).max(announced),
+            _ => available,
+        };
+        let supply = match kept + available >= users {
+            true => supply(region, lease, reachable, now),
+            // Other front-ends have the slots, and give them back once the region queues.
+            false => Supply::None,
+        };
+
+        let region = &mut pool.regions[lease.region];
+        // Counting the lease's new slots leaves only those that are guaranteed or announced.
+        region.kept.slots = allowed.max(announced);
+        if allowed >= announced {
+            region.kept.allowed_at = now;
+        }
+        switch(region, supply, now);
+        let is_open = region.walk_in.is_open(now);
+        if !is_open && !region.walk_in.ends_open() {
+            return Decision::of(self.admit_next(index, free), in_use);
+        }
+        // Arrivals walk in now or soon, and the front-end lets its waiting users in by itself.
+        let slots = (users + spare_slots(region, known.spare, reachable)).min(kept + available);
+        let admissions = match is_open {
+            true => self.admit_all(index),
+            false => self.admit_overtaken(index, slots - in_use),
+        };
+        Decision { admissions, slots }
+    }
+
+    /// Decides in any other mode. A frozen front-end fills again the slots that it doesn't owe.
+    fn decide_without_growth(&mut self, index: LeaseIndex, mode: Mode) -> Decision {
+        let now = self.now;
+        let (lease, pool) = self.lease_and_pool(index);
+        switch(&mut pool.regions[lease.region], Supply::None, now);
+        let (region, in_use) = (&pool.regions[lease.region], lease.expect_queue().in_use);
+        let owed = pool.debt(region).max(pool.recalled(region));
+        let admissions = match (mode, lease.slots.saturating_sub(in_use + owed)) {
+            (Mode::Frozen, free @ 1..) => self.admit_own(index, free),
+            _ => Vec::new(),
+        };
+        Decision::of(admissions, in_use)
+    }
+
+    /// Forgets a reserve that the front-end has given up. It is promised again only if there is
+    /// room. After a recovery there is none, because the reserve has moved into the lease.
+    pub(super) fn lower_reserve(&mut self, index: LeaseIndex, confirmed: u64) {
+        let (lease, pool) = self.lease_and_pool(index);
+        pool.change_reserves(lease.region, |reserves| {
+            if reserves.promised_to(&lease.holder, lease.epoch) > confirmed {
+                reserves.set_promise(&lease.holder, lease.epoch, confirmed);
+            }
+        });
+    }
+
+    /// Returns the reserve of a front-end that has confirmed this one.
+    pub(super) fn promise_reserve(&mut self, index: LeaseIndex, confirmed: u64) -> u64 {
+        let (lease, pool) = self.lease_and_pool(index);
+        let sharers = pool.regions[lease.region].leases.with_queue;
+        let room = pool.capacity.saturating_sub(pool.held + pool.promised);
+        pool.change_reserves(lease.region, |reserves| {
+            reserves.promise(&lease.holder, lease.epoch, confirmed, sharers, room)
+        })
+    }
+}
+
+/// How well a region's queues are supplied, if `reachable` is the most slots that they can have.
+fn supply(region: &Region, lease: &Lease, reachable: u64, now: ClusterTime) -> Supply {
+    let lot = region.lot();
+    let stock = region
+        .least_stock()
+        .max(region.leases.stock.min(FEWEST_FREE));
+    let missing = (region.leases.queue_users() + stock).saturating_sub(reachable);
+    // Such a front-end gives spare slots back only while its region queues.
+    let own_users = lease.wanted - lease.expect_queue().stock;
+    let ignores_target = lease.slots > lease.granted.target.max(own_users);
+    let known_s = region.queue.complete_before_s().unwrap_or(u32::MAX);
+    if missing > lot {
+        // This also calls off an opening that some front-ends lack the slots for.
+        Supply::None
+    } else if missing > lot / 2 || ignores_target && region.leases.queue_held > reachable {
+        Supply::Tight
+    } else if missing > 0 || known_s.saturating_add(LATE_S) < now.second() {
+        // No arrival should walk in before earlier users who are still to be reported.
+        Supply::Enough
+    } else {
+        Supply::Full
+    }
+}
+
+/// Switches a region between walk-in and queueing, if its supply asks for it.
+fn switch(region: &mut Region, supply: Supply, now: ClusterTime) {
+    // Other front-ends of the region have to hear of a decision before it takes effect.
+    let settle = region.leases.with_queue > 1;
+    if settle && region.walk_in.is_due_to_open(supply, now) {
+        // Another region may ask for the slots before all front-ends have fetched theirs.
+        region.queue.schedule_all(now);
+        for class in &mut region.queue.classes {
+            class.assured = class.users;
+        }
+        region.count_queue();
+    }
+    let last_entry_ms = region.queue.last_entry_ms();
+    region.walk_in.decide(supply, now, settle, last_entry_ms);
+}
+
+/// Spare slots of a front-end that asks for `asked`: its part of those that the region can have.
+fn spare_slots(region: &Region, asked: u64, reachable: u64) -> u64 {
+    // The second lot is for the time in which the region closes.
+    let lots = if region.walk_in.ends_open() {
+        region.lots()
+    } else {
+        1
+    };
+    let lot = reachable.saturating_sub(region.leases.queue_users()) / lots;
+    part_of(lot.min(region.leases.spare), asked, region.leases.spare)
+}
+
+/// Sessions that a front-end shortens. With those of the others, they are no more than the debt.
+fn sessions_to_shorten(pool: &Pool, region: &Region, lease: &Lease) -> u64 {
+    if pool.rules.reclaim == Reclaim::Wait {
+        return 0;
+    }
+    let (leases, known) = (&region.leases, lease.expect_queue());
+    // Idle slots pay first.
+    let debt = match region.admits {
+        true => {
+            let part = region.parts(pool.lasting_target(region)).with_queue;
+            region
+                .leases
+                .queue_users()
+                .min(leases.queue_held)
+                .saturating_sub(part)
+        }
+        false => pool
+            .debt(region)
+            .saturating_sub(leases.queue_held - leases.in_use),
+    };
+    // A user who has been told of an earlier end keeps it, so a debt must not move to others.
+    let before = known.answer.shorten;
+    let own = part_of(debt.min(leases.queue_held), lease.slots, leases.queue_held).max(before);
+    let left = debt.saturating_sub(leases.shortened - before);
+    own.min(left).min(known.in_use)
+}
+
+/// The part of an amount that falls to `own` out of `all`, rounded up.
+pub(super) fn part_of(amount: u64, own: u64, all: u64) -> u64 {
+    if amount == 0 {
+        return 0;
+    }
+    let part = (u128::from(amount) * u128::from(own)).div_ceil(u128::from(all));
+    u64::try_from(part).unwrap_or(u64::MAX)
+}

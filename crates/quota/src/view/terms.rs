@@ -1,0 +1,58 @@
+//! What the pool expects of a block holder's sessions.
+
+use crate::index::LeaseId;
+use crate::leases::lease::Phase;
+use crate::messages::refusal::Refusal;
+use crate::messages::settings::rules::{Reclaim, SessionRules};
+use crate::state::State;
+
+/// The limits of a holder's sessions, and the slots that it has to give back.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Terms {
+    /// The pool's limits of sessions.
+    pub session: SessionRules,
+    /// Whether users wait in the region's queue, so that `when_waiting_s` applies.
+    pub others_wait: bool,
+    /// Number of the newest sessions to which `when_waiting_s` applies in any case.
+    pub shorten: u64,
+    /// Slots that the cluster will reclaim, unless the holder gives them back.
+    pub owed: u64,
+    /// Time until it reclaims them, in milliseconds. `None` if the holder owes none.
+    pub reclaim_in_ms: Option<u64>,
+    /// Whether the regions need more slots than the pool has, so that a spare one keeps a user out.
+    pub is_pool_full: bool,
+}
+
+impl State {
+    /// Returns the terms of a live lease at a cluster time.
+    ///
+    /// # Errors
+    /// If the lease can't be renewed.
+    pub fn terms(&self, id: LeaseId, now_ms: u64) -> Result<Terms, Refusal> {
+        let index = self.leases.find(id)?;
+        let lease = &self.leases[index];
+        match lease.phase {
+            Phase::Ended => return Err(Refusal::LeaseEnded { lease: id }),
+            Phase::Closing => return Err(Refusal::LeaseClosing { lease: id }),
+            Phase::Live => {}
+        }
+        let (pool, region) = (&self.pools[lease.pool], self.region_of(index));
+        let share = pool.accounts.lease_share(pool, index, lease);
+        let owed = lease.slots.saturating_sub(share);
+        let since = region.owes_since.unwrap_or(self.now);
+        let due = since.min(lease.above_share_since);
+        let due = due.plus_ms(pool.rules.reclaim_after_ms());
+        Ok(Terms {
+            session: pool.rules.session,
+            others_wait: pool.accounts.others_wait(pool, region),
+            shorten: match pool.rules.reclaim {
+                Reclaim::Shorten => owed,
+                Reclaim::Wait => 0,
+            },
+            owed,
+            reclaim_in_ms: (owed > 0).then(|| due.0.saturating_sub(now_ms)),
+            is_pool_full: pool.demand.short > pool.unheld(),
+        })
+    }
+}
