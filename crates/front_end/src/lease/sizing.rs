@@ -11,6 +11,9 @@ const SURPLUS_PART: u64 = 8;
 /// A rise below an eighth of the wanted slots waits for the next regular renewal.
 const JUMP_PART: u64 = 8;
 
+/// Refused users count as gone after this time without another refusal.
+const BACKLOG_TIME: Duration = Duration::from_secs(60);
+
 /// Demand at one instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Demand {
@@ -26,6 +29,8 @@ pub struct Sizing {
     spare: u64,
     wanted: u64,
     since: Duration,
+    /// Users who were refused while slots were still to come, and when the last of them was.
+    backlog: (u64, Duration),
 }
 
 impl Sizing {
@@ -35,6 +40,7 @@ impl Sizing {
             spare,
             wanted: 0,
             since: Duration::ZERO,
+            backlog: (0, Duration::ZERO),
         }
     }
 
@@ -49,7 +55,19 @@ impl Sizing {
         demand
             .in_use
             .saturating_add(demand.unserved)
+            .saturating_add(self.backlog.0)
             .saturating_add(headroom)
+    }
+
+    /// Adds refusals up while `to_come` slots of the target are with other holders. Otherwise the
+    /// cluster would reclaim only the slots for one second's users in each reclaim time.
+    pub fn note_refusals(&mut self, now: Duration, refused: u64, to_come: u64) {
+        let (users, last) = self.backlog;
+        self.backlog = match refused {
+            0 if now >= last + BACKLOG_TIME => (0, last),
+            0 => (users.min(to_come), last),
+            _ => (users.saturating_add(refused).min(to_come), now),
+        };
     }
 
     /// Whether demand has risen so far that the next renewal should not wait.
@@ -106,6 +124,19 @@ mod tests {
         sizing.update(now, demand(0, 100));
         now += Duration::from_secs(60);
         assert_eq!(sizing.update(now, demand(0, 90)), 100, "a ripple");
+    }
+
+    #[test]
+    fn refusals_add_up_while_slots_are_to_come() {
+        let (mut sizing, at) = (Sizing::new(0), Duration::from_secs);
+        for second in 0..10 {
+            sizing.note_refusals(at(second), 5, 40);
+        }
+        assert_eq!(sizing.update(at(10), demand(0, 5)), 45);
+        sizing.note_refusals(at(11), 0, 30);
+        assert_eq!(sizing.need(demand(0, 0)), 30);
+        sizing.note_refusals(at(70), 0, 30);
+        assert_eq!(sizing.need(demand(0, 0)), 0, "the users have gone");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use quota::{QueueGrant, QueueReport, Schedule};
 
 use super::resumed_sessions::ResumedSessions;
 use super::slab::NONE;
+use super::tally::Asked;
 use super::{Event, Queue, buckets};
 use crate::seats::MAX_SEATS;
 
@@ -33,11 +34,12 @@ impl Queue {
         let spare = if takes_users { self.spare() } else { 0 };
         let (seated, awaited) = (self.slots.seats.usage().in_use, self.resumed.awaited());
         let used = seated + awaited;
+        let allowed = self.slots.leased.saturating_sub(self.slots.surplus + used);
         let idle = match (self.calls.opens(), self.calls.is_open) {
             // Slots that go back now might stay idle for a whole outage.
             _ if is_unheard || self.slots.is_cut_off => self.slots.seats.usage().limit,
-            (true, _) => spare + self.eligible(),
-            (false, true) => spare,
+            (true, _) => allowed.min(spare) + self.eligible(),
+            (false, true) => allowed.min(spare),
             (false, false) => 0,
         };
         let usage = self.slots.seats.cap(seated + idle);
@@ -67,6 +69,11 @@ impl Queue {
             .min(complete_before_s);
         let (claims, released, refused) = self.claims.report();
         let users: u64 = waiting.iter().map(|bucket| u64::from(bucket.users)).sum();
+        self.reports.asked = Asked {
+            in_use,
+            users: used + self.eligible(),
+            spare,
+        };
         Report {
             kept,
             wanted: used + users + spare,
@@ -94,6 +101,15 @@ impl Queue {
         };
         let kept = std::mem::replace(&mut self.slots.leased, grant.grant.slots.min(MAX_SEATS));
         self.slots.deadline = deadline;
+        self.slots.surplus = self.slots.leased.saturating_sub(grant.grant.target);
+        let asked = self.reports.asked;
+        let spare = grant.grant.target.saturating_sub(asked.users);
+        self.slots.rationed = (spare < asked.spare).then_some(spare);
+        // The slots of sessions that have ended pay a debt with one of the next reports.
+        let sessions = self.in_use().saturating_sub(self.readers.held());
+        let shorten = grant
+            .shorten
+            .saturating_sub(asked.in_use.saturating_sub(sessions));
         self.loans.answered_s = self.loans.reported_s;
         (self.slots.reserve_granted, self.slots.is_cut_off) = (grant.reserve, false);
         self.slots.reserve = self.slots.reserve.max(grant.reserve);
@@ -143,7 +159,7 @@ impl Queue {
                 .saturating_sub(self.slots.leased + self.slots.reserve),
             false => 0,
         };
-        self.shorten(now_s, grant.shorten.max(uncovered));
+        self.shorten(now_s, shorten.max(uncovered));
         self.call_waiting(now);
         self.tick(now);
     }
@@ -270,7 +286,11 @@ impl Queue {
     /// urgent.
     pub fn should_report_early(&self) -> bool {
         let free = self.slots.free();
-        let lacks_spare = free < self.spare() / 2 && !self.is_joining;
+        let enough = self
+            .slots
+            .rationed
+            .map_or(self.spare() / 2, |it| it.div_ceil(2));
+        let lacks_spare = free < enough && !self.is_joining;
         let short = self.calls.is_open && (self.eligible() > 0 || lacks_spare);
         let is_lent = self.calls.is_open && self.loans.count > 0 && self.loans.count >= free;
         short || is_lent || self.loans.is_urgent || self.claims.should_report_early()

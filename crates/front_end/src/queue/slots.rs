@@ -11,6 +11,10 @@ pub struct Slots {
     pub seats: SeatCounter,
     /// Slots that the cluster granted, less those given back since.
     pub leased: u64,
+    /// Slots of the last grant above its target. Idle ones go back with the next report.
+    pub surplus: u64,
+    /// Spare slots that the last grant has brought, if they are fewer than its report asked for.
+    pub rationed: Option<u64>,
     /// The slots are usable before this time.
     pub deadline: Duration,
     /// Slots usable without a lease. While sessions run on an earlier, larger reserve, it stays

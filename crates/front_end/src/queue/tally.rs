@@ -12,6 +12,7 @@ pub struct Reports {
     /// Time of the last report.
     pub sent: Duration,
     pub(super) is_unanswered: bool,
+    pub(super) asked: Asked,
     /// Events since the last answered report.
     pub(super) tally: Tally,
     /// The part of `tally` that the last report contains.
@@ -20,11 +21,21 @@ pub struct Reports {
     pub slow_ms: u32,
 }
 
+/// The slots that the last report has asked for.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Asked {
+    pub in_use: u64,
+    /// Those in use, and those for waiting users.
+    pub users: u64,
+    pub spare: u64,
+}
+
 impl Default for Reports {
     fn default() -> Self {
         Self {
             sent: Duration::ZERO,
             is_unanswered: false,
+            asked: Asked::default(),
             tally: Tally::default(),
             sent_tally: Tally::default(),
             slow_ms: DEFAULT_SLOW_MS,

@@ -160,6 +160,14 @@ impl SeatCounter {
         }
     }
 
+    /// Refusals that count as demand: none if the front-end says how many users wait.
+    pub fn refusals(&self) -> u64 {
+        match self.waiting.load(Relaxed) {
+            0 => self.refused.load(Relaxed),
+            _ => 0,
+        }
+    }
+
     /// Counts refusals from zero again.
     pub fn forget_refusals(&self) {
         self.refused.store(0, Relaxed);

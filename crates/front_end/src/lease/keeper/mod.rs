@@ -414,6 +414,8 @@ impl Keeper {
             Phase::Serving => self.sizing.update(now, demand(seats)).min(MAX_SEATS),
             _ => 0,
         };
+        let to_come = lease.map_or(0, |lease| lease.target.saturating_sub(lease.slots));
+        self.sizing.note_refusals(now, seats.refusals(), to_come);
         seats.forget_refusals();
         let Some(lease) = lease.filter(|lease| !lease.is_lost) else {
             let usable = lease.filter(|lease| now < lease.deadline);

@@ -65,6 +65,7 @@ fn grant(t: u64, slots: u64, admit: &[(u8, u32, u32)]) -> QueueGrant {
 fn granted(slots: u64) -> quota::Grant {
     quota::Grant {
         slots,
+        target: slots,
         ..quota::Grant::default()
     }
 }
