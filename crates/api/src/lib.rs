@@ -23,6 +23,7 @@ pub mod report;
 #[doc(hidden)]
 pub mod resolve;
 pub mod status;
+mod terms;
 mod write_buffer;
 
 pub use convert::{configured, grant, holder_removed, lease, region, returned, seq_reused};

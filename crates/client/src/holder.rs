@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quota::Terms;
 use tokio::sync::watch;
 
 use crate::clock;
@@ -55,6 +56,15 @@ impl Holder {
         let mut status = self.running.status();
         status.in_use = self.seats.in_use();
         status
+    }
+
+    /// Asks the cluster for the limits of sessions, and when it will reclaim slots. Call this every
+    /// few seconds: a portal that keeps the limits gives borrowed slots back before a reclaim.
+    ///
+    /// # Errors
+    /// If no node answers, the lease has just ended, or the nodes are of release 0.4.0 or earlier.
+    pub async fn terms(&self) -> Result<Terms, tonic::Status> {
+        self.running.terms().await
     }
 
     /// Subscribes to changes of the lease.

@@ -88,6 +88,7 @@ pub use nodes::{
 };
 pub use queue::UserKey;
 pub use queue_front_end::{FrontEnd, QueueStatus};
+pub use quota::{SessionRules, Terms};
 #[doc(hidden)]
 pub use shared_queue::SeatRequest;
 pub use shared_queue::{Loan, QueueAnswer};

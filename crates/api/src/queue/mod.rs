@@ -299,13 +299,7 @@ impl From<&Rules> for v1::Rules {
         Self {
             classes: rules.classes.iter().map(Into::into).collect(),
             priority_after_s: Some(rules.priority_after_s),
-            session: Some(v1::SessionRules {
-                max_s: rules.session.max_s,
-                idle_s: rules.session.idle_s,
-                when_waiting_s: rules.session.when_waiting_s,
-                warning_s: rules.session.warning_s,
-                min_s: rules.session.min_s,
-            }),
+            session: Some(rules.session.into()),
             reclaim: reclaim.into(),
             reclaim_after_s: rules.reclaim_after_s,
             proof_of_work: rules.proof_of_work,
@@ -344,6 +338,18 @@ pub(crate) fn rules(field: &str, rules: v1::Rules) -> Result<Rules, Refusal> {
 
 impl From<v1::SessionRules> for SessionRules {
     fn from(session: v1::SessionRules) -> Self {
+        Self {
+            max_s: session.max_s,
+            idle_s: session.idle_s,
+            when_waiting_s: session.when_waiting_s,
+            warning_s: session.warning_s,
+            min_s: session.min_s,
+        }
+    }
+}
+
+impl From<SessionRules> for v1::SessionRules {
+    fn from(session: SessionRules) -> Self {
         Self {
             max_s: session.max_s,
             idle_s: session.idle_s,

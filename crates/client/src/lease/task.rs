@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quota::{LeaseId, Terms};
 use text_file::errands::Errands;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -83,6 +84,7 @@ pub struct Task {
     status: watch::Sender<Status>,
     /// When the lease of that status expires.
     expiry: watch::Sender<Duration>,
+    lease: watch::Sender<LeaseId>,
     /// Set for a queue.
     saver: Option<Saver>,
     /// Reads the key file, next at this time.
@@ -112,6 +114,7 @@ impl Task {
             admitter,
             status: watch::Sender::new(Status::default()),
             expiry: watch::Sender::new(Duration::ZERO),
+            lease: watch::Sender::default(),
             saver,
             key_checks: (Errands::default(), clock::now() + CHECK_KEYS_EVERY),
             pauses: None,
@@ -128,11 +131,14 @@ impl Task {
     ) -> Result<Running, ConnectError> {
         self.first_lease(limit, takes_over).await?;
         let (status, expiry) = (self.status.subscribe(), self.expiry.subscribe());
+        let (lease, nodes) = (self.lease.subscribe(), self.nodes.clone());
         let (close, closed) = mpsc::channel(1);
         let task = AbortOnDrop(tokio::spawn(self.run(closed)));
         Ok(Running {
             status,
             expiry,
+            lease,
+            nodes,
             close,
             _task: task,
         })
@@ -359,6 +365,9 @@ impl Task {
             .admitter
             .with(|admitter| self.keeper.status(now, admitter));
         self.expiry.send_replace(now + status.expires_in);
+        if let (_, Some(lease)) = self.keeper.saved() {
+            self.lease.send_replace(lease.id);
+        }
         self.status.send_if_modified(|last| {
             // Repeated while seats are overdue: see `Holder::overdue`.
             let notify = *last != status || status.overdue > 0;
@@ -381,6 +390,8 @@ impl Drop for Task {
 pub struct Running {
     status: watch::Receiver<Status>,
     expiry: watch::Receiver<Duration>,
+    lease: watch::Receiver<LeaseId>,
+    nodes: Nodes,
     close: mpsc::Sender<()>,
     _task: AbortOnDrop,
 }
@@ -395,6 +406,11 @@ impl Running {
 
     pub fn watch(&self) -> watch::Receiver<Status> {
         self.status.clone()
+    }
+
+    pub async fn terms(&self) -> Result<Terms, tonic::Status> {
+        let lease = *self.lease.borrow();
+        wire::terms(&self.nodes, (REQUEST_TIME.1, SLOW_REQUEST_TIME), lease).await
     }
 
     /// Stops admitting users, and waits until the lease has been returned or has expired.

@@ -7,7 +7,7 @@ use api::v1;
 use api::v1::gate_service_client::GateServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
 use api::v1::restart_service_client::RestartServiceClient;
-use quota::{Fence, GateReport, Grant, LeaseId};
+use quota::{Fence, GateReport, Grant, LeaseId, Terms};
 use tonic::{Code, Response, Status};
 
 use super::known::Known;
@@ -46,6 +46,19 @@ pub async fn send(
         Err(status) if is_unanswered(&status) => Outcome::Failed(status),
         Err(status) => Outcome::Refused(refused(&status), status),
     }
+}
+
+/// Reads the terms of a lease.
+pub async fn terms(
+    nodes: &Nodes,
+    (within, longest): (Duration, Duration),
+    lease: LeaseId,
+) -> Result<Terms, Status> {
+    let mut request = v1::GetTermsRequest::default();
+    request.lease_id = lease.0;
+    let call = |channel| async move { LeaseServiceClient::new(channel).get_terms(request).await };
+    let answer = nodes.call_patiently(within, longest, call).await?;
+    Ok(answer.into_inner().into())
 }
 
 /// Whether the cluster may have carried out a failed call.

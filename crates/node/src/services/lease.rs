@@ -3,7 +3,7 @@
 use api::v1::lease_service_client::LeaseServiceClient as Client;
 use api::v1::lease_service_server::LeaseService;
 use api::{status, v1};
-use quota::{Command, Refusal, State};
+use quota::{Command, LeaseId, Refusal, State};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -107,6 +107,22 @@ impl LeaseService for Leases {
         let caller = self.0.caller(&request)?;
         let answers = hold::open(self.0.clone(), caller, request.into_inner());
         answers.await.map(Response::new)
+    }
+
+    async fn get_terms(
+        &self,
+        request: Request<v1::GetTermsRequest>,
+    ) -> Result<Response<v1::GetTermsResponse>, Status> {
+        let answer = self.0.answer_read(
+            request,
+            false,
+            |context, state, _, message| {
+                let now_ms = context.replica.time_ms(state);
+                Ok(state.terms(LeaseId(message.lease_id), now_ms)?.into())
+            },
+            |channel, request| async { Client::new(channel).get_terms(request).await },
+        );
+        answer.await
     }
 
     async fn inspect(

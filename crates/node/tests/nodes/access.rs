@@ -114,6 +114,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let mut report = v1::ReportRequest::default();
     (report.lease_id, report.seq) = (lease_id, 2);
     let (batch, held) = (v1::LeaseBatchRequest::default(), Vec::<v1::HoldRequest>::new());
+    let mut terms = v1::GetTermsRequest::default();
+    terms.lease_id = lease_id;
     let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
@@ -129,6 +131,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Gates.renew_fenced(fenced), "GateService/RenewFenced", "--x----"),
         row!(Gates.report_health(health("normandie")), "GateService/ReportHealth", "--x----"),
         row!(Gates.report_health(health("bretagne")), "GateService/ReportHealth", "-------"),
+        row!(Leases.get_terms(terms), "LeaseService/GetTerms", "-xxxxx-"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.inspect(stale), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.r#return(v1::ReturnRequest { lease_id, seq: 3 }), "LeaseService/Return", "--x----"),

@@ -1,0 +1,29 @@
+//! Converts the terms of a lease.
+
+use quota::Terms;
+
+use crate::v1;
+
+impl From<Terms> for v1::GetTermsResponse {
+    fn from(terms: Terms) -> Self {
+        Self {
+            session: Some(terms.session.into()),
+            others_wait: terms.others_wait,
+            shorten: terms.shorten,
+            owed: terms.owed,
+            reclaim_in_ms: terms.reclaim_in_ms,
+            pool_full: terms.is_pool_full,
+        }
+    }
+}
+
+impl From<v1::GetTermsResponse> for Terms {
+    fn from(answer: v1::GetTermsResponse) -> Self {
+        let mut terms = Self::default();
+        terms.session = answer.session.unwrap_or_default().into();
+        (terms.others_wait, terms.shorten) = (answer.others_wait, answer.shorten);
+        (terms.owed, terms.reclaim_in_ms) = (answer.owed, answer.reclaim_in_ms);
+        terms.is_pool_full = answer.pool_full;
+        terms
+    }
+}
