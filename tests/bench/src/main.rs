@@ -6,6 +6,8 @@ mod compare;
 mod connection;
 mod environment;
 mod figures;
+mod flood;
+mod front_ends;
 mod gate;
 mod grant_latency;
 mod load;
@@ -98,6 +100,9 @@ enum What {
     /// Measure the renewals of front-ends while strangers attack every node: with idle connections,
     /// half-open TLS handshakes, random bytes and oversized HTTP/2 frames.
     Strangers(strangers::Args),
+    /// Measure the leases and renewals of other regions while one region's certificate floods all
+    /// nodes with calls and new holders.
+    Flood(flood::Args),
     #[command(hide = true)]
     StandIn(stand_in::Args),
     #[command(hide = true)]
@@ -153,6 +158,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::Region(args) => gate::region::run(args).await,
         What::Day(args) => gate::day::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,
+        What::Flood(args) => flood::run(args).await,
         What::Strangers(args) => strangers::run(args).await,
         What::StandIn(args) => stand_in::serve(args).await,
         What::Attack(args) => attack::run(args).await,

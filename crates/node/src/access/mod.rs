@@ -13,5 +13,5 @@ pub(crate) use connector::{KEEPALIVE_EVERY, endpoint, root_cause};
 pub(crate) use identity::{Certificate, Identity};
 pub(crate) use local::refuse_account;
 pub(crate) use log_limit::LogLimit;
-pub(crate) use request_limiter::{Call, RequestLimiter};
+pub(crate) use request_limiter::{Call, RequestLimiter, most_requests};
 pub(crate) use stream_limiter::StreamLimiter;

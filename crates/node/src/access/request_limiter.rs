@@ -1,8 +1,12 @@
 //! Limits the requests in progress, and gives each a deadline.
+//!
+//! One name may use the whole limit. So that it locks no other out, names with less than a quarter
+//! of the limit share another quarter beyond it.
 
+use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use api::status::Reason;
@@ -22,10 +26,22 @@ const HEAD_START: Duration = Duration::from_millis(20);
 /// Batches and streams leave a quarter of the limit to single calls, such as those of operators.
 const SINGLE_PART: u32 = 4;
 
+/// The name of a caller; `None` without TLS.
+type Name<'a> = Option<&'a Arc<str>>;
+
+/// Returns how many requests a node can have in progress, with those beyond the limit.
+pub(crate) fn most_requests(limits: &Limits) -> u64 {
+    limits.requests + limits.requests / u64::from(SINGLE_PART)
+}
+
 /// Limits the requests in progress on this node.
 #[derive(Debug)]
 pub(crate) struct RequestLimiter {
     permits: Arc<Semaphore>,
+    /// The permits beyond the limit.
+    extra: Arc<Semaphore>,
+    /// Requests in progress of each name.
+    by_name: Mutex<BTreeMap<Arc<str>, Arc<AtomicU32>>>,
     max_requests: u32,
     max_time: Duration,
     closed: AtomicBool,
@@ -35,7 +51,18 @@ pub(crate) struct RequestLimiter {
 #[derive(Debug)]
 pub(crate) struct Call {
     pub deadline: Instant,
-    _permit: OwnedSemaphorePermit,
+    /// Whether the caller's name has a quarter of the limit in progress.
+    pub is_heavy: bool,
+    permit: OwnedSemaphorePermit,
+    of_name: Option<Arc<AtomicU32>>,
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        if let Some(count) = &self.of_name {
+            count.fetch_sub(self.permit.num_permits() as u32, Ordering::Relaxed);
+        }
+    }
 }
 
 impl RequestLimiter {
@@ -43,6 +70,8 @@ impl RequestLimiter {
         let max_requests = u32::try_from(limits.requests).unwrap_or(u32::MAX);
         Self {
             permits: Arc::new(Semaphore::new(max_requests as usize)),
+            extra: Arc::new(Semaphore::new((max_requests / SINGLE_PART) as usize)),
+            by_name: Mutex::default(),
             max_requests,
             max_time: Duration::from_millis(limits.request_ms),
             closed: AtomicBool::new(false),
@@ -53,20 +82,22 @@ impl RequestLimiter {
     ///
     /// # Errors
     /// If too many are in progress, or the node is stopping.
-    pub fn start(&self, metadata: &MetadataMap) -> Result<Call, Status> {
-        self.start_many(metadata, 1)
+    pub fn start(&self, metadata: &MetadataMap, name: Name<'_>) -> Result<Call, Status> {
+        self.start_many(metadata, name, 1, 0)
     }
 
     /// Starts the requests of a batch or a stream.
     ///
     /// # Errors
     /// As for a single one, or if they would leave too little room for single calls.
-    pub fn start_batch(&self, metadata: &MetadataMap, requests: usize) -> Result<Call, Status> {
-        let room = self.permits.available_permits();
-        match room >= requests + (self.max_requests as usize - self.largest_batch()) {
-            true => self.start_many(metadata, requests.max(1) as u32),
-            false => self.check_open().and(Err(self.too_busy())),
-        }
+    pub fn start_batch(
+        &self,
+        metadata: &MetadataMap,
+        name: Name<'_>,
+        requests: usize,
+    ) -> Result<Call, Status> {
+        let for_singles = self.max_requests / SINGLE_PART;
+        self.start_many(metadata, name, requests.max(1) as u32, for_singles)
     }
 
     /// Returns how many requests of batches and streams can be in progress.
@@ -83,16 +114,48 @@ impl RequestLimiter {
         }
     }
 
-    fn start_many(&self, metadata: &MetadataMap, requests: u32) -> Result<Call, Status> {
+    fn start_many(
+        &self,
+        metadata: &MetadataMap,
+        name: Name<'_>,
+        requests: u32,
+        leaves: u32,
+    ) -> Result<Call, Status> {
         self.check_open()?;
-        let permit = Arc::clone(&self.permits).try_acquire_many_owned(requests);
-        let permit = permit.map_err(|_| self.too_busy())?;
+        let of_name = name.map(|name| self.count_of(name));
+        let own = of_name.as_ref().map(|count| count.load(Ordering::Relaxed));
+        let is_heavy = own.is_some_and(|own| own >= self.max_requests / SINGLE_PART);
+        let take = |from: &Arc<Semaphore>| Arc::clone(from).try_acquire_many_owned(requests).ok();
+        let mut permit = None;
+        if self.permits.available_permits() >= (requests + leaves) as usize {
+            permit = take(&self.permits);
+        }
+        if permit.is_none() && name.is_some() && !is_heavy {
+            permit = take(&self.extra);
+        }
+        let permit = permit.ok_or_else(|| self.too_busy())?;
+        if let Some(count) = &of_name {
+            count.fetch_add(requests, Ordering::Relaxed);
+        }
         let time = grpc_timeout(metadata).unwrap_or(self.max_time);
         let time = time.min(self.max_time);
         Ok(Call {
             deadline: Instant::now() + time.saturating_sub(HEAD_START.min(time / 10)),
-            _permit: permit,
+            is_heavy,
+            permit,
+            of_name,
         })
+    }
+
+    fn count_of(&self, name: &Arc<str>) -> Arc<AtomicU32> {
+        let mut names = self.by_name.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(count) = names.get(name) {
+            return Arc::clone(count);
+        }
+        if names.len() >= 2 * quota::limits::MAX_ACCESS {
+            names.retain(|_, count| Arc::strong_count(count) > 1);
+        }
+        Arc::clone(names.entry(Arc::clone(name)).or_default())
     }
 
     fn too_busy(&self) -> Status {
@@ -119,6 +182,10 @@ impl RequestLimiter {
     pub async fn idle(&self) {
         // The semaphore is never closed.
         let _ = self.permits.acquire_many(self.max_requests).await;
+        let _ = self
+            .extra
+            .acquire_many(self.max_requests / SINGLE_PART)
+            .await;
     }
 }
 
@@ -194,8 +261,10 @@ mod tests {
             requests: 1,
             ..Limits::default()
         });
-        let call = limiter.start(&MetadataMap::new()).expect("the first");
-        let refused = limiter.start(&MetadataMap::new()).expect_err("the second");
+        let call = limiter.start(&MetadataMap::new(), None).expect("the first");
+        let refused = limiter
+            .start(&MetadataMap::new(), None)
+            .expect_err("the second");
         assert_eq!(refused.code(), Code::ResourceExhausted);
         assert_eq!(
             refused.message(),
@@ -207,23 +276,41 @@ mod tests {
         assert_eq!(pause, Some(RETRY_AFTER));
         drop(call);
         limiter
-            .start(&MetadataMap::new())
+            .start(&MetadataMap::new(), None)
             .expect("the first has ended");
     }
 
     #[tokio::test]
     async fn batches_leave_a_quarter_of_the_limit_to_single_calls() {
         let (limiter, metadata) = (RequestLimiter::new(&Limits::default()), MetadataMap::new());
-        let batches = std::iter::from_fn(|| limiter.start_batch(&metadata, 1_024).ok());
+        let batches = std::iter::from_fn(|| limiter.start_batch(&metadata, None, 1_024).ok());
         let batches = Vec::from_iter(batches);
-        let singles = Vec::from_iter(std::iter::from_fn(|| limiter.start(&metadata).ok()));
+        let singles = Vec::from_iter(std::iter::from_fn(|| limiter.start(&metadata, None).ok()));
         assert_eq!((batches.len(), singles.len()), (6, 2_048));
+    }
+
+    #[tokio::test]
+    async fn a_name_that_takes_the_whole_limit_locks_no_other_out() {
+        let (limiter, metadata) = (RequestLimiter::new(&Limits::default()), MetadataMap::new());
+        let fill = |name: &str| {
+            let start = || limiter.start(&metadata, Some(&name.into())).ok();
+            Vec::from_iter(std::iter::from_fn(start))
+        };
+        let flood = fill("bretagne");
+        let batch = limiter.start_batch(&metadata, Some(&"corse".into()), 1_024);
+        assert!(batch.is_ok_and(|it| !it.is_heavy));
+        assert_eq!((flood.len(), fill("corse").len()), (8_192, 2_048));
+        drop(flood);
+        let flood = fill("corse");
+        assert_eq!((flood.len(), fill("bretagne").len()), (8_192, 2_048));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_request_ends_shortly_before_the_callers_deadline() {
         let limiter = RequestLimiter::new(&Limits::default());
-        let call = limiter.start(&metadata("1S")).expect("no other request");
+        let call = limiter
+            .start(&metadata("1S"), None)
+            .expect("no other request");
         let began = Instant::now();
         let work = call.run(std::future::pending::<Result<(), Status>>());
         let status = work.await.expect_err("the work never ends");
@@ -234,9 +321,11 @@ mod tests {
     #[tokio::test]
     async fn a_closed_limiter_refuses_requests_and_is_idle_after_the_last() {
         let limiter = RequestLimiter::new(&Limits::default());
-        let call = limiter.start(&MetadataMap::new()).expect("open");
+        let call = limiter.start(&MetadataMap::new(), None).expect("open");
         limiter.close();
-        let refused = limiter.start(&MetadataMap::new()).expect_err("closed");
+        let refused = limiter
+            .start(&MetadataMap::new(), None)
+            .expect_err("closed");
         assert_eq!(refused.code(), Code::Unavailable);
         let reason = refused.get_details_error_info().map(|info| info.reason);
         assert_eq!(reason.as_deref(), Some("SHUTTING_DOWN"));

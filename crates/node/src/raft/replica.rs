@@ -153,7 +153,7 @@ impl Replica {
             raft.clone(),
             applied.clone(),
             size(config.limits.group_commands),
-            size(config.limits.requests),
+            size(crate::access::most_requests(&config.limits)),
             latencies.proposal.clone(),
             &stop_reason,
         );

@@ -44,7 +44,9 @@ impl Context {
                 format!("at most {most} in one batch"),
             ));
         }
-        let call = self.limiter.start_batch(metadata, count)?;
+        let call = self
+            .limiter
+            .start_batch(metadata, caller.name.as_ref(), count)?;
         let here = |context: Self, caller, batch: LeaseBatchRequest| async move {
             Ok(context.batch_here(&caller, batch.requests).await?.into())
         };

@@ -119,7 +119,7 @@ impl BudgetService for Budget {
         &self,
         request: Request<v1::ListHistoryRequest>,
     ) -> Result<Response<v1::ListHistoryResponse>, Status> {
-        let call = self.0.limiter.start(request.metadata())?;
+        let call = self.0.start_call(&request)?;
         let caller = self.0.caller(&request)?;
         self.0.read(&caller, |_| Ok(()))?;
         let Some(history) = &self.0.history else {

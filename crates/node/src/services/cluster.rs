@@ -22,7 +22,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::InitRequest>,
     ) -> Result<Response<v1::InitResponse>, Status> {
-        let call = self.0.limiter.start(request.metadata())?;
+        let call = self.0.start_call(&request)?;
         let caller = self.0.caller(&request)?;
         // A node without a cluster has an empty access list, which only the first admin may fill.
         self.0.check_admin(&caller, "found a cluster")?;
@@ -49,7 +49,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::StatusRequest>,
     ) -> Result<Response<v1::StatusResponse>, Status> {
-        let _call = self.0.limiter.start(request.metadata())?;
+        let _call = self.0.start_call(&request)?;
         let caller = self.0.caller(&request)?;
         self.0.read(&caller, |_| Ok(()))?;
         Ok(Response::new(self.0.status()))

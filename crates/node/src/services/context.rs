@@ -45,6 +45,8 @@ pub(crate) struct Shared {
     /// `None`: this node does not use TLS.
     pub tls: Option<tls::Client>,
     forwarder: Forwarder,
+    /// For [heavy](Call::is_heavy) callers, whose calls would hold up those of others.
+    heavy_forwarder: Forwarder,
     pub started: Instant,
     /// `None` on a simulated machine.
     pub history: Option<Arc<History>>,
@@ -76,10 +78,17 @@ impl Context {
             diagnosis: Arc::default(),
             relay: Relay::default(),
             tls: connector.tls.clone(),
-            forwarder: Forwarder::new(connector),
+            forwarder: Forwarder::new(connector.clone()),
+            heavy_forwarder: Forwarder::new(connector),
             started: Instant::now(),
             history,
         }))
+    }
+
+    /// Counts a request that this node answers itself.
+    pub fn start_call<M>(&self, request: &Request<M>) -> Result<Call, Status> {
+        let name = Caller::of(request).ok().and_then(|it| it.name);
+        self.limiter.start(request.metadata(), name.as_ref())
     }
 
     /// Carries out a call on the leader: by `here` if this node leads, otherwise by `there`, over a connection to the
@@ -94,9 +103,11 @@ impl Context {
         H: Future<Output = Result<A, Status>>,
         T: Future<Output = Result<Response<A>, Status>>,
     {
-        let call = self.limiter.start(request.metadata());
+        let caller = self.caller(&request);
+        let name = caller.as_ref().ok().and_then(|it| it.name.as_ref());
+        let call = self.limiter.start(request.metadata(), name);
         // The metadata is freed here, and not after the commit.
-        match call.and_then(|call| Ok((call, self.caller(&request)?))) {
+        match call.and_then(|call| Ok((call, caller?))) {
             Ok(call) => Left(
                 self.carry_out(call, request.into_inner(), here, there)
                     .map_ok(Response::new),
@@ -121,7 +132,10 @@ impl Context {
             Some(leader) if leader.is_me => call.run(here(self.clone(), caller, message)).await,
             Some(leader) if caller.is_forwarded => Err(not_leader(&leader)),
             Some(leader) => {
-                let channel = self.forwarder.channel(&leader)?;
+                let channel = match call.is_heavy {
+                    true => self.heavy_forwarder.channel(&leader)?,
+                    false => self.forwarder.channel(&leader)?,
+                };
                 let request = forward::onward(&call, &caller, message);
                 // Boxed, because its large state would otherwise be part of every call, forwarded or not.
                 let answer = Box::pin(there(channel, request));
@@ -146,7 +160,7 @@ impl Context {
         T: Future<Output = Result<Response<A>, Status>>,
     {
         if stale {
-            let _call = self.limiter.start(request.metadata())?;
+            let _call = self.start_call(&request)?;
             let caller = self.caller(&request)?;
             let message = request.get_ref();
             let answered = self.read(&caller, |state| answer(self, state, &caller, message));

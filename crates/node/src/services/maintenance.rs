@@ -107,7 +107,7 @@ impl MaintenanceService for Maintenance {
         request: Request<v1::CheckCertificatesRequest>,
     ) -> Result<Response<v1::CheckCertificatesResponse>, Status> {
         let Self(context, places) = self;
-        let _call = context.limiter.start(request.metadata())?;
+        let _call = context.start_call(&request)?;
         let caller = context.caller(&request)?;
         let is_admin = context.read(&caller, |state| Ok(context.is_admin(state, &caller)))?;
         let mut response = v1::CheckCertificatesResponse::default();
@@ -151,7 +151,7 @@ impl MaintenanceService for Maintenance {
         request: Request<v1::MoveMembersRequest>,
     ) -> Result<Response<v1::MoveMembersResponse>, Status> {
         let context = &self.0;
-        let call = context.limiter.start(request.metadata())?;
+        let call = context.start_call(&request)?;
         let caller = context.caller(&request)?;
         context.check_admin(&caller, "change the cluster's members")?;
         let members = request.into_inner().members.into_iter();

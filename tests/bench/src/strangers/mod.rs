@@ -1,7 +1,6 @@
 //! Measures the renewals of front-ends while strangers attack every node.
 
 pub mod attack;
-mod front_ends;
 mod processes;
 mod report;
 
@@ -15,6 +14,7 @@ use self::attack::Attack;
 use self::processes::Strangers;
 use crate::environment::{Environment, Paths, progress};
 use crate::figures::Figures;
+use crate::front_ends;
 use crate::machine::busy_percent;
 use crate::report::Report;
 use crate::targets::cluster::Cluster;
@@ -96,7 +96,7 @@ async fn measure(args: &Args, environment: &Environment) -> Result<Run, Failure>
     let cluster = Cluster::start_secure(&environment.preau, dir.path(), &[]).await?;
     let Nodes { mut cluster, .. } = Nodes::on(cluster, DEFAULT_TTL_MS / 1_000).await?;
     let time = Duration::from_secs(args.seconds.into());
-    let all = front_ends::start(&cluster, args).await?;
+    let all = front_ends::start(&cluster, args.front_ends, args.connections).await?;
     let (all, _) = front_ends::renew(all, WARM_UP).await?;
     let (all, before) = front_ends::renew(all, time).await?;
 

@@ -3,9 +3,9 @@
 use preau::test_support::thousands;
 
 use super::attack::{EVERY, Kind};
-use super::front_ends::RENEWED_WITHIN;
 use super::{Args, Run};
 use crate::figures::{Rows, Spread, ratio};
+use crate::front_ends::RENEWED_WITHIN;
 use crate::report::{Report, Table};
 
 const BEFORE: &str = "before the attack";

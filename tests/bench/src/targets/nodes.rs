@@ -14,7 +14,7 @@ use crate::connection::Connection;
 use crate::load::{Client, Phase, connect};
 
 /// Pool that the load uses.
-const POOL: &str = "bench";
+pub const POOL: &str = "bench";
 /// Number of the pool's regions.
 pub const REGIONS: usize = 16;
 /// Slots guaranteed to each region. Each lease takes one, so this never limits the load.

@@ -11,7 +11,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tonic::{Code, Status};
 
-use super::Args;
 use crate::figures::{Figures, Latencies};
 use crate::load::{lazily, micros};
 use crate::targets::cluster::Cluster;
@@ -33,6 +32,8 @@ pub struct FrontEnd {
     /// Number of leases taken so far.
     epoch: u64,
     lease: Option<Lease>,
+    /// Whether it takes a new lease each time, as after a restart.
+    pub restarts: bool,
 }
 
 struct Lease {
@@ -66,13 +67,17 @@ impl Renewals {
 }
 
 /// Has all front-ends take their first leases, over connections to all nodes.
-pub async fn start(cluster: &Cluster, args: &Args) -> Result<Vec<FrontEnd>, Failure> {
+pub async fn start(
+    cluster: &Cluster,
+    count: u32,
+    connections: u32,
+) -> Result<Vec<FrontEnd>, Failure> {
     let tls = cluster.caller(FRONT_END)?;
     let nodes = cluster.addresses();
-    let nodes = nodes.iter().cycle().take(args.connections as usize);
+    let nodes = nodes.iter().cycle().take(connections as usize);
     let connections = nodes.map(|address| lazily(address, tls.clone()));
     let connections: Vec<Connection> = connections.collect::<Result<_, _>>()?;
-    let count = args.front_ends as usize;
+    let count = count as usize;
     let mut all = Vec::with_capacity(count);
     for number in 0..count {
         let mut front_end = FrontEnd {
@@ -81,6 +86,7 @@ pub async fn start(cluster: &Cluster, args: &Args) -> Result<Vec<FrontEnd>, Fail
             offset: EVERY.mul_f64(number as f64 / count as f64),
             epoch: 0,
             lease: None,
+            restarts: false,
         };
         let taken = front_end.take().await;
         taken.map_err(|e| Failure::operation(format!("can't take a lease: {}", error_text(&e))))?;
@@ -140,7 +146,7 @@ impl FrontEnd {
 
     /// Renews the lease, or takes a new one if it was lost.
     async fn renew_or_take(&mut self) -> Result<(), Status> {
-        let Some(lease) = &mut self.lease else {
+        let Some(lease) = self.lease.as_mut().filter(|_| !self.restarts) else {
             return self.take().await;
         };
         lease.seq += 1;
