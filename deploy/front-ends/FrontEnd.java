@@ -1,3 +1,7 @@
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.READ;
+import static java.nio.file.StandardOpenOption.WRITE;
+
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -7,11 +11,18 @@ import io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.MetadataUtils;
 import java.io.File;
 import java.io.IOException;
+import java.net.URLEncoder;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -20,12 +31,16 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import preau.v1.Lease.GetTermsRequest;
+import preau.v1.Lease.GetTermsResponse;
 import preau.v1.Lease.Grant;
 import preau.v1.Lease.LeaseRequest;
 import preau.v1.Lease.RenewRequest;
 import preau.v1.Lease.ReturnRequest;
 import preau.v1.LeaseServiceGrpc;
 import preau.v1.LeaseServiceGrpc.LeaseServiceBlockingStub;
+import preau.v1.Restart.TakeOverRequest;
+import preau.v1.RestartServiceGrpc;
 
 /**
  * A complete front-end to copy: it leases slots from Préau, and admits users from them.
@@ -37,6 +52,16 @@ public final class FrontEnd {
   /** Slots for the users who arrive before the next renewal. */
   private static final int SPARE = 16;
   private static final long ORIGIN = System.nanoTime();
+  private static final long NEVER = Long.MAX_VALUE / 2;
+
+  private static final class Session {
+    final long began = now();
+    long seen = began;
+    /** Set once the pool's limit is near. */
+    long ends = NEVER;
+  }
+
+  private record Reclaimed(long slots, long until) {}
 
   private final List<String> given = List.of(env("NODES").split(","));
   private final LeaseRequest.Builder take = LeaseRequest.newBuilder()
@@ -44,6 +69,7 @@ public final class FrontEnd {
   private final Consumer<String> endSession;
   private final Thread renewer = new Thread(this::keepLease);
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+  private final FileChannel runs;
   private volatile boolean stopping;
 
   // Only the renewer uses these. Times are in milliseconds.
@@ -56,35 +82,79 @@ public final class FrontEnd {
   private long certificateTime;
   private long leaseId;
   private long seq;
+  private boolean takesOver;
 
   // The object's lock guards these.
-  private final Set<String> users = new HashSet<>();
+  private final Map<String, Session> users = new LinkedHashMap<>();
+  /** When each refused user last tried. */
+  private final Map<String, Long> refused = new HashMap<>();
+  private final List<Reclaimed> reclaimed = new ArrayList<>();
+  private GetTermsResponse terms = GetTermsResponse.getDefaultInstance();
+  private long termsRead = -NEVER;
+  /** Mean length of a session; 0 until one has ended. */
+  private long stay;
   private long slots;
   private long target;
-  private long refused;
+  private long demand;
+  private long arrivals;
   private long deadline;
 
-  /** Keeps a lease. The callback logs a user out whose slot is gone, under the lock. */
-  public FrontEnd(String holder, Consumer<String> endSession) {
+  /** Keeps a lease. The callback logs a user out whose slot or time is gone, under the lock. */
+  public FrontEnd(String holder, Consumer<String> endSession) throws IOException {
     this.endSession = endSession;
     take.setHolder(holder);
+    // Each run shares a lock on this file. If none has one, all earlier runs have stopped.
+    String name = URLEncoder.encode(env("POOL") + "-" + holder, StandardCharsets.UTF_8);
+    Path file = Path.of(System.getProperty("java.io.tmpdir"), "preau-" + name + ".lock");
+    runs = FileChannel.open(file, CREATE, READ, WRITE);
+    try (var alone = runs.tryLock()) {
+      takesOver = alone != null;
+    }
+    runs.lock(0, Long.MAX_VALUE, true);
     renewer.start();
     // A call can block the renewer past the lease's end.
     timer.scheduleWithFixedDelay(this::endUncovered, 0, 50, TimeUnit.MILLISECONDS);
   }
 
-  /** Admits a user if a slot is free. */
+  /** Admits a user if a slot is free. Call it for each request, or the session turns idle. */
   public synchronized boolean enter(String user) {
-    if (users.size() < Math.min(usable(), target)) { // rules 2 and 4
-      users.add(user);
+    if (users.containsKey(user)) {
+      users.get(user).seen = now();
+      return true;
     }
-    refused += users.contains(user) ? 0 : 1;
-    return users.contains(user);
+    arrivals += refused.remove(user) == null ? 1 : 0;
+    if (hasRoom()) {
+      users.put(user, new Session());
+    } else {
+      refused.put(user, now());
+    }
+    return users.containsKey(user);
   }
 
-  /** Frees a user's slot, after a logout or an idle session. */
+  /** Frees a user's slot, after a logout. */
   public synchronized void leave(String user) {
-    users.remove(user);
+    Session session = users.remove(user);
+    if (session != null) {
+      long length = now() - session.began;
+      stay += stay == 0 ? length : (length - stay) / 16;
+    }
+  }
+
+  /** Returns the milliseconds that a session has left, once it is time to warn its user. */
+  public synchronized OptionalLong endsIn(String user) {
+    long ends = users.containsKey(user) ? users.get(user).ends : now();
+    return ends == NEVER ? OptionalLong.empty() : OptionalLong.of(ends - now());
+  }
+
+  /** Returns the milliseconds until the cluster reclaims the slots that this holder owes. */
+  public synchronized OptionalLong reclaimIn() {
+    long left = Math.max(0, termsRead + terms.getReclaimInMs() - now());
+    return terms.getOwed() == 0 ? OptionalLong.empty() : OptionalLong.of(left);
+  }
+
+  /** Returns the pool's limits of sessions, and the slots that this holder owes. */
+  public synchronized GetTermsResponse terms() {
+    return terms;
   }
 
   /** Ends all sessions, and returns the lease. */
@@ -101,19 +171,61 @@ public final class FrontEnd {
     return now() < deadline ? slots : 0;
   }
 
+  private boolean hasRoom() {
+    return users.size() < Math.min(usable(), target); // rules 2 and 4
+  }
+
   private synchronized void endUncovered() {
-    while (users.size() > usable()) { // rule 5
-      String user = users.iterator().next();
-      users.remove(user);
-      endSession.accept(user);
+    reclaimed.removeIf(it -> now() >= it.until());
+    long covered = usable() + reclaimed.stream().mapToLong(Reclaimed::slots).sum();
+    if (users.size() > covered) { // rule 5
+      for (String user : users.keySet().stream().skip(covered).toList()) {
+        users.remove(user);
+        endSession.accept(user);
+      }
     }
+  }
+
+  /** Ends sessions by the pool's limits, so that borrowed slots go back in time. */
+  private synchronized void applyLimits() {
+    var rules = terms.getSession();
+    long warning = 1_000L * rules.getWarningS();
+    boolean isFull = !refused.isEmpty() && demand > target;
+    long newer = users.size();
+    for (String user : List.copyOf(users.keySet())) {
+      Session session = users.get(user);
+      boolean isShort = --newer < terms.getShorten() || isFull || terms.getOthersWait();
+      long limit = Math.min(millis(rules.getMaxS()), millis(isShort ? rules.getWhenWaitingS() : 0));
+      if (now() + warning >= session.began + limit) {
+        session.ends = Math.min(session.ends, now() + Math.min(warning, limit));
+      }
+      if (now() >= Math.min(session.ends, session.seen + millis(rules.getIdleS()))) {
+        leave(user);
+        endSession.accept(user);
+      }
+    }
+  }
+
+  /** A refused user counts for as long as they would have stayed, or until there is room. */
+  private long wanted() {
+    if (hasRoom() && refused.values().stream().allMatch(tried -> now() > tried + 10_000)) {
+      refused.clear();
+    }
+    long oldest = now() - Math.max(stay == 0 ? 600_000 : stay, 2 * interval);
+    refused.values().removeIf(tried -> tried <= oldest);
+    long spare = Math.max(2 * arrivals, terms.getPoolFull() ? 1 : SPARE);
+    arrivals = 0;
+    demand = users.size() + refused.size();
+    return demand + spare;
   }
 
   private void keepLease() {
     while (!stopping) {
+      applyLimits();
       long sent = now();
       try {
         renew(sent);
+        readTerms();
         pause(sent + interval - now());
       } catch (StatusRuntimeException error) {
         failed(error);
@@ -122,6 +234,7 @@ public final class FrontEnd {
     }
     synchronized (this) {
       slots = 0;
+      reclaimed.clear();
       endUncovered();
     }
     var request = ReturnRequest.newBuilder().setLeaseId(leaseId).setSeq(++seq).build();
@@ -141,9 +254,8 @@ public final class FrontEnd {
     // Each try is a new request, so `sent` is always the time of its first try.
     var renew = RenewRequest.newBuilder().setLeaseId(leaseId).setSeq(++seq);
     synchronized (this) {
-      long wanted = users.size() + refused + SPARE;
+      long wanted = wanted();
       slots = Math.min(usable(), Math.max(users.size(), Math.min(target, wanted))); // rule 3
-      refused = 0;
       renew.setKept(slots).setWanted(wanted);
     }
     Grant grant;
@@ -154,15 +266,41 @@ public final class FrontEnd {
       grant = answer.getGrant();
     } else {
       take.setSeq(seq).setKept(renew.getKept()).setWanted(renew.getWanted());
-      grant = call(stub -> stub.lease(take.build())).getGrant();
+      grant = call(stub -> takesOver ? takeOver(stub) : stub.lease(take.build()).getGrant());
+      takesOver = false;
     }
     long ttl = grant.getTtlMs() * (1_000_000 - grant.getDriftPpm()) / 1_000_000;
     leaseId = grant.getLeaseId();
     interval = Math.min(1_000, ttl / 5);
     synchronized (this) {
+      if (grant.getSlots() < renew.getKept()) { // rule 4
+        reclaimed.add(new Reclaimed(renew.getKept() - grant.getSlots(), deadline));
+      }
       slots = grant.getSlots();
       target = grant.getTarget();
       deadline = sent + ttl; // rule 1
+    }
+  }
+
+  private Grant takeOver(LeaseServiceBlockingStub stub) {
+    return RestartServiceGrpc.newBlockingStub(stub.getChannel())
+        .withDeadline(stub.getCallOptions().getDeadline())
+        .takeOver(TakeOverRequest.newBuilder().setLease(take).build()).getGrant();
+  }
+
+  private void readTerms() {
+    if (now() < termsRead + 5_000) {
+      return;
+    }
+    GetTermsResponse read;
+    try {
+      read = call(stub -> stub.getTerms(GetTermsRequest.newBuilder().setLeaseId(leaseId).build()));
+    } catch (StatusRuntimeException error) {
+      read = terms; // older nodes lack the call
+    }
+    synchronized (this) {
+      terms = read;
+      termsRead = now();
     }
   }
 
@@ -172,6 +310,7 @@ public final class FrontEnd {
     String reason = String.valueOf(trailers.get(key("preau-reason")));
     if (Set.of("LEASE_ENDED", "NOT_OWNER").contains(reason)) {
       leaseId = slots = 0;
+      reclaimed.clear();
     } else if (Set.of("LEASE_CLOSING", "NO_SUCH_LEASE").contains(reason)) {
       leaseId = 0;
     } else if (reason.equals("STALE_EPOCH") && deadline != 0) {
@@ -230,6 +369,10 @@ public final class FrontEnd {
     return Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER);
   }
 
+  private static long millis(int limit) {
+    return limit == 0 ? NEVER : 1_000L * limit;
+  }
+
   private static long now() {
     return (System.nanoTime() - ORIGIN) / 1_000_000;
   }
@@ -239,14 +382,15 @@ public final class FrontEnd {
   }
 
   /** Stands for a portal: 20 users arrive each second, and stay for 2 to 8 s. */
-  public static void main(String[] args) {
+  public static void main(String[] args) throws IOException {
     Map<String, Long> sessions = new HashMap<>();
     Consumer<String> endSession = user -> {
       sessions.remove(user);
       System.out.println("users " + sessions.size());
     };
-    // Each running front-end needs a name of its own.
-    var frontEnd = new FrontEnd(env("REGION") + "-portal-1", endSession);
+    // Each running front-end needs a name of its own, which no other machine uses.
+    String host = Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
+    var frontEnd = new FrontEnd(env("REGION") + "-java-" + host, endSession);
     Runtime.getRuntime().addShutdownHook(new Thread(frontEnd::close));
     for (long pupil = 0; frontEnd.renewer.isAlive(); pupil++) {
       synchronized (frontEnd) {

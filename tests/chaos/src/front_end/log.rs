@@ -55,6 +55,14 @@ impl Log {
         users.unwrap_or(0)
     }
 
+    pub fn most_users(&self) -> u64 {
+        let users = |it: &(Duration, Event)| match it.1 {
+            Event::Users(users) => users,
+            _ => 0,
+        };
+        self.events().iter().map(users).max().unwrap_or(0)
+    }
+
     /// Returns the slots and the end of the last grant.
     pub fn last_grant(&self) -> (u64, Duration) {
         let grant = self.events().iter().rev().find_map(|it| match it.1 {

@@ -24,7 +24,7 @@ use super::log::{Event, Log};
 /// Time from a request's first try to its late answer.
 const LATE: Duration = Duration::from_secs(3);
 /// Time for which answers get lost after slots were given back.
-const LOST_FOR: Duration = Duration::from_millis(2_500);
+const LOST_FOR: Duration = Duration::from_millis(4_000);
 
 type Answer<T> = Result<Response<T>, Status>;
 
@@ -45,6 +45,8 @@ pub enum Answers {
 #[derive(Default)]
 pub struct Traffic {
     pub answers: Answers,
+    /// Slots that a new block lease gets at least, so that its holder gives unused ones back.
+    pub gift: u64,
     pub addresses: Vec<String>,
     /// The node that has answered last.
     pub node: u64,
@@ -99,6 +101,18 @@ impl Relay {
 
     fn leases(&self) -> LeaseServiceClient<Connection> {
         LeaseServiceClient::new(self.node.clone())
+    }
+
+    fn add_gift(&self, request: &mut v1::LeaseRequest) {
+        if request.wanted > 0 {
+            request.wanted = request.wanted.max(lock(&self.traffic).gift);
+        }
+    }
+
+    fn add_gift_to_held(&self, request: &mut v1::HoldRequest) {
+        if let Some(Held::Lease(request)) = &mut request.request {
+            self.add_gift(request);
+        }
     }
 
     /// Notes a request, and returns the time of its first try, unless a newer one has replaced it.
@@ -208,7 +222,8 @@ fn held(answer: &v1::HoldResponse) -> Option<Grant> {
 
 #[tonic::async_trait]
 impl LeaseService for Relay {
-    async fn lease(&self, request: Request<v1::LeaseRequest>) -> Answer<v1::LeaseResponse> {
+    async fn lease(&self, mut request: Request<v1::LeaseRequest>) -> Answer<v1::LeaseResponse> {
+        self.add_gift(request.get_mut());
         let noted = Some(Held::Lease(request.get_ref().clone()));
         self.carry(noted, self.leases().lease(request.into_inner()), |it| {
             it.grant
@@ -234,6 +249,16 @@ impl LeaseService for Relay {
         .await
     }
 
+    async fn get_terms(
+        &self,
+        request: Request<v1::GetTermsRequest>,
+    ) -> Answer<v1::GetTermsResponse> {
+        self.carry(None, self.leases().get_terms(request.into_inner()), |_| {
+            None
+        })
+        .await
+    }
+
     async fn inspect(&self, request: Request<v1::InspectRequest>) -> Answer<v1::InspectResponse> {
         self.carry(None, self.leases().inspect(request.into_inner()), |_| None)
             .await
@@ -241,8 +266,11 @@ impl LeaseService for Relay {
 
     async fn lease_batch(
         &self,
-        request: Request<v1::LeaseBatchRequest>,
+        mut request: Request<v1::LeaseBatchRequest>,
     ) -> Answer<v1::LeaseBatchResponse> {
+        for held in &mut request.get_mut().requests {
+            self.add_gift_to_held(held);
+        }
         let noted = request
             .get_ref()
             .requests
@@ -267,7 +295,10 @@ impl LeaseService for Relay {
         // The tag and the first try of the stream's last request.
         let last = Arc::new(Mutex::new((0, None)));
         let (relay, noted) = (self.clone(), Arc::clone(&last));
-        let requests = requests.into_inner().scan((), move |(), request| {
+        let requests = requests.into_inner().scan((), move |(), mut request| {
+            if let Ok(held) = &mut request {
+                relay.add_gift_to_held(held);
+            }
             let note =
                 |it: &v1::HoldRequest| *lock(&noted) = (it.tag, relay.note(it.request.as_ref()));
             std::future::ready(request.ok().inspect(note))
@@ -301,8 +332,11 @@ impl LeaseService for Relay {
 impl RestartService for Relay {
     async fn take_over(
         &self,
-        request: Request<v1::TakeOverRequest>,
+        mut request: Request<v1::TakeOverRequest>,
     ) -> Answer<v1::TakeOverResponse> {
+        if let Some(lease) = &mut request.get_mut().lease {
+            self.add_gift(lease);
+        }
         let noted = request.get_ref().lease.clone().map(Held::Lease);
         let mut node = RestartServiceClient::new(self.node.clone());
         self.carry(noted, node.take_over(request.into_inner()), |it| it.grant)

@@ -96,8 +96,17 @@ impl State {
 /// Returns the first broken rule up to `end`.
 pub fn judge(log: &[(Duration, Event)], end: Duration) -> Result<(), Failure> {
     let mut states = vec![State::default()];
+    // Slots that an answer has taken away, and the time in which they stay usable.
+    let mut reclaims = Vec::new();
     for &(at, event) in log {
-        states.push(states[states.len() - 1].after(at, event));
+        let before = states[states.len() - 1];
+        let after = before.after(at, event);
+        if let (Event::Grant { .. }, Some(until)) = (event, before.until)
+            && after.slots < before.slots
+        {
+            reclaims.push((at..until + GRACE, before.slots - after.slots));
+        }
+        states.push(after);
     }
     for (nth, state) in states.iter().enumerate() {
         let next = states.get(nth + 1).map_or(end, |it| it.at);
@@ -134,14 +143,25 @@ pub fn judge(log: &[(Duration, Event)], end: Duration) -> Result<(), Failure> {
                 ),
             };
         }
-        if users > most(next, |it| it.granted) {
+        let reclaimed = |by: Duration| -> u64 {
+            let usable = reclaims
+                .iter()
+                .filter(|it| it.0.start <= at && by <= it.0.end);
+            usable.map(|it| it.1).sum()
+        };
+        let uncovered = users.saturating_sub(most(next, |it| it.slots));
+        if uncovered > reclaimed(next) && uncovered <= reclaimed(at) {
+            let what = format!("{users} still in, although all but {granted} slots were reclaimed");
+            return fail(next, 5, what);
+        }
+        if users > most(next, |it| it.granted) + reclaimed(next) {
             return fail(
                 at,
                 2,
                 format!("{users} in, with a grant of {granted} slots"),
             );
         }
-        if users > most(next, |it| it.slots) {
+        if uncovered > reclaimed(next) {
             return fail(
                 at,
                 3,
@@ -191,6 +211,13 @@ mod tests {
         let lowered = (20, grant(5, 2, 30));
         assert_eq!(broken(&[lowered, (40, Users(2)), (41, Users(3))]), Some(4));
         assert_eq!(broken(&[]), Some(5));
+    }
+
+    #[test]
+    fn reclaimed_slots_last_until_the_previous_grant_ends() {
+        let reclaim = (20, grant(2, 2, 30));
+        assert_eq!(broken(&[reclaim, (105, Users(2))]), None);
+        assert_eq!(broken(&[reclaim, (115, Users(2))]), Some(5));
     }
 
     #[test]

@@ -19,16 +19,21 @@ use super::subject::Subject;
 const POOL: &str = "ent";
 const REGION: &str = "reunion";
 const CALLER: &str = "portal";
-/// Another holder, which keeps the front-end's slots below its target at first.
+/// A holder and its region, which keep the front-end's slots below its target for a while.
 const NEIGHBOUR: &str = "neighbour-of-the-check";
 /// The pool's capacity, and the lowered one.
 const SLOTS: u64 = 40;
 const FEWER: u64 = 10;
+/// The capacity at first, and the first grant. Both are more than the front-end's users need.
+const PLENTY: u64 = 100_000;
+const GIFT: u64 = 200;
 const TTL: Duration = Duration::from_secs(12);
+/// With this time to live, sessions outlast their reclaimed slots.
+const SHORT_TTL: Duration = Duration::from_secs(2);
 /// Time for each thing that the front-end has to do. Its sessions last 8 s at most.
 const WITHIN: Duration = Duration::from_secs(30);
 /// Time for all steps.
-const ALL_WITHIN: Duration = Duration::from_secs(170);
+const ALL_WITHIN: Duration = Duration::from_secs(230);
 
 /// The other holder, and the seats of its users.
 type Neighbour = (Holder, Vec<client::Seat>);
@@ -44,7 +49,7 @@ struct Script {
 pub async fn run(command: &[OsString]) -> Result<Result<Vec<&'static str>, Failure>, String> {
     let (mut script, neighbour) = Script::prepare(command).await?;
     let ran = timeout(ALL_WITHIN, script.steps(neighbour)).await;
-    Ok(ran.unwrap_or_else(|_| Err(script.failure(None, "the steps took over three minutes"))))
+    Ok(ran.unwrap_or_else(|_| Err(script.failure(None, "the steps took almost four minutes"))))
 }
 
 impl Script {
@@ -54,20 +59,27 @@ impl Script {
         cluster.new_cert(&[CALLER]);
         cluster
             .operate(&format!(
-                "pool set {POOL} --capacity {SLOTS} --ttl-ms {ttl_ms}"
+                "pool set {POOL} --capacity {PLENTY} --ttl-ms {ttl_ms}"
             ))
             .await;
-        cluster
-            .operate(&format!("region set {POOL} {REGION}"))
-            .await;
+        for region in [REGION, NEIGHBOUR] {
+            cluster
+                .operate(&format!("region set {POOL} {region}"))
+                .await;
+        }
         cluster
             .operate(&format!("access grant {CALLER} front-end"))
             .await;
         let nodes = Nodes::with(cluster.addresses(), cluster.options_of(CALLER));
-        let holder = Holder::on(nodes).pool(POOL).region(REGION).name(NEIGHBOUR);
+        let holder = Holder::on(nodes)
+            .pool(POOL)
+            .region(NEIGHBOUR)
+            .name(NEIGHBOUR);
         let holder = holder.spare(SLOTS).await.map_err(|why| why.to_string())?;
         let seats = Vec::from_iter((FEWER / 2..SLOTS).filter_map(|_| holder.try_seat()));
-        let (log, traffic) = (Log::new(), Arc::default());
+        let (log, traffic) = (Log::new(), Arc::<Mutex<Traffic>>::default());
+        lock(&traffic).gift = GIFT;
+        lock(&traffic).answers = Answers::LostOnShrinking;
         let files = |name: &str| Files::in_dir(cluster.certs().as_ref(), name);
         for id in 1..=3 {
             let address = Endpoint::from_shared(format!("http://{}", cluster.address(id)));
@@ -105,12 +117,24 @@ impl Script {
     }
 
     async fn steps(&mut self, neighbour: Neighbour) -> Result<Vec<&'static str>, Failure> {
+        let greed = self.with_room_for_all().await?;
+        self.reclaim().await?;
+
+        self.step("an operator pauses the pool")?;
+        self.cluster
+            .operate(&format!("pool pause {POOL} --reason check"))
+            .await;
+        self.come_down_to(0).await?;
+        self.set_pool(&format!("--capacity {SLOTS}")).await;
+        self.cluster
+            .operate(&format!("region set {POOL} {REGION} --no-ceiling"))
+            .await;
+        sleep(2 * GRACE).await;
+
         self.step("another holder has most of the slots")?;
-        self.take_lease("it took no lease").await?;
-        self.wait(None, "it printed and flushed no line `users N`", |log| {
-            log.users() > 0
-        })
-        .await?;
+        self.cluster.operate(&format!("pool open {POOL}")).await;
+        self.wait(None, "it admitted no user", |log| log.users() > 0)
+            .await?;
         sleep(3 * GRACE).await;
 
         self.step("the portal fills")?;
@@ -121,21 +145,9 @@ impl Script {
 
         self.step("the capacity falls, and answers get lost")?;
         lock(&self.traffic).answers = Answers::LostOnShrinking;
-        self.cluster
-            .operate(&format!("pool set {POOL} --capacity {FEWER}"))
-            .await;
+        self.set_pool(&format!("--capacity {FEWER}")).await;
         self.come_down_to(FEWER).await?;
-
-        self.step("an operator pauses the pool")?;
-        self.cluster
-            .operate(&format!("pool pause {POOL} --reason check"))
-            .await;
-        self.come_down_to(0).await?;
-        sleep(2 * GRACE).await;
-        self.cluster
-            .operate(&format!("pool set {POOL} --capacity {SLOTS}"))
-            .await;
-        self.cluster.operate(&format!("pool open {POOL}")).await;
+        self.set_pool(&format!("--capacity {SLOTS}")).await;
         self.fill().await?;
 
         self.step("one answer is late, and then the lease expires")?;
@@ -177,7 +189,60 @@ impl Script {
         self.cluster.signal(leader, Signal::CONT);
 
         self.step("it is asked to stop")?;
-        self.stop().await
+        Ok(greed.into_iter().chain(self.stop().await?).collect())
+    }
+
+    /// Returns a warning if the front-end takes far more slots than it uses.
+    async fn with_room_for_all(&mut self) -> Result<Option<&'static str>, Failure> {
+        self.step("it gives unused slots back, and answers get lost")?;
+        self.take_lease("it took no lease").await?;
+        lock(&self.traffic).gift = 0;
+        let what = "it printed and flushed no line `users N`";
+        self.wait(None, what, |log| log.users() > 0).await?;
+        sleep(6 * GRACE).await;
+
+        self.step("there is room for all users")?;
+        lock(&self.traffic).answers = Answers::Arrive;
+        self.await_grant().await?;
+        self.set_pool(&format!("--ttl-ms {}", SHORT_TTL.as_millis()))
+            .await;
+        // The longer grants run out.
+        sleep(TTL).await;
+        let is_greedy = self.log.last_grant().0 > 3 * self.log.most_users() + GIFT / 2;
+        let warning = "it takes over three times the slots that it uses, so others would wait.";
+        Ok(is_greedy.then_some(warning))
+    }
+
+    async fn reclaim(&mut self) -> Result<(), Failure> {
+        self.step("the cluster reclaims slots")?;
+        self.set_pool("--reclaim-after-s 1").await;
+        self.cluster
+            .operate(&format!("region set {POOL} {REGION} --ceiling 3"))
+            .await;
+        sleep(SHORT_TTL + 4 * GRACE).await;
+        self.set_pool(&format!(
+            "--reclaim-after-s 3600 --ttl-ms {}",
+            TTL.as_millis()
+        ))
+        .await;
+        self.await_grant().await
+    }
+
+    /// Waits for a fresh grant with the usual time to live.
+    async fn await_grant(&mut self) -> Result<(), Failure> {
+        let is_fresh = |log: &Log| log.last_grant().1 + 2 * GRACE > log.now() + TTL;
+        self.wait(
+            None,
+            "it renewed no lease; each request needs a timeout",
+            is_fresh,
+        )
+        .await
+    }
+
+    async fn set_pool(&self, flags: &str) {
+        self.cluster
+            .operate(&format!("pool set {POOL} {flags}"))
+            .await;
     }
 
     fn step(&self, name: &'static str) -> Result<(), Failure> {
@@ -234,7 +299,7 @@ impl Script {
             .ok_or_else(|| self.failure(None, what))
     }
 
-    async fn stop(&mut self) -> Result<Vec<&'static str>, Failure> {
+    async fn stop(&mut self) -> Result<Option<&'static str>, Failure> {
         self.subject.signal(Signal::TERM);
         let returned = within(TTL - 2 * GRACE, "the return", async || {
             let is_free = self.cluster.leases(POOL).await.is_empty();
@@ -251,7 +316,7 @@ impl Script {
             .map_or(self.log.now(), |it| it.0);
         judge(&events, end)?;
         let warning = "it did not return its lease after SIGTERM, so its slots would stay blocked.";
-        Ok(Vec::from_iter(returned.err().map(|_| warning)))
+        Ok(returned.err().map(|_| warning))
     }
 
     /// Waits for the front-end to do something. `what` and `rule` describe its failure to.
