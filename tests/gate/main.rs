@@ -43,6 +43,7 @@ mod restore;
 mod room;
 mod session_api;
 mod several_gates;
+mod sharing;
 mod site;
 mod slot_holders;
 mod slow_portal;

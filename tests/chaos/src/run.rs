@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use crate::cluster::{Cluster, Connections, Monitor, convergence, membership};
 use crate::environment::Environment;
 use crate::environment::sandbox::Sandbox;
-use crate::load::{self, Load, Operator, POOLS, TTL_MS};
+use crate::load::{self, Load, Operator, POOLS, TTL_MS, Users};
 use crate::nemesis::{
     ActiveFault, Capabilities, Fault, Findings, NAMED_AFTER, Nemesis, Schedule, select,
 };
@@ -91,6 +91,7 @@ async fn break_and_check(options: &Options, sandbox: &Sandbox) -> Result<Summary
     let mut operator = Operator::new(0, options.seed, &recorder, &connections);
     operator.set_up().await?;
 
+    let users = Users::start(options.seed, &recorder, &connections).await?;
     let load = Load::start(options.holders, options.seed, &recorder, &connections);
     let monitor = Arc::new(Monitor::new(Arc::clone(&recorder), connections));
     let monitoring = tokio::spawn(Arc::clone(&monitor).run());
@@ -116,6 +117,7 @@ async fn break_and_check(options: &Options, sandbox: &Sandbox) -> Result<Summary
     }
 
     let load_end_ns = recorder.now();
+    drop(users);
     load.pause().await;
     let converged = convergence::record_states(&nemesis.cluster, &recorder, RECOVERY_LIMIT).await;
     nemesis.findings.violations.extend(converged.err());

@@ -24,6 +24,8 @@ fn cluster_keeps_its_guarantees_through_a_kill_and_a_freeze() {
         let is_it = |record: &Record| matches!(record, Record::Fault(it) if it.kind == kind);
         assert!(history.iter().any(is_it), "no {kind}: {output}");
     }
+    assert!(history.iter().any(|it| matches!(it, Record::Waits(_))));
+    assert!(history.iter().any(|it| matches!(it, Record::Census(_))));
     assert!(grants(&history) > 16, "hardly any load: {output}");
 }
 

@@ -7,7 +7,7 @@
 //! Everything runs on one thread, and all randomness comes from the seed ([`system_calls`]). The same seed
 //! therefore always gives the same run.
 //!
-//! [`gates`] runs the gates of one region on the same machines.
+//! [`gates`] runs the gates of one region on the same machines, and [`sharing`] three regions.
 
 pub mod certificates;
 pub mod crowd;
@@ -23,6 +23,8 @@ pub mod operator;
 pub mod queue_front_end;
 pub mod roles;
 pub mod run;
+pub mod sharing;
 pub mod single_calls;
+mod single_node;
 pub mod system_calls;
 pub mod trace;

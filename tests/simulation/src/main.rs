@@ -34,6 +34,9 @@ struct Args {
     /// Simulate the gates of one region and their users, instead of a cluster's nodes.
     #[arg(long, conflicts_with = "history")]
     gates: bool,
+    /// Simulate three regions that share a pool, instead of a cluster's nodes.
+    #[arg(long, conflicts_with_all = ["history", "gates"])]
+    regions: bool,
     /// Print everything that happens.
     #[arg(long, requires = "seed")]
     verbose: bool,
@@ -100,6 +103,7 @@ fn one(seed: u64, args: &Args) -> ExitCode {
     let (verbose, history) = (args.verbose, args.history.as_deref());
     let simulate = match args.gates {
         true => simulation::gates::run,
+        false if args.regions => simulation::sharing::run,
         false => simulation::run::run,
     };
     if verbose {
@@ -226,6 +230,7 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
                         .arg("--seed")
                         .arg(seed.to_string())
                         .args(args.gates.then_some("--gates"))
+                        .args(args.regions.then_some("--regions"))
                         .output();
                     let mut totals = lock();
                     totals.1 += 1;
@@ -277,7 +282,7 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
     let Some(first) = failed.iter().min() else {
         let gaps = match args.gates {
             true => Vec::from_iter(simulation::gates::unjudged(&counts)),
-            false => judged_too_little(&counts, ran.saturating_mul(args.min_judged)),
+            false => judged_too_little(&counts, ran.saturating_mul(args.min_judged), args.regions),
         };
         gaps.iter().for_each(|gap| println!("{gap}"));
         return match gaps.is_empty() {
@@ -291,6 +296,7 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
         let shown = Command::new(&me)
             .args(["--seed", &seed, "--verbose"])
             .args(args.gates.then_some("--gates"))
+            .args(args.regions.then_some("--regions"))
             .status();
         if let Err(error) = shown {
             println!("seed {seed} can't be started: {error}");
@@ -301,10 +307,17 @@ fn many(from: u64, to: u64, args: &Args) -> ExitCode {
 
 /// Describes each checker that had too little input to fail. A batch that needs no admissions is
 /// too small to need anything else.
-fn judged_too_little(counts: &BTreeMap<String, u64>, admissions: u64) -> Vec<String> {
+fn judged_too_little(
+    counts: &BTreeMap<String, u64>,
+    admissions: u64,
+    has_census: bool,
+) -> Vec<String> {
     let gap = |&subject: &Subject| {
         let judged = counts.get(subject.text()).copied().unwrap_or(0);
         match subject {
+            _ if subject.needs_census() != has_census => None,
+            // Users wait in each of the simulated borrowers. The property tests judge debts.
+            Subject::Debts => None,
             Subject::Admissions => (judged < admissions).then(|| {
                 format!("too few admissions were judged: {judged}, expected at least {admissions}")
             }),
@@ -323,12 +336,19 @@ mod tests {
     fn a_batch_fails_if_any_checker_had_nothing_to_judge() {
         let all = Subject::ALL.iter().map(|it| (it.text().to_owned(), 1));
         let all: BTreeMap<String, u64> = all.collect();
-        assert!(judged_too_little(&all, 1).is_empty());
-        for subject in Subject::ALL {
+        assert!(judged_too_little(&all, 1, false).is_empty());
+        for subject in Subject::ALL.iter().filter(|&&it| it != Subject::Debts) {
             let mut counts = all.clone();
             counts.insert(subject.text().into(), 0);
-            assert_eq!(judged_too_little(&counts, 1).len(), 1, "{subject:?}");
-            assert!(judged_too_little(&counts, 0).is_empty(), "{subject:?}");
+            assert_eq!(
+                judged_too_little(&counts, 1, subject.needs_census()).len(),
+                1,
+                "{subject:?}"
+            );
+            assert!(
+                judged_too_little(&counts, 0, subject.needs_census()).is_empty(),
+                "{subject:?}"
+            );
         }
     }
 }

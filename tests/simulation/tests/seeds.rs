@@ -78,6 +78,12 @@ fn fixed_seeds_of_gates_have_no_violations() {
     clean(1_101_805, 1, &["--gates"]);
 }
 
+#[test]
+#[ignore = "long: many seeds"]
+fn fixed_seeds_of_regions_have_no_violations() {
+    clean(0, 4, &["--regions"]);
+}
+
 /// Runs the two seeds from `TODAYS_SEED` on. Only `.ci/release` sets it, so that a commit's result
 /// doesn't depend on the date. A failure names its seed.
 #[test]

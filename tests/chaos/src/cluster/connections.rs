@@ -81,7 +81,12 @@ impl Connections {
 
     /// How the operator connects.
     pub fn operator(&self) -> Connector {
-        self.callers.get(OPERATOR).cloned().unwrap_or_default()
+        self.of_caller(OPERATOR)
+    }
+
+    /// How a caller connects.
+    pub fn of_caller(&self, name: &str) -> Connector {
+        self.callers.get(name).cloned().unwrap_or_default()
     }
 
     /// A caller's connection to one node.

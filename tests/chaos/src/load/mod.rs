@@ -5,6 +5,7 @@ mod operator;
 mod outcome;
 mod phase;
 mod pools;
+mod users;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use self::holder::Holder;
 pub use self::operator::Operator;
 use self::phase::Phase;
 pub use self::pools::{POOLS, TTL_MS, front_ends};
+pub use self::users::Users;
 use crate::cluster::Connections;
 use crate::recorder::Recorder;
 

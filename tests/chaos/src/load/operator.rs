@@ -9,13 +9,14 @@ use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
 use check::history::{Answer, Call, Change, Listed};
+use regions::live;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::Status;
 
 use super::outcome;
 use super::phase::Phase;
-use super::pools::{POOLS, Pool, TTL_MS, front_end};
+use super::pools::{POOLS, Pool, SHARED_CAPACITY, TTL_MS, front_end};
 use crate::cluster::connections::{request, within_timeout};
 use crate::cluster::{Connections, OPERATOR};
 use crate::recorder::Recorder;
@@ -85,6 +86,24 @@ impl Operator {
                 self.must_configure(role, Change::Other(format!("front-ends of {region}")))
                     .await?;
             }
+        }
+        self.set_up_shared_pool().await
+    }
+
+    async fn set_up_shared_pool(&mut self) -> Result<(), String> {
+        let role = v1::change::Change::SetAccess(v1::AccessEntry {
+            name: front_end(live::POOL),
+            role: v1::Role::FrontEnd.into(),
+            pools: vec![live::POOL.into()],
+            regions: Vec::new(),
+        });
+        let mut first = Some(Change::Capacity {
+            pool: live::POOL.into(),
+            capacity: SHARED_CAPACITY,
+        });
+        for change in live::budget(SHARED_CAPACITY).into_iter().chain([role]) {
+            let recorded = first.take().unwrap_or(Change::Other("shared pool".into()));
+            self.must_configure(change, recorded).await?;
         }
         Ok(())
     }

@@ -30,6 +30,8 @@ pub const POOLS: [Pool; 2] = [
 ];
 
 pub const SMALL_POOL_HOLDERS: u64 = 4;
+/// Capacity of the pool with users, which the operator leaves alone.
+pub const SHARED_CAPACITY: u64 = 200;
 
 /// Returns the name that the certificates of a region's front-ends have.
 pub fn front_end(region: &str) -> String {
@@ -39,5 +41,6 @@ pub fn front_end(region: &str) -> String {
 /// Returns the names of the front-ends of all regions.
 pub fn front_ends() -> Vec<String> {
     let regions = POOLS.iter().flat_map(|pool| pool.regions);
+    let regions = regions.chain([&regions::live::POOL]);
     regions.map(|region| front_end(region)).collect()
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use check::history::{Answer, Record};
-use check::{Limits, Rule, progress};
+use check::{Limits, Rule, Subject, progress};
 use serde::Serialize;
 
 use crate::nemesis::Findings;
@@ -83,6 +83,8 @@ pub struct Summary {
     pub longest_gap_at_ms: u64,
     /// Time from the end of each round of faults to the next request carried out, in ascending order.
     pub recoveries_ms: Vec<u64>,
+    /// How much the checkers of the order and of sharing had to compare.
+    pub judged: BTreeMap<&'static str, u64>,
     /// Broken guarantees.
     pub violations: Vec<String>,
     /// Checks that were given up.
@@ -135,7 +137,11 @@ impl Summary {
             .filter_map(|recovery| Some((recovery.served_ns? - recovery.healed_ns) / 1_000_000))
             .collect();
         summary.recoveries_ms.sort_unstable();
-        for violation in check::judge(records, limits) {
+        let (violations, judged) = check::judge_and_count(records, limits);
+        let of_users = |it: &&Subject| it.needs_census() || **it == Subject::Admissions;
+        let subjects = Subject::ALL.iter().filter(of_users);
+        summary.judged = subjects.map(|&it| (it.text(), judged.of(it))).collect();
+        for violation in violations {
             let list = match violation.rule {
                 Rule::Undecided => &mut summary.undecided,
                 _ => &mut summary.violations,
@@ -227,6 +233,9 @@ impl fmt::Display for Summary {
             if !value.is_empty() {
                 writeln!(f, "{name:<30} {value}")?;
             }
+        }
+        for (subject, count) in &self.judged {
+            writeln!(f, "{:<30} {count} {subject}", "judged")?;
         }
         writeln!(f, "{:<30} {}", "verdict", self.verdict())?;
         for (_, complaint) in self.complaints() {

@@ -14,7 +14,6 @@ use serde_json::{from_value, json};
 use text_file::errands::Job;
 use tokio::sync::Notify;
 
-use super::cluster::nodes;
 use super::judge::View;
 use super::links::{Call, Links, Outlet};
 use super::plan::{OUTSIDE, POOL, Plan, REGION, SECRET, WORK_S, machine_of};
@@ -22,6 +21,7 @@ use super::{now_ms, sleep_ms};
 use crate::machine::SimulatedMachine;
 use crate::net::Net;
 use crate::run::KEY;
+use crate::single_node::nodes;
 
 thread_local! {
     /// The jobs before the disk of the machine that runs now, if that disk hangs.

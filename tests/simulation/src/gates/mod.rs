@@ -5,7 +5,6 @@
 //! `faults` happen, and `judge` takes the people's side. No step cleans up before a verdict.
 
 mod balancer;
-mod cluster;
 mod device;
 mod faults;
 mod host;
@@ -21,10 +20,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::machine::SimulatedMachine;
 use crate::run::{Outcome, begin};
+use crate::single_node::Cluster;
 use crate::system_calls;
 use crate::trace::Trace;
 use balancer::Balancer;
-use cluster::Cluster;
 use faults::Action;
 use host::Host;
 use judge::Judge;
@@ -89,11 +88,17 @@ pub fn unjudged(counts: &BTreeMap<String, u64>) -> Option<String> {
 
 impl Region {
     fn new(plan: Plan, dir: &Path, trace: Trace) -> io::Result<Self> {
-        let (cluster, links) = (Cluster::new(&plan, dir, &trace)?, Links::new(trace.clone()));
+        let (cluster, links) = (
+            Cluster::new(plan.drift_ppm, dir, &trace)?,
+            Links::new(trace.clone()),
+        );
         let host = |at| Host::new(at, &plan, dir, (&cluster.net, &links));
         let hosts = (0..plan.gates.len()).map(host).collect::<io::Result<_>>()?;
         let judge = Arc::new(Mutex::new(Judge::new(plan.clone(), trace.clone())));
-        let (balancer, set_up) = (Balancer::new(&plan, &links), cluster.set_up(&plan));
+        let (balancer, set_up) = (
+            Balancer::new(&plan, &links),
+            cluster.set_up(plan::budget(&plan)),
+        );
         let people = people::come(plan.clone(), balancer, Arc::clone(&judge));
         let mut outside = SimulatedMachine::new(0);
         outside.start(async {
@@ -134,7 +139,9 @@ impl Region {
         for (at, host) in self.hosts.iter().enumerate() {
             if self.links.is_cut(machine_of(at), NODE)
                 && let Some(view) = host.view().filter(|it| !it.let_in.is_empty())
-                && view.lease.is_some_and(|it| self.cluster.has_declared(it))
+                && view
+                    .lease
+                    .is_some_and(|it| self.cluster.has_declared(plan::POOL, it))
             {
                 lock(&self.judge).find("Fence", format!("declared gate {at} serves"));
             }

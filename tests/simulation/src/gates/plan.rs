@@ -1,11 +1,13 @@
 //! The settings of a run, which follow from its seed.
 
+use api::v1::{self, change::Change};
+
 use quota::limits::DEFAULT_TTL_MS;
 
 use super::{chance, one_of};
 use crate::net::MachineId;
+pub use crate::single_node::NODE;
 
-pub const NODE: MachineId = 1;
 /// The machine of the balancer, which is also that of the portal.
 pub const OUTSIDE: MachineId = 2;
 pub const POOL: &str = "ent";
@@ -110,4 +112,38 @@ impl Plan {
     pub fn fence_ms(&self) -> u64 {
         u64::from(self.fence_s) * 1_000
     }
+}
+
+/// Returns the pool of a plan.
+pub fn budget(plan: &Plan) -> Vec<Change> {
+    let (pool, capacity) = (POOL.to_owned(), plan.slots as u64);
+    let rules = v1::Rules {
+        classes: vec![v1::Class {
+            name: "everyone".into(),
+            ..Default::default()
+        }],
+        session: Some(v1::SessionRules {
+            idle_s: Some(IDLE_S),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    vec![
+        Change::SetPool(v1::SetPool {
+            name: pool.clone(),
+            capacity,
+            ttl_ms: Some(plan.ttl_ms),
+            drift_ppm: Some(plan.drift_ppm),
+        }),
+        Change::SetRegion(v1::SetRegion {
+            pool: pool.clone(),
+            name: REGION.into(),
+            nominal: capacity,
+            ..Default::default()
+        }),
+        Change::SetRules(v1::SetRules {
+            pool,
+            rules: Some(rules),
+        }),
+    ]
 }

@@ -1,4 +1,4 @@
-//! The gates' cluster. One node is enough here, because Raft has a simulation of its own.
+//! The cluster of gates and of regions. One node is enough: Raft has a simulation of its own.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,7 +16,6 @@ use node::{Config, Machine, Node};
 use quota::{LeaseId, State};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use super::plan::{IDLE_S, NODE, POOL, Plan, REGION};
 use crate::certificates::Certificates;
 use crate::disk::Disk;
 use crate::machine::SimulatedMachine;
@@ -24,6 +23,8 @@ use crate::names::{FRONT_ENDS, OPERATOR, address, caller};
 use crate::net::{MachineId, Net, Quality};
 use crate::system_calls;
 use crate::trace::Trace;
+
+pub const NODE: MachineId = 1;
 
 pub struct Cluster {
     pub net: Net,
@@ -35,7 +36,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(plan: &Plan, dir: &Path, trace: &Trace) -> io::Result<Self> {
+    pub fn new(drift_ppm: u32, dir: &Path, trace: &Trace) -> io::Result<Self> {
         let certificates = Certificates::issue(&dir.join("certificates"), [NODE])?;
         let mut config = Config::new(NODE, "unused", SocketAddr::from(([127, 0, 0, 1], 4_500)));
         (config.advertise, config.first_admin) = (Some(address(NODE)), Some(caller(OPERATOR)));
@@ -49,7 +50,7 @@ impl Cluster {
             )),
             dial: net.dialler(NODE),
         };
-        let mut machine = SimulatedMachine::new(i64::from(plan.drift_ppm) * 49 / 100);
+        let mut machine = SimulatedMachine::new(i64::from(drift_ppm) * 49 / 100);
         let node = Arc::new(OnceLock::new());
         let slot = Arc::clone(&node);
         machine.start(async move {
@@ -68,7 +69,7 @@ impl Cluster {
     }
 
     /// Founds the cluster, and sets its budget.
-    pub fn set_up(&self, plan: &Plan) -> impl Future<Output = ()> + use<> {
+    pub fn set_up(&self, budget: Vec<Change>) -> impl Future<Output = ()> + use<> {
         let (net, within) = (self.net.clone(), Duration::from_secs(5));
         let members = vec![v1::MemberAddress {
             node_id: NODE,
@@ -78,7 +79,12 @@ impl Cluster {
             members,
             ..Default::default()
         };
-        let changes = budget(plan).map(v1::Change::from).into();
+        let role = Change::SetAccess(v1::AccessEntry {
+            name: caller(FRONT_ENDS),
+            role: v1::Role::FrontEnd.into(),
+            ..Default::default()
+        });
+        let changes = budget.into_iter().chain([role]).map(Into::into).collect();
         let budget = v1::ConfigureRequest {
             changes,
             request_id: "1".into(),
@@ -111,7 +117,7 @@ impl Cluster {
     }
 
     /// Whether the cluster has given a lease's slots to an heir.
-    pub fn has_declared(&mut self, lease: LeaseId) -> bool {
+    pub fn has_declared(&mut self, pool: &str, lease: LeaseId) -> bool {
         let (declared, index) = &mut self.declared;
         if let Some(applied) = self
             .node
@@ -121,7 +127,7 @@ impl Cluster {
         {
             *index = applied.index;
             let state = State::restore(&applied.state).expect("the node's own state");
-            let leases = state.leases(POOL, None, None, None, usize::MAX);
+            let leases = state.leases(pool, None, None, None, usize::MAX);
             let directory = leases.iter().find_map(|it| state.directory(it.lease));
             let gates = directory.into_iter().flat_map(|it| it.gates);
             declared.extend(gates.filter(|it| it.heir.is_some()).map(|it| it.lease));
@@ -149,42 +155,4 @@ pub fn nodes(net: &Net, machine: MachineId) -> Nodes {
         },
     )
     .expect("a valid address")
-}
-
-fn budget(plan: &Plan) -> [Change; 4] {
-    let (pool, capacity) = (POOL.to_owned(), plan.slots as u64);
-    let rules = v1::Rules {
-        classes: vec![v1::Class {
-            name: "everyone".into(),
-            ..Default::default()
-        }],
-        session: Some(v1::SessionRules {
-            idle_s: Some(IDLE_S),
-            ..Default::default()
-        }),
-        ..Default::default()
-    };
-    [
-        Change::SetPool(v1::SetPool {
-            name: pool.clone(),
-            capacity,
-            ttl_ms: Some(plan.ttl_ms),
-            drift_ppm: Some(plan.drift_ppm),
-        }),
-        Change::SetRegion(v1::SetRegion {
-            pool: pool.clone(),
-            name: REGION.into(),
-            nominal: capacity,
-            ..Default::default()
-        }),
-        Change::SetAccess(v1::AccessEntry {
-            name: caller(FRONT_ENDS),
-            role: v1::Role::FrontEnd.into(),
-            ..Default::default()
-        }),
-        Change::SetRules(v1::SetRules {
-            pool,
-            rules: Some(rules),
-        }),
-    ]
 }

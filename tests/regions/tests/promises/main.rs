@@ -1,0 +1,8 @@
+//! The five promises of sharing, on the state machines of the cluster and of gates.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
+
+mod cluster;
+mod foreign;
+mod seeds;
+mod stories;
+mod world;

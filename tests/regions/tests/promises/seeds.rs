@@ -1,0 +1,165 @@
+//! Random pools, in which Bretagne misbehaves while the crowds of all regions come and go.
+//!
+//! `PREAU_SHARING_SEEDS=A..B` chooses the seeds of the long test. A single one prints its counts.
+
+use std::ops::Range;
+
+use check::{Judged, Subject};
+use fastrand::Rng;
+use quota::{Change, Command, Mode, NEWEST_VERSION, PortalSettings, Reclaim, RemoveHolder, Rules};
+
+use crate::cluster::POOL;
+use crate::foreign::Vice;
+use crate::world::{BRETAGNE, Kind, World};
+
+fn pick<T: Copy>(random: &mut Rng, of: &[T]) -> T {
+    of[random.usize(..of.len())]
+}
+
+fn set_up(seed: u64, random: &mut Rng) -> World {
+    let capacity = [30, 100, 200, 1_000, 50_000, 4_000_000][(seed % 6) as usize];
+    let parts = Vec::from_iter((0..random.usize(2..=5)).map(|_| random.u64(0..6)));
+    let all = parts.iter().sum::<u64>().max(1) + random.u64(0..3);
+    let nominals = Vec::from_iter(parts.iter().map(|part| capacity * part / all));
+    let mut world = World::new(NEWEST_VERSION, seed, capacity, &nominals);
+    if seed % 25 == 24 {
+        world.stay_ms = 600_000..2_400_000;
+    } else {
+        let mut rules = Rules {
+            reclaim_after_s: Some(random.u32(40..120)),
+            ..Rules::default()
+        };
+        if random.bool() {
+            rules.session.when_waiting_s = Some(50);
+            rules.reclaim = pick(random, &[Reclaim::Wait, Reclaim::Shorten]);
+        }
+        world.set_rules(random.u64(30_000..60_000), rules);
+        world.stay_ms = 20_000..pick(random, &[40_000, 100_000, 600_000]);
+    }
+    if seed.is_multiple_of(5) {
+        (world.net.links.delay_ms, world.pool.round_ms) = (300..1_000, 4_000);
+    }
+    let kinds = [Kind::Queue, Kind::Block, Kind::Gate, Kind::Gate];
+    let kinds = if capacity > 1_000 {
+        &kinds[..2]
+    } else {
+        &kinds
+    };
+    for (region, nominal) in nominals.into_iter().enumerate() {
+        let ceiling = (random.u8(..4) == 0).then(|| random.u64(nominal..=capacity));
+        world.set_region(region, ceiling, pick(random, &[1, 1, 3, 1_000]));
+        for _ in 0..random.usize(1..=3) {
+            let kind = pick(random, kinds);
+            let at = world.add(region, kind, 0);
+            if kind == Kind::Block && seed.is_multiple_of(7) {
+                world.slow_down(at, world.pool.ttl_ms.min(180_000) / 3);
+            }
+        }
+    }
+    world.add(BRETAGNE, pick(random, &kinds[..2]), capacity);
+    world
+}
+
+fn misbehave(world: &mut World, random: &mut Rng) {
+    let all = 0..world.front_ends.len();
+    let own = Vec::from_iter(all.filter(|&at| world.front_ends[at].region == BRETAGNE));
+    let at = pick(random, &own);
+    match random.u8(..12) {
+        0 | 1 => {
+            let modes = [Mode::Frozen, Mode::Paused, Mode::Closed, Mode::Draining];
+            world.set_mode(BRETAGNE, None, pick(random, &modes));
+        }
+        2 | 3 => world.set_mode(BRETAGNE, None, Mode::Open),
+        4 => {
+            let class = pick(random, &["everyone", "exams"]);
+            world.set_mode(
+                BRETAGNE,
+                Some(class),
+                pick(random, &[Mode::Open, Mode::Closed]),
+            );
+        }
+        5 => {
+            let slots = random.bool().then(|| random.u64(1..world.pool.capacity));
+            world.pool.regions[BRETAGNE].hinders_itself = true;
+            world.configure(Change::SetPortal {
+                pool: POOL.into(),
+                region: "bretagne".into(),
+                portal: PortalSettings {
+                    slots,
+                    ..PortalSettings::default()
+                },
+            });
+        }
+        6 if world.foreign(at).is_some() => {
+            world.pool.regions[BRETAGNE].hinders_itself = true;
+            let remove = Command::RemoveHolder(RemoveHolder {
+                request_id: format!("remove-{}", world.now_ms),
+                holder: format!("portal-{at}"),
+                pool: None,
+                is_stopped: false,
+            });
+            // A dead holder may have no lease left.
+            let _ = world.net.links.command(world.now_ms, "", remove);
+        }
+        _ => {
+            use Vice::*;
+            let vices = [
+                Hoards, Hoards, TakesOver, CrashLoops, Dead, Backdates, Stalls, Stockpiles,
+                Complains,
+            ];
+            if let Some(foreign) = world.foreign(at) {
+                foreign.vice = vices.get(random.usize(..=vices.len())).copied();
+            }
+            world.enter_codes(at);
+            world.arrive(at, 1, 1);
+        }
+    }
+}
+
+fn run(seed: u64, is_verbose: bool) -> World {
+    let random = &mut Rng::with_seed(seed);
+    let mut world = set_up(seed, random);
+    world.is_verbose = is_verbose;
+    let return_s = (world.pool.reclaim_ms + world.pool.ttl_ms) / 1_000;
+    for _ in 0..20 {
+        world.run(random.u64(1..return_s / 3));
+        world.net.links.snapshot();
+        if random.bool() {
+            misbehave(&mut world, random);
+        }
+        let region = random.usize(..world.pool.regions.len());
+        let most = world.pool.capacity * pick(random, &[0, 0, 1, 3, 10]) / 10;
+        for it in world.front_ends.iter_mut().filter(|it| it.region == region) {
+            it.crowd = random.u64(..=most);
+        }
+    }
+    world
+}
+
+fn check(seeds: Range<u64>) -> Judged {
+    let (mut judged, mut found) = (Judged::default(), Vec::new());
+    for seed in seeds.clone() {
+        let world = run(seed, seeds.end == seeds.start + 1);
+        let violations = world.judge(&mut judged).into_iter();
+        found.extend(violations.map(|it| format!("seed {seed}: {it}")));
+    }
+    println!("{judged:?}");
+    assert!(found.is_empty(), "\n{}", found.join("\n"));
+    judged
+}
+
+#[test]
+fn promises_hold_in_pools_of_each_size() {
+    assert!(check(0..6).of(Subject::Borrowers) > 0);
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn promises_hold_for_many_seeds() {
+    let seeds = std::env::var("PREAU_SHARING_SEEDS").unwrap_or("6..60".into());
+    let (from, to) = seeds.split_once("..").unwrap();
+    let judged = check(from.parse().unwrap()..to.parse().unwrap());
+    for &subject in Subject::ALL.iter().filter(|it| it.needs_census()) {
+        assert!(judged.of(subject) > 0, "no {}", subject.text());
+    }
+}

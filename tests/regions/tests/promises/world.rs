@@ -1,0 +1,353 @@
+//! A pool with its regions, front-ends and users, on a simulated clock.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use check::history::{Census, Record, RegionCount};
+use check::{Judged, Violation};
+use front_end::fake_network::{Host, Names, Network};
+use front_end::gates::Gate;
+use front_end::lease::{self, Keeper};
+use front_end::queue::{self, Arrival, Event, Queue, UserState};
+use quota::limits::{DEFAULT_RECLAIM_AFTER_S, DEFAULT_TTL_MS};
+use quota::{
+    Change, Class, ClassPriority, Command, Mode, Reclaim, Rules, SetPool, SetRegion, State,
+};
+use regions::Portal;
+
+use crate::cluster::{Cluster, POOL};
+use crate::foreign::{Foreign, Vice};
+
+const TICK_MS: u64 = 200;
+const NAMES: [&str; 5] = ["bretagne", "corse", "normandie", "occitanie", "reunion"];
+pub const BRETAGNE: usize = 0;
+pub const CORSE: usize = 1;
+pub const NORMANDIE: usize = 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Gate,
+    Queue,
+    Block,
+}
+
+enum Program {
+    /// Its host, and the ids of its waiting users.
+    Gate(usize, BTreeSet<u64>),
+    Foreign(Box<Foreign>),
+}
+
+pub struct FrontEnd {
+    pub region: usize,
+    pub portal: Portal<u64>,
+    /// Newcomers fill its users up to this number, within about ten seconds.
+    pub crowd: u64,
+    program: Program,
+}
+
+pub struct World {
+    pub net: Network<Cluster>,
+    pub front_ends: Vec<FrontEnd>,
+    /// The settings, without users.
+    pub pool: Census,
+    pub now_ms: u64,
+    pub stay_ms: Range<u64>,
+    history: Vec<Record>,
+    /// Whether it prints each second.
+    pub is_verbose: bool,
+    random: fastrand::Rng,
+}
+
+impl World {
+    /// Returns a pool with the default settings and two classes.
+    pub fn new(version: u8, seed: u64, capacity: u64, nominals: &[u64]) -> Self {
+        let mut cluster = Cluster {
+            state: State::default(),
+            delay_ms: 1..20,
+            random: fastrand::Rng::with_seed(!seed),
+            reclaimed: Vec::new(),
+            follower: None,
+        };
+        cluster
+            .command(0, "", Command::RaiseVersion(version))
+            .unwrap();
+        let mut world = Self {
+            net: Network::new(cluster, Duration::from_secs(3)),
+            front_ends: Vec::new(),
+            pool: Census {
+                pool: POOL.into(),
+                capacity,
+                round_ms: 1_000,
+                ..Census::default()
+            },
+            now_ms: 0,
+            stay_ms: 30_000..90_000,
+            history: Vec::new(),
+            is_verbose: false,
+            random: fastrand::Rng::with_seed(seed),
+        };
+        world.set_rules(DEFAULT_TTL_MS, Rules::default());
+        for (region, &nominal) in nominals.iter().enumerate() {
+            let name = NAMES[region].into();
+            world.pool.regions.push(RegionCount {
+                name,
+                nominal,
+                ..RegionCount::default()
+            });
+            world.set_region(region, None, 1);
+        }
+        world
+    }
+
+    pub fn configure(&mut self, change: Change) {
+        self.net.links.configure(self.now_ms, change);
+    }
+
+    pub fn set_rules(&mut self, ttl_ms: u64, mut rules: Rules) {
+        let reclaim_s = rules.reclaim_after_s.unwrap_or(DEFAULT_RECLAIM_AFTER_S);
+        (self.pool.ttl_ms, self.pool.reclaim_ms) = (ttl_ms, u64::from(reclaim_s) * 1_000);
+        self.pool.shortens = rules.reclaim == Reclaim::Shorten;
+        self.configure(Change::SetPool(SetPool {
+            name: POOL.into(),
+            capacity: self.pool.capacity,
+            ttl_ms: Some(ttl_ms),
+            drift_ppm: None,
+        }));
+        rules.classes.push(Class {
+            name: "exams".into(),
+            weight: 1,
+            priority: ClassPriority::First,
+        });
+        self.configure(Change::SetRules {
+            pool: POOL.into(),
+            rules,
+        });
+    }
+
+    pub fn set_region(&mut self, region: usize, ceiling: Option<u64>, weight: u32) {
+        self.pool.regions[region].ceiling = ceiling;
+        self.configure(Change::SetRegion(SetRegion {
+            pool: POOL.into(),
+            name: NAMES[region].into(),
+            nominal: self.pool.regions[region].nominal,
+            ceiling,
+            weight,
+        }));
+    }
+
+    pub fn set_mode(&mut self, region: usize, class: Option<&str>, mode: Mode) {
+        self.pool.regions[region].hinders_itself = true;
+        self.configure(Change::SetMode {
+            pool: POOL.into(),
+            region: Some(NAMES[region].into()),
+            class: class.map(Into::into),
+            mode,
+            reason: "because".into(),
+        });
+    }
+
+    /// Starts a front-end, and returns its position.
+    pub fn add(&mut self, region: usize, kind: Kind, crowd: u64) -> usize {
+        let name = format!("portal-{}", self.front_ends.len());
+        let start_ms = self.now_ms + self.random.u64(..1_000);
+        let program = if kind == Kind::Gate {
+            // The users poll only when they are called.
+            let settings = queue::Settings {
+                poll_timeout_s: None,
+                ..Default::default()
+            };
+            let mut gate = Gate::new(Queue::new(settings, self.random.u64(..)));
+            gate.queue
+                .set_classes([ClassPriority::Normal, ClassPriority::First]);
+            gate.become_gate(format!("http://{name}"));
+            gate.use_fence(Default::default());
+            let keeper = Keeper::new(
+                lease::Settings {
+                    spare: settings.spare,
+                    renew_every: None,
+                },
+                1,
+            );
+            let host = self.net.hosts.len();
+            self.net.hosts.push(Host::new(
+                Names::new(POOL, NAMES[region], &name),
+                gate,
+                keeper,
+            ));
+            self.net.start(host, Duration::from_millis(start_ms));
+            Program::Gate(host, BTreeSet::new())
+        } else {
+            let mut it = Box::<Foreign>::default();
+            (it.name, it.region, it.has_queue) = (name, NAMES[region].into(), kind == Kind::Queue);
+            (it.pause_ms, it.next_ms) = (1_000, start_ms);
+            Program::Foreign(it)
+        };
+        let mut portal = Portal::new(self.stay_ms.clone(), self.random.u64(..));
+        portal.count.queues = (kind != Kind::Block).into();
+        self.front_ends.push(FrontEnd {
+            region,
+            portal,
+            crowd,
+            program,
+        });
+        self.front_ends.len() - 1
+    }
+
+    pub fn foreign(&mut self, at: usize) -> Option<&mut Foreign> {
+        match &mut self.front_ends[at].program {
+            Program::Foreign(it) => Some(it),
+            Program::Gate(..) => None,
+        }
+    }
+
+    /// Lets a block holder renew at another pace.
+    pub fn slow_down(&mut self, at: usize, pause_ms: u64) {
+        self.foreign(at).unwrap().pause_ms = pause_ms;
+        self.pool.round_ms = self.pool.round_ms.max(pause_ms);
+    }
+
+    pub fn arrive(&mut self, at: usize, class: u8, users: u64) {
+        let (now, it) = (self.net.now(), &mut self.front_ends[at]);
+        let (host, waiting) = match &mut it.program {
+            Program::Foreign(foreign) => return foreign.arrive(&mut it.portal, self.now_ms, users),
+            Program::Gate(host, waiting) => (*host, waiting),
+        };
+        for _ in 0..users {
+            match self.net.hosts[host].gate.queue.arrive(now, class) {
+                Arrival::Seated(user) => {
+                    it.portal.arrive(1, 0);
+                    it.portal.enter(self.now_ms, 1, user.id);
+                }
+                Arrival::Waiting(user, _) => {
+                    it.portal.arrive(1, 1);
+                    waiting.insert(user.id);
+                }
+                Arrival::Refused(_) => {}
+            }
+        }
+        self.net.wake(host, now);
+    }
+
+    /// Lets a gate's waiting users enter the code of a pass.
+    pub fn enter_codes(&mut self, at: usize) {
+        if let Program::Gate(host, waiting) = &self.front_ends[at].program {
+            let (now, queue) = (self.net.now(), &mut self.net.hosts[*host].gate.queue);
+            waiting.iter().for_each(|&id| queue.set_class(now, id, 1));
+        }
+    }
+
+    pub fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds * 1_000 / TICK_MS {
+            self.now_ms += TICK_MS;
+            while self.net.step(Duration::from_millis(self.now_ms)).is_some() {}
+            (0..self.front_ends.len()).for_each(|at| self.step(at));
+            if self.now_ms.is_multiple_of(1_000) {
+                self.net.links.reclaimed.retain(|it| self.now_ms <= it.2);
+                let census = self.census();
+                if self.is_verbose {
+                    self.print(&census);
+                }
+                let sessions: u64 = census.regions.iter().map(|it| it.sessions).sum();
+                assert!(sessions <= census.capacity, "over budget: {census:#?}");
+                self.history.push(Record::Census(census));
+            }
+        }
+    }
+
+    fn step(&mut self, at: usize) {
+        let (now, it) = (self.net.now(), &mut self.front_ends[at]);
+        match &mut it.program {
+            Program::Foreign(foreign) => {
+                foreign.step(&mut it.portal, &mut self.net.links, self.now_ms)
+            }
+            Program::Gate(host, waiting) => {
+                let gate = &mut self.net.hosts[*host].gate;
+                while let Some(id) = it.portal.leave(self.now_ms) {
+                    gate.leave(now, id);
+                }
+                for event in Vec::from_iter(gate.queue.events()) {
+                    match event {
+                        Event::Called(user) => {
+                            if let UserState::Seated(_) = gate.queue.poll(now, user.id) {
+                                waiting.remove(&user.id);
+                                it.portal.enter(self.now_ms, 1, user.id);
+                            }
+                        }
+                        Event::Ended(user, _) => it.portal.lose(|&id| id == user.id),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        let missing = it
+            .crowd
+            .saturating_sub(it.portal.count.sessions + it.portal.count.waiting);
+        let ticks = 10_000 / TICK_MS;
+        let users = missing.min((it.crowd + self.random.u64(..ticks)) / ticks);
+        self.arrive(at, 0, users);
+    }
+
+    pub fn census(&self) -> Census {
+        let mut census = Census {
+            at_ns: self.now_ms * 1_000_000,
+            ..self.pool.clone()
+        };
+        for it in &self.front_ends {
+            it.portal.add_to(&mut census.regions[it.region]);
+        }
+        for (at, region) in census.regions.iter_mut().enumerate() {
+            let reclaimed = self
+                .net
+                .links
+                .reclaimed
+                .iter()
+                .filter(|it| it.0 == region.name);
+            region.reclaimed = reclaimed.map(|it| it.1).sum::<u64>();
+            // The cluster can't tell such a queue from one that is about to enter.
+            let stalls = |it: &FrontEnd| matches!(&it.program, Program::Foreign(it) if it.vice == Some(Vice::Stalls));
+            if self
+                .front_ends
+                .iter()
+                .any(|it| it.region == at && stalls(it))
+            {
+                region.withheld += region.waiting;
+            }
+        }
+        census
+    }
+
+    fn print(&self, census: &Census) {
+        let state = &self.net.links.state;
+        print!("{} s", self.now_ms / 1_000);
+        for (at, (count, view)) in census.regions.iter().zip(state.regions(POOL)).enumerate() {
+            let (mode, held, target) = (view.mode, view.held, view.target);
+            print!(
+                " | {} of {}, {mode:?}, holds {held}/{target}:",
+                count.name, count.nominal
+            );
+            for it in self.front_ends.iter().filter(|it| it.region == at) {
+                let kind = match &it.program {
+                    Program::Gate(..) => "gate".into(),
+                    Program::Foreign(it) if it.has_queue => {
+                        format!("queue{:?}", it.vice.as_slice())
+                    }
+                    Program::Foreign(it) => format!("block{:?}", it.vice.as_slice()),
+                };
+                print!(
+                    " {kind} {}+{}",
+                    it.portal.count.sessions, it.portal.count.waiting
+                );
+            }
+        }
+        println!();
+    }
+
+    pub fn count(&self, region: usize) -> RegionCount {
+        self.census().regions.swap_remove(region)
+    }
+
+    pub fn judge(&self, judged: &mut Judged) -> Vec<Violation> {
+        check::sharing::check(&self.history, judged)
+    }
+}
