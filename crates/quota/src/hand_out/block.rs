@@ -31,6 +31,10 @@ impl State {
                 more = more.min(part.saturating_sub(region.leases.plain_held));
             }
         }
+        if let announced @ 1.. = region.announced() {
+            // A lease grows from the kept slots first, and these are for users of the queue.
+            pool.regions[lease.region].kept.slots = region.kept.slots.max(announced + more);
+        }
         let granted = pool.grant(kept + more, target);
         let may_hoard = lease.may_hoard(&granted);
         if mutation::on("lower-at-once") {
