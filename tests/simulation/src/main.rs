@@ -35,7 +35,7 @@ struct Args {
     #[arg(long, conflicts_with = "history")]
     gates: bool,
     /// Simulate three regions that share a pool, instead of a cluster's nodes.
-    #[arg(long, conflicts_with_all = ["history", "gates"])]
+    #[arg(long, conflicts_with = "gates")]
     regions: bool,
     /// Print everything that happens.
     #[arg(long, requires = "seed")]

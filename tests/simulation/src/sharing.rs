@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::{self, Mode, change::Change};
-use check::history::Record;
+use check::history::{self, Answer, Call, FORMAT, Operation, Record, Run};
 use client::Nodes;
 use regions::live::{self, Country};
 
@@ -31,6 +31,7 @@ const SECONDS: u64 = 170;
 pub fn run(seed: u64, dir: &Path, verbose: bool) -> io::Result<Outcome> {
     let trace = begin(seed, verbose);
     let capacity = [30, 100, 200, 600][(seed % 4) as usize];
+    record_start(&trace, seed, capacity);
     let mut cluster = Cluster::new(0, dir, &trace)?;
     let (set_up, net, history) = (
         cluster.set_up(live::budget(capacity)),
@@ -70,6 +71,28 @@ pub fn run(seed: u64, dir: &Path, verbose: bool) -> io::Result<Outcome> {
         history,
         seconds: SECONDS,
     })
+}
+
+/// Begins the history with what the checkers must know of the pool.
+fn record_start(trace: &Trace, seed: u64, capacity: u64) {
+    trace.record(Record::Run(Run {
+        format: FORMAT,
+        by: "simulation".into(),
+        seed,
+        nodes: vec![NODE],
+    }));
+    let pool = live::POOL.into();
+    trace.record(Record::Operation(Operation {
+        client: OPERATOR,
+        invoke_ns: 0,
+        return_ns: 0,
+        call: Call::Configure {
+            request_id: "1".into(),
+            expected_revision: None,
+            changes: vec![history::Change::Capacity { pool, capacity }],
+        },
+        answer: Answer::Configured { revision: 1 },
+    }));
 }
 
 /// Sets one mode after another in Bretagne.
