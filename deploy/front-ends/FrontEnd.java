@@ -59,6 +59,8 @@ public final class FrontEnd {
     long seen = began;
     /** Set once the pool's limit is near. */
     long ends = NEVER;
+    /** Set while its slot is a reclaimed one. */
+    long losesSlot = NEVER;
   }
 
   private record Reclaimed(long slots, long until) {}
@@ -89,8 +91,10 @@ public final class FrontEnd {
   /** When each refused user last tried. */
   private final Map<String, Long> refused = new HashMap<>();
   private final List<Reclaimed> reclaimed = new ArrayList<>();
-  private GetTermsResponse terms = GetTermsResponse.getDefaultInstance();
+  private GetTermsResponse terms = GetTermsResponse.newBuilder().setSpare(1).build();
   private long termsRead = -NEVER;
+  /** Sessions beyond this number pay a debt. */
+  private long unshortened = Long.MAX_VALUE;
   /** Mean length of a session; 0 until one has ended. */
   private long stay;
   private long slots;
@@ -142,7 +146,8 @@ public final class FrontEnd {
 
   /** Returns the milliseconds that a session has left, once it is time to warn its user. */
   public synchronized OptionalLong endsIn(String user) {
-    long ends = users.containsKey(user) ? users.get(user).ends : now();
+    Session session = users.get(user);
+    long ends = session == null ? now() : Math.min(session.ends, session.losesSlot);
     return ends == NEVER ? OptionalLong.empty() : OptionalLong.of(ends - now());
   }
 
@@ -191,10 +196,12 @@ public final class FrontEnd {
     var rules = terms.getSession();
     long warning = 1_000L * rules.getWarningS();
     boolean isFull = !refused.isEmpty() && demand > target;
-    long newer = users.size();
+    long firstLoss = reclaimed.stream().mapToLong(Reclaimed::until).min().orElse(NEVER);
+    long older = 0;
     for (String user : List.copyOf(users.keySet())) {
       Session session = users.get(user);
-      boolean isShort = --newer < terms.getShorten() || isFull || terms.getOthersWait();
+      session.losesSlot = older >= slots ? firstLoss : NEVER;
+      boolean isShort = older++ >= unshortened || isFull || terms.getOthersWait();
       long limit = Math.min(millis(rules.getMaxS()), millis(isShort ? rules.getWhenWaitingS() : 0));
       if (now() + warning >= session.began + limit) {
         session.ends = Math.min(session.ends, now() + Math.min(warning, limit));
@@ -213,9 +220,12 @@ public final class FrontEnd {
     }
     long oldest = now() - Math.max(stay == 0 ? 600_000 : stay, 2 * interval);
     refused.values().removeIf(tried -> tried <= oldest);
-    long spare = Math.max(2 * arrivals, terms.getPoolFull() ? 1 : SPARE);
-    arrivals = 0;
     demand = users.size() + refused.size();
+    // The cluster would take a spare slot from another holder's user. Ask only for free ones.
+    long free = terms.getSpare();
+    long idle = Math.max(0, slots - demand);
+    long spare = Math.max(Math.min(SPARE, free), Math.min(arrivals, idle + free));
+    arrivals = 0;
     return demand + spare;
   }
 
@@ -226,7 +236,7 @@ public final class FrontEnd {
       try {
         renew(sent);
         readTerms();
-        pause(sent + interval - now());
+        pause(seq == 1 ? 0 : sent + interval - now());
       } catch (StatusRuntimeException error) {
         failed(error);
         pause(100 + (long) (400 * Math.random()));
@@ -296,11 +306,15 @@ public final class FrontEnd {
     try {
       read = call(stub -> stub.getTerms(GetTermsRequest.newBuilder().setLeaseId(leaseId).build()));
     } catch (StatusRuntimeException error) {
-      read = terms; // older nodes lack the call
+      if (error.getStatus().getCode() != Status.Code.UNIMPLEMENTED) {
+        return;
+      }
+      read = GetTermsResponse.newBuilder().setSpare(SPARE).build(); // a node up to 0.4.0
     }
     synchronized (this) {
       terms = read;
       termsRead = now();
+      unshortened = read.getShorten() == 0 ? Long.MAX_VALUE : slots - read.getShorten();
     }
   }
 

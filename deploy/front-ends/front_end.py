@@ -38,6 +38,7 @@ class Session:
     began: float
     seen: float
     ends: float = math.inf  # set once the pool's limit is near
+    loses_slot: float = math.inf  # set while its slot is a reclaimed one
 
 
 class FrontEnd:
@@ -59,7 +60,8 @@ class FrontEnd:
         self.stay = 0.0  # mean length of a session; 0 until one has ended
         self.lease_id = self.slots = self.target = self.demand = self.arrivals = 0
         self.reclaimed: list[tuple[int, float]] = []  # slots, and until when they are usable
-        self.terms, self.terms_read = pb.GetTermsResponse(), -math.inf
+        self.terms, self.terms_read = pb.GetTermsResponse(spare=1), -math.inf
+        self.unshortened = math.inf  # sessions beyond this number pay a debt
         self.takes_over = self._is_only_run()
         self.deadline, self.interval = 0.0, 1.0
         self.stopping = threading.Event()
@@ -92,7 +94,8 @@ class FrontEnd:
     def ends_in(self, user: str) -> float:
         """Returns the seconds that a session has left, once it is time to warn its user."""
         with self.lock:
-            return self.users[user].ends - time.monotonic() if user in self.users else 0.0
+            session = self.users.get(user)
+            return min(session.ends, session.loses_slot) - time.monotonic() if session else 0.0
 
     def reclaim_in(self) -> float:
         """Returns the seconds until the cluster reclaims `terms.owed` slots, or infinity."""
@@ -136,8 +139,10 @@ class FrontEnd:
         """Ends sessions by the pool's limits, so that borrowed slots go back in time."""
         rules, now = self.terms.session, time.monotonic()
         is_full = bool(self.refused) and self.demand > self.target
-        for newer, (user, session) in enumerate(list(reversed(self.users.items()))):
-            is_short = is_full or self.terms.others_wait or newer < self.terms.shorten
+        first_loss = min((until for _, until in self.reclaimed), default=math.inf)
+        for older, (user, session) in enumerate(list(self.users.items())):
+            session.loses_slot = first_loss if older >= self.slots else math.inf
+            is_short = is_full or self.terms.others_wait or older >= self.unshortened
             limit = (rules.when_waiting_s if is_short else 0) or rules.max_s or math.inf
             if now + rules.warning_s >= session.began + limit:
                 session.ends = min(session.ends, now + min(rules.warning_s, limit))
@@ -152,8 +157,10 @@ class FrontEnd:
             self.refused.clear()
         oldest = now - max(self.stay or 600, 2 * self.interval)
         self.refused = {user: tried for user, tried in self.refused.items() if tried > oldest}
-        spare, self.arrivals = max(2 * self.arrivals, 1 if self.terms.pool_full else SPARE), 0
         self.demand = len(self.users) + len(self.refused)
+        # The cluster would take a spare slot from another holder's user. Ask only for free ones.
+        free, idle = self.terms.spare, max(0, self.slots - self.demand)
+        spare, self.arrivals = max(min(SPARE, free), min(self.arrivals, idle + free)), 0
         return self.demand + spare
 
     def _watch_expiry(self) -> None:
@@ -167,11 +174,11 @@ class FrontEnd:
         while not self.stopping.wait(pause):
             with self.lock:
                 self._apply_limits()
-            sent = time.monotonic()
+            sent, is_first = time.monotonic(), not self.deadline
             try:
                 self._renew(sent)
                 self._read_terms()
-                pause = sent + self.interval - time.monotonic()
+                pause = 0 if is_first else sent + self.interval - time.monotonic()
             except grpc.RpcError as error:
                 self._failed(error)
                 pause = random.uniform(0.1, 0.5)
@@ -207,11 +214,16 @@ class FrontEnd:
     def _read_terms(self) -> None:
         if time.monotonic() < self.terms_read + 5:
             return
-        terms, request = self.terms, pb.GetTermsRequest(lease_id=self.lease_id)
-        with contextlib.suppress(grpc.RpcError):  # older nodes lack the call
+        request = pb.GetTermsRequest(lease_id=self.lease_id)
+        try:
             terms = self._call("GetTerms", request, pb.GetTermsResponse)
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNIMPLEMENTED:
+                return
+            terms = pb.GetTermsResponse(spare=SPARE)  # a node up to 0.4.0
         with self.lock:
             self.terms, self.terms_read = terms, time.monotonic()
+            self.unshortened = self.slots - terms.shorten if terms.shorten else math.inf
 
     def _failed(self, error: grpc.RpcError) -> None:
         trailers = error.trailing_metadata() or ()

@@ -72,7 +72,7 @@ async fn frozen_borrower_learns_its_debt_and_fills_no_slot_that_it_owes() {
             .ok_or(format!("{terms:?}"))
     })
     .await;
-    assert_eq!(terms.session.max_s, Some(7_200));
+    assert_eq!((terms.session.max_s, terms.spare), (Some(7_200), 0));
     assert!((7_100_000..=7_200_000).contains(&terms.reclaim_in_ms.unwrap()));
     until("a lower target", async || holder.status().target < 30).await;
     seats.pop();

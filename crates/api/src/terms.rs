@@ -12,7 +12,7 @@ impl From<Terms> for v1::GetTermsResponse {
             shorten: terms.shorten,
             owed: terms.owed,
             reclaim_in_ms: terms.reclaim_in_ms,
-            pool_full: terms.is_pool_full,
+            spare: terms.spare,
         }
     }
 }
@@ -23,7 +23,7 @@ impl From<v1::GetTermsResponse> for Terms {
         terms.session = answer.session.unwrap_or_default().into();
         (terms.others_wait, terms.shorten) = (answer.others_wait, answer.shorten);
         (terms.owed, terms.reclaim_in_ms) = (answer.owed, answer.reclaim_in_ms);
-        terms.is_pool_full = answer.pool_full;
+        terms.spare = answer.spare;
         terms
     }
 }

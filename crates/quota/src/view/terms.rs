@@ -1,5 +1,7 @@
 //! What the pool expects of a block holder's sessions.
 
+use crate::budget::pool::Pool;
+use crate::budget::region::Region;
 use crate::index::LeaseId;
 use crate::leases::lease::Phase;
 use crate::messages::refusal::Refusal;
@@ -14,14 +16,15 @@ pub struct Terms {
     pub session: SessionRules,
     /// Whether users wait in the region's queue, so that `when_waiting_s` applies.
     pub others_wait: bool,
-    /// Number of the newest sessions to which `when_waiting_s` applies in any case.
+    /// Number of the newest sessions to which `when_waiting_s` applies in any case. Idle slots and
+    /// sessions that end from now on count towards it.
     pub shorten: u64,
     /// Slots that the cluster will reclaim, unless the holder gives them back.
     pub owed: u64,
     /// Time until it reclaims them, in milliseconds. `None` if the holder owes none.
     pub reclaim_in_ms: Option<u64>,
-    /// Whether the regions need more slots than the pool has, so that a spare one keeps a user out.
-    pub is_pool_full: bool,
+    /// Slots that the holder can ask for as spare ones without keeping a user out.
+    pub spare: u64,
 }
 
 impl State {
@@ -47,12 +50,26 @@ impl State {
             session: pool.rules.session,
             others_wait: pool.accounts.others_wait(pool, region),
             shorten: match pool.rules.reclaim {
-                Reclaim::Shorten => owed,
+                Reclaim::Shorten => owed.min(pool.debt(region)),
                 Reclaim::Wait => 0,
             },
             owed,
             reclaim_in_ms: (owed > 0).then(|| due.0.saturating_sub(now_ms)),
-            is_pool_full: pool.demand.short > pool.unheld(),
+            spare: spare(pool, region),
         })
     }
+}
+
+/// A lease's part of half the slots that no region needs. With the whole, holders that all take
+/// their parts would swing between many spare slots and none.
+fn spare(pool: &Pool, region: &Region) -> u64 {
+    let free = pool
+        .unheld()
+        .saturating_sub(pool.demand.kept + pool.demand.short);
+    let leases: u64 = pool.regions.iter().map(|(_, it)| it.leases.count).sum();
+    let room = region
+        .usable()
+        .unwrap_or(u64::MAX)
+        .saturating_sub(region.counted.need);
+    (free / leases.max(1)).min(room / region.leases.count.max(1)) / 2
 }
