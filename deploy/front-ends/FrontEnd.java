@@ -90,6 +90,8 @@ public final class FrontEnd {
   private final Map<String, Session> users = new LinkedHashMap<>();
   /** When each refused user last tried. */
   private final Map<String, Long> refused = new HashMap<>();
+  /** Mean arrivals between two renewals. */
+  private double rate;
   private final List<Reclaimed> reclaimed = new ArrayList<>();
   private GetTermsResponse terms = GetTermsResponse.newBuilder().setSpare(1).build();
   private long termsRead = -NEVER;
@@ -195,13 +197,14 @@ public final class FrontEnd {
   private synchronized void applyLimits() {
     var rules = terms.getSession();
     long warning = 1_000L * rules.getWarningS();
-    boolean isFull = !refused.isEmpty() && demand > target;
+    long waiting = Math.min(refused.size(), demand - target); // each ends one old session
     long firstLoss = reclaimed.stream().mapToLong(Reclaimed::until).min().orElse(NEVER);
     long older = 0;
     for (String user : List.copyOf(users.keySet())) {
       Session session = users.get(user);
       session.losesSlot = older >= slots ? firstLoss : NEVER;
-      boolean isShort = older++ >= unshortened || isFull || terms.getOthersWait();
+      boolean isShort = older < waiting || terms.getOthersWait() || older >= unshortened;
+      older++;
       long limit = Math.min(millis(rules.getMaxS()), millis(isShort ? rules.getWhenWaitingS() : 0));
       if (now() + warning >= session.began + limit) {
         session.ends = Math.min(session.ends, now() + Math.min(warning, limit));
@@ -221,12 +224,13 @@ public final class FrontEnd {
     long oldest = now() - Math.max(stay == 0 ? 600_000 : stay, 2 * interval);
     refused.values().removeIf(tried -> tried <= oldest);
     demand = users.size() + refused.size();
-    // The cluster would take a spare slot from another holder's user. Ask only for free ones.
+    rate += (arrivals - rate) / 16;
+    // A spare slot can cost another holder's user. Ask for free ones, or two for a steady flow.
     long free = terms.getSpare();
     long idle = Math.max(0, slots - demand);
     long spare = Math.max(Math.min(SPARE, free), Math.min(arrivals, idle + free));
     arrivals = 0;
-    return demand + spare;
+    return demand + Math.max(spare, Math.min(2, (long) (4 * rate)));
   }
 
   private void keepLease() {

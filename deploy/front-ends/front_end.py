@@ -58,6 +58,7 @@ class FrontEnd:
         self.users: dict[str, Session] = {}
         self.refused: dict[str, float] = {}  # when each of these users last tried
         self.stay = 0.0  # mean length of a session; 0 until one has ended
+        self.rate = 0.0  # mean arrivals between two renewals
         self.lease_id = self.slots = self.target = self.demand = self.arrivals = 0
         self.reclaimed: list[tuple[int, float]] = []  # slots, and until when they are usable
         self.terms, self.terms_read = pb.GetTermsResponse(spare=1), -math.inf
@@ -138,11 +139,11 @@ class FrontEnd:
     def _apply_limits(self) -> None:
         """Ends sessions by the pool's limits, so that borrowed slots go back in time."""
         rules, now = self.terms.session, time.monotonic()
-        is_full = bool(self.refused) and self.demand > self.target
+        waiting = min(len(self.refused), self.demand - self.target)  # each ends one old session
         first_loss = min((until for _, until in self.reclaimed), default=math.inf)
         for older, (user, session) in enumerate(list(self.users.items())):
             session.loses_slot = first_loss if older >= self.slots else math.inf
-            is_short = is_full or self.terms.others_wait or older >= self.unshortened
+            is_short = older < waiting or self.terms.others_wait or older >= self.unshortened
             limit = (rules.when_waiting_s if is_short else 0) or rules.max_s or math.inf
             if now + rules.warning_s >= session.began + limit:
                 session.ends = min(session.ends, now + min(rules.warning_s, limit))
@@ -158,10 +159,12 @@ class FrontEnd:
         oldest = now - max(self.stay or 600, 2 * self.interval)
         self.refused = {user: tried for user, tried in self.refused.items() if tried > oldest}
         self.demand = len(self.users) + len(self.refused)
-        # The cluster would take a spare slot from another holder's user. Ask only for free ones.
+        arrivals, self.arrivals = self.arrivals, 0
+        self.rate += (arrivals - self.rate) / 16
+        # A spare slot can cost another holder's user. Ask for free ones, or two for a steady flow.
         free, idle = self.terms.spare, max(0, self.slots - self.demand)
-        spare, self.arrivals = max(min(SPARE, free), min(self.arrivals, idle + free)), 0
-        return self.demand + spare
+        steady = min(2, int(4 * self.rate))
+        return self.demand + max(steady, min(SPARE, free), min(arrivals, idle + free))
 
     def _watch_expiry(self) -> None:
         while self.renewer.is_alive() or self.users:
