@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use rustix::process::Signal;
 use testkit::Cluster;
 use testkit::network::{Links, Proxies};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::full::{Full, SETTINGS, SLOTS};
 use crate::portal::id;
@@ -182,7 +182,8 @@ impl Chaos {
         let asked = ports.clone();
         let ready = tokio::spawn(async move {
             sleep_until(end).await;
-            ready_ports(&asked).await.len()
+            let answers = join_all(asked.into_iter().map(has_given_up)).await;
+            answers.into_iter().filter(|&it| !it).count()
         });
         let leaving = Vec::from_iter(self.full.seated.drain(..LOGOUTS));
         let logouts = leaving.iter().zip(ports.iter().cycle());
@@ -292,6 +293,13 @@ impl Chaos {
         }
         text
     }
+}
+
+/// A health check waits if the gate would pause in the next 2 s. Its answer is then about a longer
+/// fault.
+async fn has_given_up(port: u16) -> bool {
+    let ready = timeout(Duration::from_millis(300), ready_ports(&[port])).await;
+    ready.is_ok_and(|ports| ports.is_empty())
 }
 
 async fn ready_ports(ports: &[u16]) -> Vec<u16> {
