@@ -20,7 +20,8 @@ use crate::state::State;
 /// Front-ends that report once a second have reported every user who came this many seconds ago.
 pub(super) const LATE_S: u32 = 5;
 
-/// With fewer free slots, a region would switch between walk-in and queueing at each user.
+/// With fewer free slots, a region would switch between walk-in and queueing at each user. Half
+/// of what its front-ends ask for is always enough.
 const FEWEST_FREE: u64 = 4;
 
 /// Which users a front-end admits.
@@ -195,9 +196,8 @@ impl State {
 /// How well a region's queues are supplied, if `reachable` is the most slots that they can have.
 fn supply(region: &Region, lease: &Lease, reachable: u64, now: ClusterTime) -> Supply {
     let lot = region.lot();
-    let stock = region
-        .least_stock()
-        .max(region.leases.stock.min(FEWEST_FREE));
+    let fewest = FEWEST_FREE.min(region.leases.stock / 2);
+    let stock = region.least_stock().max(fewest);
     let missing = (region.leases.queue_users() + stock).saturating_sub(reachable);
     // Such a front-end gives spare slots back only while its region queues.
     let own_users = lease.wanted - lease.expect_queue().stock;
