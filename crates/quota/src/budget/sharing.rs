@@ -126,11 +126,15 @@ pub(crate) fn fill(amount: u64, parts: &mut [Part]) {
     // Each part in `rest` gets its proportion, which is strictly less than it wants.
     // Rounding up by one never gives too much.
     let (level, more) = divide(left, weights);
+    let (mut weight, mut whole, mut fraction) = (0, 0, 0);
     for (i, remainder) in &mut rest {
         let part = &mut parts[*i];
-        let weight = u128::from(part.weight);
-        let (extra, fraction) = divide(more * weight, weights);
-        let whole = level * weight + extra;
+        // Most parts have the weight of the one before, which saves a division.
+        if weight != u128::from(part.weight) {
+            weight = u128::from(part.weight);
+            (whole, fraction) = divide(more * weight, weights);
+            whole += level * weight;
+        }
         *remainder = fraction;
         part.slots += u64::try_from(whole).unwrap_or(part.wants);
         left -= whole;

@@ -61,6 +61,7 @@ impl State {
         self.pool_names.values().map(|&index| &self.pools[index])
     }
 
+    #[inline]
     pub(crate) fn lease_and_pool(&mut self, index: LeaseIndex) -> (&mut Lease, &mut Pool) {
         let lease = &mut self.leases[index];
         let pool = &mut self.pools[lease.pool];
