@@ -47,7 +47,7 @@
 //! - *Where does a region lend a slot to another?* `budget/sharing.rs` computes how many slots each region may have, and
 //!   `budget/allocator.rs` how many of them it may take now.
 //! - *Why can't a lease expire early?* See the top of `state/timers.rs`.
-//! - *What if a front-end never returns a slot?* `hand_out/reclaim.rs` takes back those that others need.
+//! - *What if a front-end never returns a slot?* `hand_out/reclaim.rs` reclaims it for others.
 //! - *What if the cluster loses all its data?* `commands/recover.rs` learns from front-ends which slots are in use.
 //! - *Who may do what?* `commands/permissions.rs` has the rules.
 //! - *Who has changed what?* [`State::audit`] tells. `messages/audit.rs` lists what is recorded, and `state/audit.rs`

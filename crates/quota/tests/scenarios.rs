@@ -26,9 +26,9 @@
 //! take POOL REGION HOLDER epoch=N seq=N wanted=N
 //!   [stopped]                                     the holder's earlier runs have stopped
 //! renew LEASE seq=N kept=N wanted=N               leases are called #1, #2, ... in the order of their first answer
-//! report LEASE seq=N kept=N in_use=N [spare=N] [waiting=CLASS@SECOND:USERS,...] [complete-before=SECOND]
+//! report LEASE seq=N kept=N in_use=N [spare=N] [waiting=CLASS@SECOND:USERS,...]
 //!   [reserve=N] [claims=ID/HOLDER.EPOCH,...] [released=ID,...] [refused=ID,...] [answers=N] [slow=N]
-//!   [passes=CODE:USERS,...] [arrived=N]
+//!   [passes=CODE:USERS,...] [arrived=N] [complete-before=SECOND]
 //! run-entry POOL ENTRY at=N                       run a calendar entry that was due at this time
 //! return LEASE seq=N
 //! remove-holder HOLDER id=ID [pool=NAME] [stopped]

@@ -25,7 +25,7 @@ pub struct Reports {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Asked {
     pub in_use: u64,
-    /// Those in use, and those for waiting users.
+    /// Slots for sessions and for waiting users.
     pub users: u64,
     pub spare: u64,
 }

@@ -12,7 +12,8 @@ impl Pool {
     /// Slots that a region may keep for any time.
     ///
     /// A slow portal lowers the target, but costs no session its slot: the region keeps its
-    /// guarantee, and all that no other region has users for. A pause costs none while no other
+    /// guarantee, and all slots that no other region has users for. A pause costs none while no
+    /// other
     /// region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
         let others = self.demand.without(region);
@@ -38,7 +39,7 @@ impl Pool {
         borrowed.min(self.lacking_beside(region))
     }
 
-    /// Guaranteed slots that the other regions need, beyond those that are free.
+    /// Guaranteed slots that the other regions need, beyond the free slots.
     fn lacking_beside(&self, region: &Region) -> u64 {
         let free = self.unheld().saturating_sub(self.demand.kept);
         (self.demand.unmet - region.counted.unmet).saturating_sub(free)

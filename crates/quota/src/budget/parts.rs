@@ -15,7 +15,7 @@ pub(crate) struct Parts {
 }
 
 impl Region {
-    /// Splits slots by the users of both kinds of leases. What is left is spare for the queues.
+    /// Splits slots by the users of both kinds of leases. The rest is spare for the queues.
     pub fn parts(&self, slots: u64) -> Parts {
         let without_queue = self.split(slots, self.leases.queue_users()).without_queue;
         Parts {

@@ -63,7 +63,7 @@ pub(crate) struct Region {
     pub claims: Claims,
     /// Leases with a queue, by their fingerprint as [issuers](crate::issuer) of tokens.
     pub issuers: BTreeSet<(u32, LeaseIndex)>,
-    /// Those of them that are gates.
+    /// The gates among them.
     pub gates: BTreeSet<LeaseId>,
 }
 

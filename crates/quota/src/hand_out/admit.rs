@@ -35,7 +35,7 @@ impl State {
         })
     }
 
-    /// Admits the front-end's next users, whoever waits at the others.
+    /// Admits the front-end's next users, without regard to other front-ends.
     pub(super) fn admit_own(&mut self, index: LeaseIndex, free: u64) -> Vec<Admission> {
         self.admit_with(index, |priority, queue, buckets, rest| {
             priority::admit_ignoring_others(&mut queue.classes, priority, free, buckets, rest)

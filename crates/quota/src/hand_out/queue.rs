@@ -138,7 +138,7 @@ impl State {
         };
 
         let region = &mut pool.regions[lease.region];
-        // Counting the lease's new slots leaves only those that are guaranteed or announced.
+        // Counting the lease's new slots leaves only guaranteed or announced slots.
         region.kept.slots = allowed.max(announced);
         if allowed >= announced {
             region.kept.allowed_at = now;
@@ -232,7 +232,7 @@ fn switch(region: &mut Region, supply: Supply, now: ClusterTime) {
     region.walk_in.decide(supply, now, settle, last_entry_ms);
 }
 
-/// Spare slots of a front-end that asks for `asked`: its part of those that the region can have.
+/// Spare slots of a front-end that asks for `asked`: its part of the region's spare slots.
 fn spare_slots(region: &Region, asked: u64, reachable: u64) -> u64 {
     // The second lot is for the time in which the region closes.
     let lots = if region.walk_in.ends_open() {

@@ -49,7 +49,7 @@ impl State {
         {
             left = left.min(share);
         }
-        // Where slots can't be reclaimed, they come back when their leases expire.
+        // Slots that can't be reclaimed come back when their leases expire.
         let rest_ms = u32::try_from(lease.until.0 - now.0).unwrap_or(u32::MAX);
         let ttl_ms = granted.ttl_ms.min(rest_ms);
         if pool.has_overdue_bequests(region, now)

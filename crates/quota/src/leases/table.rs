@@ -11,7 +11,7 @@ use crate::limits::MAX_LEASES;
 use crate::messages::refusal::Refusal;
 use crate::messages::time::ClusterTime;
 
-/// Number of indices. Those beyond [`MAX_LEASES`] are for regions with few leases.
+/// Number of indices. Leases beyond [`MAX_LEASES`] are for regions with few leases.
 pub(crate) const TABLE_SIZE: usize = 1 << INDEX_BITS;
 
 /// Leases of a block. Few enough that little memory lies idle, and enough that there are few blocks.

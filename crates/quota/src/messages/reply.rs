@@ -71,7 +71,7 @@ pub struct QueueGrant {
     pub reason: String,
     /// Classes that a mode of their own keeps out, each with the strictest mode that applies to its users.
     pub class_modes: Vec<ClassMode>,
-    /// Whether `when_waiting_s` applies: users of the region wait, and don't fit into its guarantee.
+    /// Whether `when_waiting_s` applies: users of the region wait, beyond its guarantee.
     pub others_wait: bool,
     /// Time limits of sessions.
     pub session: SessionRules,

@@ -9,7 +9,8 @@ use crate::messages::refusal::Refusal;
 use crate::state::State;
 
 impl State {
-    /// Makes room for one more lease of a known holder, which can have `most`, by forgetting one that has ended.
+    /// Makes room for one more lease of a known holder, which can have `most`, by forgetting one
+    /// that has ended.
     pub(crate) fn make_room_for_holder(
         &mut self,
         pool: PoolIndex,

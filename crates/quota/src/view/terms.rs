@@ -1,4 +1,4 @@
-//! What the pool expects of a block holder's sessions.
+//! The pool's terms for a block holder's sessions.
 
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;

@@ -51,7 +51,7 @@ pub struct RegionCount {
     pub waiting: u64,
     /// Users who have arrived so far.
     pub arrived: u64,
-    /// Those of them who had to wait.
+    /// Newcomers who had to wait.
     pub queued: u64,
     /// Users who have entered so far.
     pub entered: u64,

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, POOL, START_MS};
 /// The same as the examples and gates have.
 const SPARE: u64 = 16;
 
-/// What a front-end does wrong.
+/// A front-end's misbehaviour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Vice {
     /// It gives no slot back.

@@ -1,4 +1,5 @@
-//! What one region can do to another. Cluster version 4 breaks a promise in each story, which shows
+//! Harm that one region can do to another. Cluster version 4 breaks a promise in each story, which
+//! shows
 //! that the checkers can fail.
 
 use check::{Judged, Rule};

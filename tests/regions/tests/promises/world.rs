@@ -305,7 +305,10 @@ impl World {
                 .filter(|it| it.0 == region.name);
             region.reclaimed = reclaimed.map(|it| it.1).sum::<u64>();
             // The cluster can't tell such a queue from one that is about to enter.
-            let stalls = |it: &FrontEnd| matches!(&it.program, Program::Foreign(it) if it.vice == Some(Vice::Stalls));
+            let stalls = |it: &FrontEnd| match &it.program {
+                Program::Foreign(it) => it.vice == Some(Vice::Stalls),
+                Program::Gate(..) => false,
+            };
             if self
                 .front_ends
                 .iter()
