@@ -131,6 +131,8 @@ async fn full_site(
     let mut site = Site::start_with(Cluster::start(1).await, pool, SETTINGS, 5, 1).await;
     let mut seated = Vec::from_iter((0..5).map(|_| User::new(site.gate(0).port)));
     join_all(seated.iter_mut().map(User::get_in)).await;
+    // The lease file learns of the sessions with the next report.
+    sleep(Duration::from_secs(2)).await;
     site.restart_with(0, |file| format!("{settings}\n{file}"))
         .await;
     let change = |file: String| file.replace(change.0, change.1);
