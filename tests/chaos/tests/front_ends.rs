@@ -37,7 +37,7 @@ const MISTAKES: [[&str; 3]; 8] = [
     [
         "FAILED: rule 5, \"Sessions end with the lease\"",
         "covered = self._usable()",
-        "covered = self.slots",
+        "covered = self.slots + 99",
     ],
     [
         "FAILED: rule 5",
