@@ -28,7 +28,7 @@ impl<T> Portal<T> {
         }
     }
 
-    /// Counts newcomers, of whom `queued` can't enter at once.
+    /// Counts newcomers. `queued` of them can't enter at once.
     pub fn arrive(&mut self, users: u64, queued: u64) {
         self.count.arrived += users;
         self.count.waiting += users;

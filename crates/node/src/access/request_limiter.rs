@@ -1,7 +1,7 @@
 //! Limits the requests in progress, and gives each a deadline.
 //!
-//! One name may use the whole limit. So that it locks no other out, names with less than a quarter
-//! of the limit share another quarter beyond it.
+//! One name may use the whole limit. Names that use less than a quarter of it share an extra
+//! quarter, so that one name can't lock them out.
 
 use std::collections::BTreeMap;
 use std::future::Future;

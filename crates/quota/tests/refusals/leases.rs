@@ -222,7 +222,7 @@ fn limit_of_all_leases() {
         take("corse", "one more", 1, 1, 0),
         "too many leases: the limit is 1000000",
     );
-    // That region locks no other out, and gets none of the room that is kept for them.
+    // Other regions can still take leases. The region that filled the table can't.
     let mut run = |command| run(&mut f.state, NOW, command);
     run(configure("other", vec![set_region("mayotte", 0, None, 1)])).unwrap();
     run(take("mayotte", "a", 1, 1, 0)).unwrap_err();

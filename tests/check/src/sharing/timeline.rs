@@ -3,8 +3,8 @@
 use crate::history::{Census, RegionCount};
 
 pub const MS: u64 = 1_000_000;
-/// Time in which a free slot reaches a user, besides two rounds of renewals: a second for the
-/// arrival second to end, one for other gates to drop a seat, and the schedule's delay.
+/// Time in which a free slot reaches a user, besides two rounds of renewals. The arrival second
+/// must end, other gates must drop the old seat, and the schedule adds its delay.
 const HAND_OVER_NS: u64 = 5_000 * MS;
 /// Arrivals justify spare slots for this long.
 const RECENT_NS: u64 = 20_000 * MS;
@@ -87,7 +87,7 @@ pub struct Standing {
     pub wanted: u64,
     /// Its users within the guarantee.
     pub due: u64,
-    /// The same without newcomers, between whom its demand may have dipped.
+    /// `due` without newcomers. The demand may have dipped between their arrivals.
     pub steady: u64,
     /// Most users that the cluster can know of.
     pub most_users: u64,
