@@ -1,6 +1,7 @@
 //! Runs a [`Keeper`] in the background: sends its requests, and wakes it when time passes.
 
 use std::future::Future;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,7 +139,7 @@ impl Task {
             status,
             expiry,
             lease,
-            nodes,
+            nodes: AssertUnwindSafe(nodes),
             close,
             _task: task,
         })
@@ -391,7 +392,8 @@ pub struct Running {
     status: watch::Receiver<Status>,
     expiry: watch::Receiver<Duration>,
     lease: watch::Receiver<LeaseId>,
-    nodes: Nodes,
+    /// Holders were released as unwind safe, and a panic leaves a connection usable.
+    nodes: AssertUnwindSafe<Nodes>,
     close: mpsc::Sender<()>,
     _task: AbortOnDrop,
 }
