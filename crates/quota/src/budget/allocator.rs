@@ -45,7 +45,7 @@ impl Pool {
             return wish;
         }
         // A region need not wait for the next rebalance to get what is certainly its due.
-        let certain = match self.demand.need <= self.usable() {
+        let certain = match self.demand.claim() <= self.usable() {
             true => need,
             false => need.min(self.guarantee(region)),
         };

@@ -13,8 +13,7 @@ impl Pool {
     ///
     /// A slow portal lowers the target, but costs no session its slot: the region keeps its
     /// guarantee, and all slots that no other region has users for. A pause costs none while no
-    /// other
-    /// region is short.
+    /// other region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
         let others = self.demand.without(region);
         if !region.admits && (others.short == 0 || mutation::on("keep-while-stopped")) {
@@ -41,8 +40,7 @@ impl Pool {
 
     /// Guaranteed slots that the other regions need, beyond the free slots.
     fn lacking_beside(&self, region: &Region) -> u64 {
-        let free = self.unheld().saturating_sub(self.demand.kept);
-        (self.demand.unmet - region.counted.unmet).saturating_sub(free)
+        (self.demand.unmet - region.counted.unmet).saturating_sub(self.free())
     }
 
     /// Whether a region would have room for all its users, alone with its guarantee. Its sessions

@@ -13,6 +13,8 @@ pub(crate) struct Demand {
     pub users: u64,
     pub need: u64,
     pub wish: u64,
+    /// Guaranteed slots beyond the need that no other region can have.
+    pub aside: u64,
     /// Free slots that are [kept](Region::kept) for the region.
     pub kept: u64,
     /// The part of the need that is neither held nor kept.
@@ -22,12 +24,18 @@ pub(crate) struct Demand {
 }
 
 impl Demand {
+    /// The slots by which regions share the pool.
+    pub fn claim(self) -> u64 {
+        self.need + self.aside
+    }
+
     /// A pool's sum, once a region adds `now` to it instead of `before`.
     pub fn replacing(self, before: Self, now: Self) -> Self {
         Self {
             users: self.users - before.users + now.users,
             need: self.need - before.need + now.need,
             wish: self.wish - before.wish + now.wish,
+            aside: self.aside - before.aside + now.aside,
             kept: self.kept - before.kept + now.kept,
             short: self.short - before.short + now.short,
             unmet: self.unmet - before.unmet + now.unmet,
@@ -53,8 +61,15 @@ impl Region {
         self.kept.set(kept);
         // Reclaimed slots may still carry the region's sessions.
         let unmet = due.min(guarantee.saturating_sub(self.leases.held));
+        if unmet <= kept {
+            self.requests.0.clear();
+        }
+        // A limit of the portal ends no session, so their slots can't be promised to others.
+        let lasting = self.need().min(own);
+        let users = self.leases.demand + self.deferred - self.leases.stock;
         Demand {
-            users: need.min(self.leases.demand + self.deferred - self.leases.stock),
+            users: users.min(need.max(lasting)),
+            aside: lasting.min(guarantee).saturating_sub(need),
             need,
             wish: match self.admits {
                 true => (self.leases.demand + self.deferred).min(most),

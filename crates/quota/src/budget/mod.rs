@@ -6,6 +6,7 @@ pub(crate) mod debts;
 pub(crate) mod demand;
 pub(crate) mod mode;
 pub(crate) mod overrides;
+pub(crate) mod owners;
 pub(crate) mod parts;
 pub(crate) mod passes;
 pub(crate) mod pool;

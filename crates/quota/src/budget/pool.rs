@@ -65,15 +65,17 @@ pub(crate) struct Pool {
     pub is_unbalanced: bool,
     pub rebalanced_at: ClusterTime,
     /// Whether a rebalance has come since the debts were noted. Never so between two batches.
-    has_new_shares: bool,
+    pub has_new_shares: bool,
+    /// Whether a lease has expired in this batch.
+    pub has_expiry: bool,
 }
 
 /// The part of the [hand-out](crate::hand_out) that keeps a pool's sums and answers reads.
 pub(crate) trait Accounts: std::fmt::Debug + Sync + std::panic::RefUnwindSafe {
     /// Returns what a region adds to the pool's demand, after it has given back `freed` slots.
     fn count_demand(&self, region: &mut Region, guarantee: u64, freed: u64) -> Demand;
-    /// Notes which regions owe slots after a rebalance.
-    fn note_debts(&self, pool: &mut Pool, now: ClusterTime);
+    /// Does what concerns all regions, and is therefore done once for each batch.
+    fn settle(&self, pool: &mut Pool, now: ClusterTime);
     /// Returns the slots that the sharing rules give a region.
     fn target(&self, pool: &Pool, region: &Region) -> u64;
     /// Returns the target of a live lease without a queue.
@@ -121,6 +123,7 @@ impl Pool {
             accounts,
             is_unbalanced: false,
             has_new_shares: false,
+            has_expiry: false,
             rebalanced_at: ClusterTime(0),
         }
     }
@@ -153,6 +156,11 @@ impl Pool {
         self.usable().saturating_sub(self.held)
     }
 
+    /// Slots that no lease has, and that are kept for no region.
+    pub fn free(&self) -> u64 {
+        self.unheld().saturating_sub(self.demand.kept)
+    }
+
     /// Slots that a region's nominal guarantees.
     pub fn guarantee(&self, region: &Region) -> u64 {
         let (slots, nominals) = self.guarantees;
@@ -161,7 +169,7 @@ impl Pool {
 
     /// Whether the regions ask for more than there is.
     pub fn is_contended(&self) -> bool {
-        self.demand.wish > self.usable()
+        self.demand.wish + self.demand.aside > self.usable()
     }
 
     /// A grant on the pool's terms.
@@ -222,7 +230,8 @@ impl Pool {
         let now = self.accounts.count_demand(region, guarantee, freed);
         let before = std::mem::replace(&mut region.counted, now);
         self.demand = self.demand.replacing(before, now);
-        self.is_unbalanced |= (before.need, before.wish) != (now.need, now.wish);
+        self.is_unbalanced |=
+            (before.claim(), before.need, before.wish) != (now.claim(), now.need, now.wish);
     }
 
     /// Counts the demand of all regions again.
@@ -362,17 +371,17 @@ impl Pool {
         self.update_guarantees();
         let requests = self.regions_by_name().map(|region| RegionRequest {
             name: &region.name,
-            demand: region.counted.need,
+            demand: region.counted.claim(),
             nominal: region.nominal,
             ceiling: None,
             weight: region.weight,
         });
         let mut parts = share_by_name(self.usable(), self.nominals.into(), requests);
-        if self.demand.need < self.usable() {
+        if self.demand.claim() < self.usable() {
             for (part, region) in parts.iter_mut().zip(self.regions_by_name()) {
                 part.wants = region.counted.wish - region.counted.need;
             }
-            fill(self.usable() - self.demand.need, &mut parts);
+            fill(self.usable() - self.demand.claim(), &mut parts);
         }
         for (&index, part) in self.region_names.values().zip(parts) {
             self.regions[index].share = part.slots;
@@ -386,8 +395,7 @@ impl Pool {
     /// because a renewal looks at that of its own region.
     pub fn settle(&mut self, now: ClusterTime) {
         self.rebalance_if_due(now);
-        if std::mem::take(&mut self.has_new_shares) {
-            self.accounts.note_debts(self, now);
-        }
+        self.accounts.settle(self, now);
+        (self.has_new_shares, self.has_expiry) = (false, false);
     }
 }

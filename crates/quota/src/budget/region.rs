@@ -11,6 +11,7 @@ use crate::admission::queue::RegionQueue;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::demand::Demand;
 use crate::budget::mode::Modes;
+use crate::budget::owners::Requests;
 use crate::budget::reserves::Reserves;
 use crate::index::{LeaseId, LeaseIndex};
 use crate::leases::demand_index::DemandIndex;
@@ -39,6 +40,7 @@ pub(crate) struct Region {
     /// The region's part in the demand of its pool.
     pub counted: Demand,
     pub kept: Kept,
+    pub requests: Requests,
     /// Start of the region's reclaim time, while it [owes](super::debts) slots.
     pub owes_since: Option<ClusterTime>,
     /// Totals of the region's leases.
@@ -110,6 +112,7 @@ impl Region {
             share: 0,
             counted: Demand::default(),
             kept: Kept::default(),
+            requests: Requests::default(),
             owes_since: None,
             deferred: 0,
             arrivals: 0,

@@ -3,7 +3,7 @@
 //! | question | file |
 //! | --- | --- |
 //! | How much does a region ask for? | `budget/demand.rs` |
-//! | How much does it get? | `budget/allocator.rs` |
+//! | How much does it get? | `budget/allocator.rs`, `budget/owners.rs` |
 //! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
 //! | Who enters on those slots? | `admit.rs` |
 //! | What does it give back, and when? | `budget/debts.rs`, `reclaim.rs` |
@@ -93,8 +93,14 @@ impl Accounts for Current {
         region.count_demand(guarantee, freed)
     }
 
-    fn note_debts(&self, pool: &mut Pool, now: ClusterTime) {
-        pool.note_debts(now);
+    fn settle(&self, pool: &mut Pool, now: ClusterTime) {
+        if pool.has_expiry {
+            pool.serve_owners(now);
+        }
+        if pool.has_new_shares {
+            pool.note_requests(now);
+            pool.note_debts(now);
+        }
     }
 
     fn target(&self, pool: &Pool, region: &Region) -> u64 {

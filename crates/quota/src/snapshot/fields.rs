@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::budget::overrides::{Key, Override};
+use crate::budget::owners::Requests;
 use crate::budget::region::{Kept, Turn};
 use crate::codec::DecodeError;
 use crate::draft::drafted;
@@ -57,6 +58,7 @@ pub(super) enum Field {
         pool: String,
         region: String,
         kept: Kept,
+        requests: Requests,
         owes_since: Option<ClusterTime>,
     },
     Patience(Vec<(LeaseId, u8)>),
@@ -109,11 +111,15 @@ impl State {
                     let (lease, slots) = (lease.id, lease.queue.as_ref()?.stock);
                     (slots > 0).then_some(Field::Stock { lease, slots })
                 }));
-                if region.kept.slots > 0 || region.owes_since.is_some() {
+                if region.kept.slots > 0
+                    || region.owes_since.is_some()
+                    || !region.requests.0.is_empty()
+                {
                     fields.push(Field::Balance {
                         pool: pool.name.to_string(),
                         region: region.name.to_string(),
                         kept: region.kept,
+                        requests: region.requests.clone(),
                         owes_since: region.owes_since,
                     });
                 }
@@ -207,6 +213,7 @@ impl State {
                 pool,
                 region,
                 kept,
+                requests,
                 owes_since,
             } => {
                 let latest = kept.allowed_at.max(owes_since.unwrap_or_default());
@@ -214,6 +221,7 @@ impl State {
                 let (pool, region) = self.find_region(pool, region)?;
                 self.pools[pool].change_region(region, |region| {
                     (region.kept, region.owes_since) = (*kept, *owes_since);
+                    region.requests.clone_from(requests);
                 });
             }
             Field::Patience(leases) => {

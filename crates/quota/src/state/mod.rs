@@ -116,6 +116,7 @@ impl State {
     pub(crate) fn end_dead_lease(&mut self, index: LeaseIndex) {
         let (lease, pool) = self.lease_and_pool(index);
         pool.change_region(lease.region, |region| region.lose_slots(lease.slots));
+        pool.has_expiry = true;
         self.end_lease(index);
     }
 

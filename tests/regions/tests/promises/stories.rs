@@ -1,11 +1,11 @@
 //! Harm that one region can do to another. Cluster version 4 breaks a promise in each story, which
-//! shows
-//! that the checkers can fail.
+//! shows that the checkers can fail.
 
 use check::{Judged, Rule};
 use quota::limits::DEFAULT_TTL_MS;
-use quota::{Mode, NEWEST_VERSION, Reclaim, Rules, SessionRules};
+use quota::{Change, Mode, NEWEST_VERSION, PortalSettings, Reclaim, Rules, SessionRules};
 
+use crate::cluster::POOL;
 use crate::foreign::Vice;
 use crate::world::Kind::{Block, Gate, Queue};
 use crate::world::{BRETAGNE, CORSE, NORMANDIE, World};
@@ -228,5 +228,64 @@ fn newcomers_walk_into_a_small_portal_with_two_gates() {
         }
         let count = world.count(BRETAGNE);
         assert_eq!((count.arrived, count.queued), (10, queued));
+    }
+}
+
+/// Sessions never end, and an owner has its slots within 60 + 40 s.
+fn endless(nominals: &[u64]) -> World {
+    let mut world = World::new(NEWEST_VERSION, 1, 100, nominals);
+    let rules = Rules {
+        reclaim_after_s: Some(60),
+        ..Rules::default()
+    };
+    world.set_rules(40_000, rules);
+    world.stay_ms = FOR_EVER;
+    world
+}
+
+#[test]
+fn reclaimed_slots_go_to_the_owner_that_asked_first() {
+    for (first, second) in [(CORSE, NORMANDIE), (NORMANDIE, CORSE)] {
+        let mut world = endless(&[0, 40, 40]);
+        world.add(BRETAGNE, Block, 100);
+        let queues = [
+            0,
+            world.add(CORSE, Queue, 0),
+            world.add(NORMANDIE, Queue, 0),
+        ];
+        world.run(20);
+        // A small early request holds no place for a large late one.
+        world.arrive(queues[second], 0, 1);
+        world.run(2);
+        world.arrive(queues[first], 0, 40);
+        world.run(90);
+        world.arrive(queues[second], 0, 39);
+        world.run(15);
+        assert_eq!([first, second].map(|it| world.count(it).sessions), [40, 1]);
+    }
+}
+
+#[test]
+fn sessions_above_a_portals_limit_cancel_no_debt() {
+    for (nominal, limited) in [(50, &["bretagne"][..]), (10, &["bretagne", "corse"])] {
+        let mut world = endless(&[nominal, 10, 40]);
+        world.add(BRETAGNE, Queue, 50);
+        world.add(CORSE, Queue, 50);
+        world.run(30);
+        for &region in limited {
+            let portal = PortalSettings {
+                slots: Some(10),
+                ..PortalSettings::default()
+            };
+            world.configure(Change::SetPortal {
+                pool: POOL.into(),
+                region: region.into(),
+                portal,
+            });
+        }
+        world.add(NORMANDIE, Queue, 40);
+        world.run(120);
+        let [bretagne, corse, owner] = [0, 1, 2].map(|it| world.count(it).sessions);
+        assert_eq!((bretagne + corse, owner), (60, 40));
     }
 }

@@ -30,10 +30,11 @@ impl Accounts for Legacy {
             kept: if region.admits || self.0 < 4 { kept } else { 0 },
             short: need.saturating_sub(held),
             unmet: if region.admits { assured } else { 0 },
+            ..Demand::default()
         }
     }
 
-    fn note_debts(&self, _: &mut Pool, _: ClusterTime) {}
+    fn settle(&self, _: &mut Pool, _: ClusterTime) {}
 
     fn target(&self, pool: &Pool, region: &Region) -> u64 {
         target(pool, region)
