@@ -24,7 +24,7 @@ use tonic::transport::Server;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use crate::access::{KEEPALIVE_EVERY, refuse_account, require_node};
+use crate::access::{KEEPALIVE_EVERY, Turns, refuse_account, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::raft::Replica;
@@ -147,6 +147,7 @@ async fn run(
         leases,
         gates,
         others: others.prepare(),
+        turns: Arc::new(Turns::new(limits)),
         context,
     };
 
@@ -171,6 +172,7 @@ struct Services {
     leases: LeaseServiceServer<Leases>,
     gates: GateServiceServer<Gates>,
     others: Routes,
+    turns: Arc<Turns>,
     context: Context,
 }
 
@@ -192,11 +194,15 @@ impl Service<http::Request<Body>> for Services {
         }
         let path = request.uri().path().strip_prefix('/');
         let service = path.and_then(|path| path.split_once('/'));
-        let call = match service {
+        let turn = self.turns.of(request.extensions().get());
+        let mut call = match service {
             Some((v1::lease_service_server::SERVICE_NAME, _)) => self.leases.call(request),
             Some((v1::gate_service_server::SERVICE_NAME, _)) => self.gates.call(request),
             _ => Box::pin(self.others.call(request)),
         };
+        if let Some(turn) = turn {
+            call = Box::pin(turn.run(call));
+        }
         CountedCall { call, counts }
     }
 }

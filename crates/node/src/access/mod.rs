@@ -7,6 +7,7 @@ mod local;
 mod log_limit;
 mod request_limiter;
 mod stream_limiter;
+mod turns;
 
 pub(crate) use caller::{Caller, require_node};
 pub(crate) use connector::{KEEPALIVE_EVERY, endpoint, root_cause};
@@ -15,3 +16,4 @@ pub(crate) use local::refuse_account;
 pub(crate) use log_limit::LogLimit;
 pub(crate) use request_limiter::{Call, RequestLimiter, most_requests};
 pub(crate) use stream_limiter::StreamLimiter;
+pub(crate) use turns::Turns;
