@@ -271,7 +271,9 @@ async fn nothing_released_has_disappeared() {
             user.visit(&address).await;
         }
         let region = cluster.json(&["region", "show", "ent", "a"]);
-        region["in_use"] == 1 && region["queues"][0]["waiting"] == 1
+        // `doctor` explains a wait only after 2 s.
+        let is_long = region["queues"][0]["longest_wait_s"].as_u64() >= Some(2);
+        region["in_use"] == 1 && region["queues"][0]["waiting"] == 1 && is_long
     })
     .await;
     let token = users[1].token();
