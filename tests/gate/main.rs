@@ -37,6 +37,7 @@ mod plain_balancers;
 mod portal;
 mod proxies;
 mod proxy_process;
+mod rate;
 mod records;
 mod request_kinds;
 mod restore;

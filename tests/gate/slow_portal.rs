@@ -138,3 +138,28 @@ async fn look(site: &Site) -> (v1::RegionStatus, u64) {
     let portal = region.portal.unwrap_or_default();
     (region, 100 * portal.slow / portal.answers.max(1))
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for limits"]
+async fn restart_of_an_empty_portal_keeps_no_later_user_out() {
+    let site = Site::with_defaults(300, "", "").await;
+    set(&site, &["--nominal", "0"]);
+    let mut user = User::new(site.gate(0).port);
+    user.get_in().await;
+    for _ in 0..12 {
+        assert_eq!(user.get("/status/503", BROWSER).await.unwrap().status, 503);
+        sleep(Duration::from_millis(1_100)).await;
+    }
+    assert!(look(&site).await.0.portal.unwrap().limit.is_some());
+    sleep(Duration::from_secs(20)).await;
+    assert!(
+        !site
+            .cluster
+            .preau(&["doctor"])
+            .to_string()
+            .contains("is slow")
+    );
+    let _crowd = crate::rate::send(&site, 200, 100.0, 600);
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(site.portal.requests().sessions.len(), 201);
+}

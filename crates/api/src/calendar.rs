@@ -5,34 +5,14 @@ use quota::{Action, CalendarEntry, Dates, Refusal, When};
 use crate::names::non_empty;
 use crate::status::invalid;
 use crate::v1;
+use crate::v1::calendar_entry as proto;
 
 /// Converts a calendar entry. `field` is its path for error messages.
 pub(crate) fn entry(field: &str, entry: v1::CalendarEntry) -> Result<CalendarEntry, Refusal> {
-    use v1::calendar_entry as proto;
     let nothing =
         |name: &str, expected: &str| Err(invalid(&format!("{field}.{name}"), "nothing", expected));
     let when = match entry.when {
-        Some(proto::When::AtUnixS(unix_s)) => When::At { unix_s },
-        Some(proto::When::Weekly(weekly)) => {
-            let (days, minute, zone) = weekly.parts();
-            When::Weekly { days, minute, zone }
-        }
-        Some(proto::When::Dated(dated)) => {
-            let (days, minute, zone) = dated.weekly.unwrap_or_default().parts();
-            let except = dated.except.iter().map(|it| (it.first_day, it.last_day));
-            let dates = Dates {
-                from: dated.from_day,
-                until: dated.until_day,
-                except: except.collect(),
-                known_until: dated.known_until_day,
-            };
-            When::Dated {
-                days,
-                minute,
-                zone,
-                dates,
-            }
-        }
+        Some(when) => when.into(),
         None => return nothing("when", "at_unix_s, weekly or dated"),
     };
     let action = match entry.action {
@@ -56,25 +36,56 @@ pub(crate) fn entry(field: &str, entry: v1::CalendarEntry) -> Result<CalendarEnt
     })
 }
 
-impl From<CalendarEntry> for v1::CalendarEntry {
-    fn from(entry: CalendarEntry) -> Self {
-        use v1::calendar_entry as proto;
-        Self {
-            name: entry.name,
-            region: entry.region.unwrap_or_default(),
-            class: entry.class.unwrap_or_default(),
-            when: Some(match entry.when {
-                When::At { unix_s } => proto::When::AtUnixS(unix_s),
-                When::Weekly { days, minute, zone } => {
-                    proto::When::Weekly(weekly(days, minute, zone))
-                }
+impl From<proto::When> for When {
+    fn from(when: proto::When) -> Self {
+        match when {
+            proto::When::AtUnixS(unix_s) => When::At { unix_s },
+            proto::When::Weekly(weekly) => {
+                let (days, minute, zone) = weekly.parts();
+                When::Weekly { days, minute, zone }
+            }
+            proto::When::Dated(dated) => {
+                let (days, minute, zone) = dated.weekly.unwrap_or_default().parts();
+                let except = dated.except.iter().map(|it| (it.first_day, it.last_day));
+                let dates = Dates {
+                    from: dated.from_day,
+                    until: dated.until_day,
+                    except: except.collect(),
+                    known_until: dated.known_until_day,
+                };
                 When::Dated {
                     days,
                     minute,
                     zone,
                     dates,
-                } => proto::When::Dated(v1::Dated::new(weekly(days, minute, zone), &dates)),
-            }),
+                }
+            }
+        }
+    }
+}
+
+impl From<When> for proto::When {
+    fn from(when: When) -> Self {
+        match when {
+            When::At { unix_s } => Self::AtUnixS(unix_s),
+            When::Weekly { days, minute, zone } => Self::Weekly(weekly(days, minute, zone)),
+            When::Dated {
+                days,
+                minute,
+                zone,
+                dates,
+            } => Self::Dated(v1::Dated::new(weekly(days, minute, zone), &dates)),
+        }
+    }
+}
+
+impl From<CalendarEntry> for v1::CalendarEntry {
+    fn from(entry: CalendarEntry) -> Self {
+        Self {
+            name: entry.name,
+            region: entry.region.unwrap_or_default(),
+            class: entry.class.unwrap_or_default(),
+            when: Some(entry.when.into()),
             action: Some(match entry.action {
                 Action::SetCapacity(slots) => proto::Action::SetCapacity(slots),
                 Action::Open => proto::Action::Open(v1::OpenAction {}),

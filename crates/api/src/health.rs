@@ -44,3 +44,5 @@ pub const NO_ANSWER: &str = "no_answer";
 
 /// Metadata key of a renewal, with the time since the front-end's last answer in milliseconds.
 pub const ANSWER_AGE: &str = "preau-answer-age-ms";
+/// Metadata key of the answer to a renewal with a queue. Its value is `GetTermsResponse.pace_us`.
+pub const PACE: &str = "preau-pace-us";

@@ -18,6 +18,7 @@ mod pass;
 mod queue;
 #[doc(hidden)]
 pub mod reference;
+mod region;
 #[doc(hidden)]
 pub mod report;
 #[doc(hidden)]

@@ -13,6 +13,9 @@ impl From<Terms> for v1::GetTermsResponse {
             owed: terms.owed,
             reclaim_in_ms: terms.reclaim_in_ms,
             spare: terms.spare,
+            pace_us: terms
+                .pace
+                .map(|it| u64::try_from(it.as_micros()).unwrap_or(u64::MAX)),
         }
     }
 }
@@ -20,6 +23,7 @@ impl From<Terms> for v1::GetTermsResponse {
 impl From<v1::GetTermsResponse> for Terms {
     fn from(answer: v1::GetTermsResponse) -> Self {
         let mut terms = Self::default();
+        terms.pace = answer.pace_us.map(std::time::Duration::from_micros);
         terms.session = answer.session.unwrap_or_default().into();
         (terms.others_wait, terms.shorten) = (answer.others_wait, answer.shorten);
         (terms.owed, terms.reclaim_in_ms) = (answer.owed, answer.reclaim_in_ms);

@@ -14,7 +14,7 @@ use terminal::modes::mode_name;
 use crate::access::{self, role_name};
 use crate::class_options::Words;
 use crate::values::{Field, Value, Values, differences, number, text, value_text};
-use crate::{portal, rules};
+use crate::{portal, rules, settings};
 
 const POOL_REMOVED: Words = ("pool supprimé", "pool removed");
 const REGION_REMOVED: Words = ("région retirée", "region removed");
@@ -68,6 +68,27 @@ impl Event {
             }
             None => Self::unknown(),
         }
+    }
+
+    /// Adds the values of an edit, which its record lacks.
+    #[must_use]
+    pub fn with_values(self, edit: Option<v1::RegionEdited>) -> Self {
+        let (Some(edit), Some(pool), Some(region)) = (edit, &self.pool, &self.region) else {
+            return self;
+        };
+        let [before, after] = [edit.before, edit.after].map(|it| {
+            it.and_then(v1::RegionSetting::known)
+                .as_ref()
+                .map(settings::values)
+                .unwrap_or_default()
+        });
+        let fields = differences(before, after);
+        let event = Self::about(
+            pool,
+            region,
+            &what(false, &Change::SetOption(Default::default()), &fields),
+        );
+        Self { fields, ..event }
     }
 
     /// Adds words to the title.

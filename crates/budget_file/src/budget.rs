@@ -1,5 +1,6 @@
 //! A whole budget file.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use api::v1::AccessEntry;
@@ -11,6 +12,7 @@ use terminal::toml_file::{self, TomlTable};
 
 use super::access;
 use super::pool::Pool;
+use super::settings::Settings;
 
 /// The pools and roles of a file, in its order.
 #[derive(Debug, Clone, PartialEq)]
@@ -20,6 +22,8 @@ pub struct Budget {
     pub access: Vec<AccessEntry>,
     /// How values were read that have another reading.
     notes: Vec<String>,
+    /// The lending limits, rates and bookings of the regions. [`Budget::changes`] lacks them.
+    pub settings: Settings,
 }
 
 impl Budget {
@@ -35,6 +39,7 @@ impl Budget {
             pools: vec![pool],
             access: Vec::new(),
             notes: Vec::new(),
+            settings: Settings::default(),
         }
     }
 
@@ -56,9 +61,14 @@ impl Budget {
     /// # Errors
     /// The first field that is wrong.
     pub fn parse_in(text: &str, folder: Option<&Path>) -> Result<Self, String> {
-        let pool = |table: &mut TomlTable<'_>| Pool::take(table, folder);
+        let pool = |table: &mut TomlTable<'_>| Pool::take_with_settings(table, folder);
         let mut file = TomlTable::parse(text)?;
-        let pools = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.name)?;
+        let pools = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.0.name)?;
+        let pools = pools
+            .into_iter()
+            .map(|(pool, own)| ((pool.name.clone(), own), pool));
+        let (mut settings, pools): (BTreeMap<_, _>, _) = pools.unzip();
+        settings.retain(|_, own| !own.is_empty());
         let tables = ("access", MAX_ACCESS);
         let access = file.named_tables(tables, "caller", access::take, |it| &it.name)?;
         let notes = file.take_notes();
@@ -67,6 +77,7 @@ impl Budget {
             pools,
             access,
             notes,
+            settings: Settings(settings),
         })
     }
 

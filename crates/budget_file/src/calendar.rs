@@ -4,35 +4,23 @@ use std::collections::BTreeSet;
 
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
-use calendar::{DEFAULT_ZONE, zone};
-use input::date;
 use prost::Message as _;
 use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SLOTS};
 use terminal::toml_file::TomlTable;
 
 use super::dates::Limits;
-use super::region::{Region, ZONE_EXPECTED, zone_name};
+use super::region::Region;
 use super::school::Schools;
 use super::time_zones;
+use super::times::Times;
+pub use super::times::parse_minute;
 
-const AT_EXPECTED: &str = "a date and time, such as \"2027-04-06 08:45\"";
-const DAYS_EXPECTED: &str = "days such as \"mon-fri\" or \"wed,sat,sun\"";
-const TIME_EXPECTED: &str = "a time of day, 00:00 to 23:59";
-const MONDAY_TO_FRIDAY: u32 = 0b1_1111;
 const ACTIONS: [&str; 5] = ["open", "close", "pause", "resume", "capacity"];
 /// Size of the largest calendar. A request has 2 MiB, and also carries the regions.
 const MAX_BYTES: usize = 2_000_000;
 
 /// The entries that one table makes, and its dates.
 type Group = (Vec<v1::CalendarEntry>, Option<Limits>);
-
-/// When an entry takes effect, in a time zone that depends on the region.
-enum LocalTime {
-    /// Once, at this date and time.
-    Once(String),
-    /// Every week on these days, at this minute of the day.
-    Weekly { days: u32, minute: u32 },
-}
 
 /// Takes the calendar of a pool. An entry `for_each_region` becomes one entry for each.
 pub(super) fn take(
@@ -125,13 +113,9 @@ fn take_entry(
     }
     let is_for_pool = !for_each && region.is_none() && class.is_none();
     let action = take_action(table, is_for_pool)?;
-    let zone = table
-        .parsed("zone", ZONE_EXPECTED, zone_name)?
-        .unwrap_or_default();
-    let limits = Limits::take(table)?;
-    let time = take_time(table, limits.as_ref())?;
+    let times = Times::take(table)?;
     let sets_capacity = matches!(action, Action::SetCapacity(_));
-    if zone.is_empty() && !sets_capacity {
+    if times.zone.is_empty() && !sets_capacity {
         let warnings = match (region, for_each) {
             (Some(region), _) => Vec::from_iter(time_zones::missing(region)),
             (None, true) => regions.iter().filter_map(time_zones::missing).collect(),
@@ -148,31 +132,8 @@ fn take_entry(
         vec![(name, region)]
     };
     let entry = |(name, region): (String, Option<&Region>)| {
-        let when = match &time {
-            LocalTime::Once(at) => {
-                let region_zone = region.map_or("", |region| &region.zone);
-                let zone = [zone.as_str(), region_zone]
-                    .into_iter()
-                    .find(|zone| !zone.is_empty());
-                When::AtUnixS(read_date(table, at, zone.unwrap_or(DEFAULT_ZONE))?)
-            }
-            LocalTime::Weekly { days, minute } => {
-                let weekly = v1::Weekly {
-                    days: *days,
-                    minute: *minute,
-                    zone: zone.clone(),
-                };
-                let within = region.map_or(regions, std::slice::from_ref);
-                let names: Vec<&str> = within.iter().map(|it| it.name.as_str()).collect();
-                match &limits {
-                    None => When::Weekly(weekly),
-                    Some(limits) => {
-                        let dates = limits.dates(table, schools, &names, sets_capacity)?;
-                        When::Dated(v1::Dated::new(weekly, &dates))
-                    }
-                }
-            }
-        };
+        let within = region.map_or(regions, std::slice::from_ref);
+        let when = times.when(table, region, (schools, within), sets_capacity)?;
         Ok(v1::CalendarEntry {
             name,
             region: region.map(|region| region.name.clone()).unwrap_or_default(),
@@ -182,43 +143,7 @@ fn take_entry(
         })
     };
     let entries: Result<_, String> = targets.into_iter().map(entry).collect();
-    Ok((entries?, limits))
-}
-
-/// Parses `at` into Unix time. Notes a date such as `06/04/2027` in words.
-fn read_date(table: &TomlTable<'_>, at: &str, zone_name: &str) -> Result<i64, String> {
-    let refuse = |cure| table.invalid("at", &format!("{at:?}"), &format!("{AT_EXPECTED}{cure}"));
-    let zone = zone(zone_name).ok_or_else(|| refuse(date::Cure::default()))?;
-    let time = date::moment(at, &zone).map_err(refuse)?;
-    if !date::is_iso(at) {
-        table.note("at", &format!("{at:?} is {}", date::in_words(time, &zone)));
-    }
-    Ok(time.as_second())
-}
-
-fn take_time(table: &mut TomlTable<'_>, limits: Option<&Limits>) -> Result<LocalTime, String> {
-    let at = table.text("at", 64)?;
-    let days = table.parsed_list("days", DAYS_EXPECTED, input::days::parse)?;
-    let minute = table.parsed("time", TIME_EXPECTED, parse_minute)?;
-    let school_days = limits.is_some_and(|limits| limits.school_days);
-    match (at, days.or(school_days.then_some(MONDAY_TO_FRIDAY)), minute) {
-        (Some(at), ..) if limits.is_some() => {
-            let expected = "days and time instead, to go with school_days, from, until or except";
-            Err(table.invalid("at", &format!("{at:?}"), expected))
-        }
-        (Some(at), None, None) => Ok(LocalTime::Once(at)),
-        (None, Some(days), Some(minute)) => Ok(LocalTime::Weekly { days, minute }),
-        (None, Some(_), None) => Err(table.missing("time", TIME_EXPECTED)),
-        (None, None, Some(_)) => Err(table.missing("days", DAYS_EXPECTED)),
-        (None, None, None) => {
-            let expected = format!("{AT_EXPECTED}; or days and time, for every week");
-            Err(table.missing("at", &expected))
-        }
-        (Some(at), ..) => {
-            let expected = "either at, or days and time, not both";
-            Err(table.invalid("at", &format!("{at:?}"), expected))
-        }
-    }
+    Ok((entries?, times.limits))
 }
 
 fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, String> {
@@ -242,37 +167,4 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
         "capacity" => Action::SetCapacity(table.required_number("capacity", 0..=MAX_SLOTS)?),
         _ => Action::Open(v1::OpenAction {}),
     })
-}
-
-/// Parses a time such as `08:45` or `8h45` into a minute of the day.
-pub fn parse_minute(text: &str) -> Option<u32> {
-    let time = input::time::of_day(text).filter(|time| time.second() == 0)?;
-    u32::try_from(i32::from(time.hour()) * 60 + i32::from(time.minute())).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use terminal::calendar::{days_text, local_time};
-
-    #[test]
-    fn days_and_dates_are_parsed_as_they_are_printed() {
-        for days in 1..128 {
-            assert_eq!(input::days::parse(&days_text(days)), Some(days));
-        }
-        let table = TomlTable::parse("").unwrap();
-        let paris = read_date(&table, "2027-04-06 08:45", "Europe/Paris").unwrap();
-        let text = local_time(paris, "Indian/Reunion");
-        assert_eq!(text, "Tue 2027-04-06 10:45:00 Indian/Reunion");
-        for same in [&text, "2027-04-06T06:45:00Z", "2027-04-06T06:45"] {
-            assert_eq!(read_date(&table, same, "UTC"), Ok(paris));
-        }
-    }
-
-    #[test]
-    fn a_weekly_time_has_whole_minutes() {
-        assert_eq!(parse_minute("23:59"), Some(1_439));
-        assert_eq!(parse_minute("8:45:00"), Some(525));
-        assert_eq!(parse_minute("8:45:30"), None);
-    }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use api::v1;
 use api::v1::change::Change;
+use quota::EditRegion;
 use quota::limits::MAX_CHANGES;
 use serde::Serialize;
 use terminal::failure::Failure;
@@ -16,6 +17,7 @@ use super::catch_up::CatchUp;
 use super::pool::Pool;
 use super::region::Region;
 use super::rules;
+use super::settings::Settings;
 use super::values::{Field, Value, Values, differences, value_text};
 
 /// The fields of a pool or region are printed on one line up to this length, else on a line each.
@@ -30,6 +32,9 @@ pub struct Diff {
     /// Changes that the calendars would have made by now. They follow all other changes.
     #[serde(skip)]
     pub late: Vec<Change>,
+    /// Changes of lending limits, rates and bookings. They follow [`Diff::changes`].
+    #[serde(skip)]
+    pub edits: Vec<EditRegion>,
 }
 
 /// A pool, a region of a pool, or the role of a caller.
@@ -77,6 +82,7 @@ impl Diff {
             changes: Vec::new(),
             left_alone: Vec::new(),
             late: Vec::new(),
+            edits: Vec::new(),
         };
         let status = |pool: &v1::Pool| pool.status.clone().unwrap_or_default();
         for pool in &file.pools {
@@ -153,6 +159,35 @@ impl Diff {
             .hint("Name these regions in the file, or remove them with --prune."));
         }
         Ok(())
+    }
+
+    /// Adds the lending limits, rates and bookings in which the file's regions differ from `now`.
+    pub fn add_settings(&mut self, now: &Settings, file: &Budget) {
+        for Pool {
+            name: pool,
+            regions,
+            ..
+        } in &file.pools
+        {
+            for Region { name, .. } in regions {
+                let edits = file.settings.edits(now, pool, name);
+                if edits.is_empty() {
+                    continue;
+                }
+                self.edits.extend(edits);
+                let fields = differences(now.values(pool, name), file.settings.values(pool, name));
+                let item = Item::region(pool, name);
+                match self.changes.iter_mut().find(|step| step.item == item) {
+                    Some(step) => step.fields.extend(fields),
+                    None => self.changes.push(Step {
+                        action: Action::Change,
+                        item,
+                        fields,
+                        changes: Vec::new(),
+                    }),
+                }
+            }
+        }
     }
 
     fn add_access(

@@ -4,24 +4,35 @@ use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use calendar::days::day_text;
 use jiff::Timestamp;
+use quota::RegionSettings;
 use terminal::calendar::days_text;
 use toml::Value;
 
 use super::access::role_name;
+use super::booking::ends_text;
 use super::pool::Pool;
 use super::region::Region;
+use super::settings::Settings;
 use crate::class_options::OPTIONS;
 use crate::rules::reclaim_name;
 
 /// Returns the text of the file. It leaves out what has its default.
 pub fn text(pools: &[v1::Pool], access: &[v1::AccessEntry]) -> String {
+    text_with(pools, &Settings::default(), access)
+}
+
+/// The same with lending limits, rates and bookings.
+pub fn text_with(pools: &[v1::Pool], settings: &Settings, access: &[v1::AccessEntry]) -> String {
     let mut file = File::default();
     for pool in pools {
         let regions = pool.regions.iter().map(Region::from).collect();
-        file.pool(&Pool {
-            regions,
-            ..pool.into()
-        });
+        file.pool(
+            &Pool {
+                regions,
+                ..pool.into()
+            },
+            settings,
+        );
     }
     for entry in access {
         file.table("access", &entry.name);
@@ -59,7 +70,7 @@ impl File {
         }
     }
 
-    fn pool(&mut self, pool: &Pool) {
+    fn pool(&mut self, pool: &Pool, settings: &Settings) {
         let (rules, usual) = (&pool.rules, Pool::new("", 0));
         self.table("pool", &pool.name);
         self.number("capacity", Some(pool.capacity));
@@ -95,15 +106,36 @@ impl File {
                 self.0 += &format!("{} = {}\n", option.key, option.json(class));
             }
         }
-        pool.regions.iter().for_each(|region| self.region(region));
+        pool.regions
+            .iter()
+            .for_each(|it| self.region(it, &settings.of(&pool.name, &it.name)));
         pool.calendar.iter().for_each(|entry| self.entry(entry));
+        for region in &pool.regions {
+            for booking in settings.of(&pool.name, &region.name).bookings {
+                self.table("pool.booking", &booking.name);
+                self.set("region", &*region.name);
+                self.number("slots", booking.slots);
+                self.when(&booking.when.clone().into());
+                self.set(
+                    "ends",
+                    match booking.when {
+                        quota::When::At { unix_s } => {
+                            moment(unix_s.saturating_add(booking.duration_s.into()))
+                        }
+                        _ => ends_text(&booking, ""),
+                    },
+                );
+            }
+        }
     }
 
-    fn region(&mut self, region: &Region) {
+    fn region(&mut self, region: &Region, settings: &RegionSettings) {
         let usual = Region::new("");
         self.table("pool.region", &region.name);
         self.number("nominal", Some(region.terms.nominal));
         self.number("ceiling", region.terms.ceiling);
+        self.number("lending_limit", settings.lending_limit);
+        self.number("new_users_per_minute", settings.new_users_per_minute);
         self.unless("weight", region.terms.weight, usual.terms.weight);
         self.unless("zone", region.zone.as_str(), "");
         self.number("reserve", Some(region.reserve).filter(|&slots| slots > 0));
@@ -124,15 +156,7 @@ impl File {
         self.table("pool.calendar", &entry.name);
         self.unless("region", entry.region.as_str(), "");
         self.unless("class", entry.class.as_str(), "");
-        match &entry.when {
-            Some(When::AtUnixS(at_s)) => {
-                let at = Timestamp::from_second(*at_s).unwrap_or(Timestamp::MAX);
-                self.set("at", at.to_string());
-            }
-            Some(When::Weekly(weekly)) => self.weekly(weekly),
-            Some(When::Dated(dated)) => self.dated(dated),
-            None => {}
-        }
+        entry.when.iter().for_each(|when| self.when(when));
         let (action, reason, capacity) = match &entry.action {
             Some(Action::Close(it)) => ("close", &*it.reason, None),
             Some(Action::Pause(it)) => ("pause", &*it.reason, None),
@@ -143,6 +167,14 @@ impl File {
         self.set("action", action);
         self.unless("reason", reason, "");
         self.number("capacity", capacity);
+    }
+
+    fn when(&mut self, when: &When) {
+        match when {
+            When::AtUnixS(at_s) => self.set("at", moment(*at_s)),
+            When::Weekly(weekly) => self.weekly(weekly),
+            When::Dated(dated) => self.dated(dated),
+        }
     }
 
     fn weekly(&mut self, weekly: &v1::Weekly) {
@@ -180,4 +212,10 @@ impl File {
             self.0 += &format!("except = [\n{}]\n", String::from_iter(periods));
         }
     }
+}
+
+fn moment(unix_s: i64) -> String {
+    Timestamp::from_second(unix_s)
+        .unwrap_or(Timestamp::MAX)
+        .to_string()
 }

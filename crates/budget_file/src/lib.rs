@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod audit_event;
+pub mod booking;
 mod budget;
 pub mod calendar;
 mod catch_up;
@@ -22,8 +23,10 @@ pub mod portal;
 mod region;
 pub mod rules;
 mod school;
+pub mod settings;
 mod spelling;
 mod time_zones;
+mod times;
 pub mod values;
 
 #[cfg(test)]

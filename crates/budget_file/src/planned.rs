@@ -2,11 +2,14 @@
 
 use api::v1;
 use api::v1::change::Change;
+use calendar::bookings;
 use jiff::Timestamp;
-use quota::{Batch, Command, Configure, State};
+use quota::limits::MAX_CHANGES;
+use quota::{Batch, Command, Configure, Edit, EditBudget, EditRegion, LogEntry, Operation, State};
 
 use super::budget::Budget;
 use super::pool::Pool;
+use super::settings::Settings;
 
 impl Budget {
     /// Returns the state of a new cluster with this budget, after the calendar until `at_s`.
@@ -33,6 +36,22 @@ impl Budget {
         for (nth, lower) in self.pools.iter().filter_map(Pool::lowering).enumerate() {
             apply(&mut state, vec![configure(&nth.to_string(), [lower])?])?;
         }
+        for pool in &self.pools {
+            let regions = pool.regions.iter();
+            edit(
+                &mut state,
+                regions.flat_map(|it| {
+                    self.settings
+                        .edits(&Settings::default(), &pool.name, &it.name)
+                }),
+            )?;
+            let timetable = state.timetable(&pool.name).unwrap_or_default();
+            edit(
+                &mut state,
+                at_s.into_iter()
+                    .flat_map(|at_s| bookings::due(&timetable, at_s)),
+            )?;
+        }
         if let Some(at_s) = at_s {
             let now_s = Timestamp::now().as_second();
             let entries = calendar::planned_entries(&state, now_s, at_s);
@@ -41,6 +60,43 @@ impl Budget {
         }
         Ok(state)
     }
+
+    /// Refuses a booking that doesn't fit beside the file's other nominals and bookings.
+    ///
+    /// # Errors
+    /// The first such booking.
+    pub fn check_bookings(&self) -> Result<(), String> {
+        // In a lowered pool, not even the nominals fit.
+        let pools = self.pools.iter().filter(|it| it.lowering().is_none());
+        for pool in pools.filter(|it| self.settings.0.contains_key(&it.name)) {
+            let mut alone = Self::of(pool.clone());
+            alone.settings.clone_from(&self.settings);
+            // The cluster says what else is wrong with a pool.
+            let timetable = alone
+                .state_at(None)
+                .ok()
+                .and_then(|it| it.timetable(&pool.name));
+            let now_s = Timestamp::now().as_second();
+            if let Some(it) = timetable.and_then(|it| bookings::misfit(&it, now_s, |_, _| true)) {
+                return Err(format!(
+                    "pool {:?}: booking {:?} of region {:?}: slots: {} given, expected {}",
+                    pool.name, it.booking, it.region, it.slots, it.expected
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn edit(state: &mut State, edits: impl Iterator<Item = EditRegion>) -> Result<(), String> {
+    for edits in Vec::from_iter(edits.map(Edit::Region)).chunks(MAX_CHANGES) {
+        let request = EditBudget::new(format!("edit-{}", state.revision()), edits.to_vec());
+        let entry = LogEntry::new(0, vec![Operation::from(request).into()]);
+        if let Some(Err(refusal)) = state.apply_entry(&entry).pop() {
+            return Err(refusal.to_string());
+        }
+    }
+    Ok(())
 }
 
 fn configure(id: &str, changes: impl IntoIterator<Item = Change>) -> Result<Command, String> {

@@ -13,8 +13,9 @@ use terminal::toml_file::TomlTable;
 
 use super::region::Region;
 use super::school::{School, Schools};
+use super::settings::{self, ByRegion};
 use super::values::{Values, number, text};
-use super::{calendar, rules};
+use super::{booking, calendar, rules};
 
 /// A pool. Fields that the file leaves out have their defaults.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,6 +34,13 @@ pub struct Pool {
 impl Pool {
     /// Takes the pool from its `[[pool]]` table. Its school calendars are in `folder`.
     pub fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<Self, String> {
+        Self::take_with_settings(table, folder).map(|(pool, _)| pool)
+    }
+
+    pub(crate) fn take_with_settings(
+        table: &mut TomlTable<'_>,
+        folder: Option<&Path>,
+    ) -> Result<(Self, ByRegion), String> {
         let name = table.required_name()?;
         table.set_name(format!("pool {name:?}"));
         let drift = u64::from(*DRIFT_PPM.start())..=u64::from(*DRIFT_PPM.end());
@@ -53,24 +61,28 @@ impl Pool {
             ("region", MAX_REGIONS_PER_POOL),
             "region of a pool",
             |table| {
-                Ok((
-                    Region::take(&pool.name, table)?,
-                    School::take_of_region(table)?,
-                ))
+                let region = Region::take(&pool.name, table)?;
+                let settings = settings::take(table, region.terms.nominal)?;
+                Ok((region, School::take_of_region(table)?, settings))
             },
-            |(region, _)| &region.name,
+            |(region, ..)| &region.name,
         )?;
         let by_name: Vec<_> = regions
             .iter()
-            .map(|(it, school)| (&*it.name, school))
+            .map(|(it, school, _)| (&*it.name, school))
             .collect();
         let schools = Schools::read(table, folder, &school, &by_name)?;
-        pool.regions = regions.into_iter().map(|(region, _)| region).collect();
+        let mut settings = ByRegion::new();
+        for (region, _, own) in regions {
+            settings.extend((own != Default::default()).then(|| (region.name.clone(), own)));
+            pool.regions.push(region);
+        }
+        booking::take_all(table, &pool.regions, &schools, &mut settings)?;
         pool.calendar = calendar::take(table, &pool.regions, &pool.rules, &schools)?;
         if !table.flag("lowered")? {
             pool.check_capacity(table)?;
         }
-        Ok(pool)
+        Ok((pool, settings))
     }
 
     /// Returns the sum of all nominals and reserves.

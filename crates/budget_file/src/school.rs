@@ -44,7 +44,7 @@ impl School {
 }
 
 /// The days off of each region. If its files don't have them, the reason why.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Schools(BTreeMap<String, Result<DaysOff, String>>);
 
 impl Schools {

@@ -17,11 +17,15 @@ impl Budget {
         };
         for renamed in rename(self.pools.iter_mut().map(|it| &mut it.name), names.pools()) {
             note("pool", &renamed);
+            move_key(&mut self.settings.0, &renamed);
         }
         for pool in &mut self.pools {
             let regions = pool.regions.iter_mut().map(|region| &mut region.name);
             for renamed in rename(regions, names.regions(&pool.name)) {
                 note("region", &renamed);
+                if let Some(own) = self.settings.0.get_mut(&pool.name) {
+                    move_key(own, &renamed);
+                }
                 pool.rename_in_calendar(&renamed.0, &renamed.1);
             }
         }
@@ -90,4 +94,10 @@ fn rename<'a>(
         Some((std::mem::replace(name, only.to_owned()), only.to_owned()))
     });
     renamed.collect()
+}
+
+fn move_key<T>(map: &mut BTreeMap<String, T>, (from, to): &(String, String)) {
+    if let Some(value) = map.remove(from) {
+        map.insert(to.clone(), value);
+    }
 }

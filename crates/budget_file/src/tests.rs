@@ -41,7 +41,7 @@ fn the_budget_for_france_follows_the_population_figures() {
         let (nominal, ..) = due.iter().find(|(_, _, name)| *name == row[1]).unwrap();
         let expected = Terms {
             nominal: *nominal,
-            ceiling: None,
+            ceiling: Some(4 * nominal),
             weight: u32::try_from((population(row) + 500) / 1_000).unwrap(),
         };
         assert_eq!((region.name.as_str(), region.terms), (row[1], expected));

@@ -2,6 +2,7 @@
 //!
 //! Nodes, budget files and the console share this, so a plan agrees with what the cluster does.
 
+pub mod bookings;
 pub mod days;
 mod entries;
 mod recurrence;

@@ -56,6 +56,11 @@ impl FrontEnd {
         }
     }
 
+    /// Returns this front-end's part of its region's rate, as the time between two new users.
+    pub fn pace(&self) -> Option<std::time::Duration> {
+        self.queue.lock().gate.queue.pace()
+    }
+
     /// Registers a user who has no token yet. `class` is the name of one of [`FrontEnd::classes`].
     ///
     /// # Errors

@@ -208,6 +208,10 @@ pub const ALL: &[Bug] = &[
         "a borrower fills a slot that an owner lacks",
     ),
     bug(
+        "lend-booked",
+        "slots that are booked or not lent go to a borrower",
+    ),
+    bug(
         "guarantee-up-for-grabs",
         "one owner takes the guaranteed slot that another has just freed",
     ),

@@ -83,9 +83,18 @@ async fn forecast(
     let known = replica.with_state(|state| {
         past.record(state, pool, unix_s);
         let next = next_capacities(state, pool, now_s);
-        Some((state.outlook(pool)?, next, next_modes(state, pool, now_s)))
+        let timetable = state
+            .has_bookings(pool)
+            .then(|| state.timetable(pool))
+            .flatten();
+        Some((
+            state.outlook(pool)?,
+            timetable,
+            next,
+            next_modes(state, pool, now_s),
+        ))
     });
-    let Some((mut outlook, next, modes)) = known else {
+    let Some((mut outlook, timetable, next, modes)) = known else {
         return Ok((past, None));
     };
     for (in_s, capacity) in next {
@@ -95,6 +104,16 @@ async fn forecast(
         outlook.plan_entry(in_s, &entry);
     }
     blocking(move || {
+        for (at_s, region, slots) in timetable
+            .iter()
+            .flat_map(|it| calendar::bookings::next(it, now_s))
+        {
+            outlook.plan_booking(
+                u32::try_from(at_s - now_s).unwrap_or(u32::MAX),
+                region,
+                slots,
+            );
+        }
         outlook.recall(&past, unix_s);
         Ok((past, Some(outlook.forecast())))
     })

@@ -7,8 +7,8 @@ use admin::output::Output;
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    access, apply, audit, backup, cert, console, doctor, export, holder, init, key, leader, lease,
-    member, pass, pool, region, report, restore, status, ticket, watch,
+    access, apply, audit, backup, booking, cert, console, doctor, export, holder, init, key,
+    leader, lease, member, pass, pool, region, report, restore, status, ticket, watch,
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
@@ -73,6 +73,7 @@ enum Command {
     Migrate(migrate::Args),
     Pool(pool::Args),
     Region(region::Args),
+    Booking(booking::Args),
     Plan(plan::Args),
     Holder(holder::Args),
     Lease(lease::Args),
@@ -113,6 +114,7 @@ impl Cli {
             Command::Migrate(args) => block_on(migrate::run(args, output)),
             Command::Pool(args) => block_on(pool::run(args, output)),
             Command::Region(args) => block_on(region::run(args, output)),
+            Command::Booking(args) => block_on(booking::run(args, output)),
             Command::Plan(args) => plan::run(args, output),
             Command::Holder(args) => block_on(holder::run(args, output)),
             Command::Lease(args) => block_on(lease::run(args, output)),

@@ -40,6 +40,8 @@ pub fn holidays(text: &str) -> Result<Vec<Vec<(i32, i32)>>, String> {
 /// # Errors
 /// The message that `preau apply` prints.
 pub fn budget(text: &str) -> Result<Vec<v1::Change>, String> {
-    let changes = Budget::parse(text)?.changes().into_iter();
+    let budget = Budget::parse(text)?;
+    budget.check_bookings()?;
+    let changes = budget.changes().into_iter();
     Ok(changes.map(Into::into).collect())
 }

@@ -21,10 +21,16 @@ calendar = [
   { name = "daily", days = "mon-sun", time = "0:00", action = "capacity", capacity = 200 },
   { name = "school", for_each_region = true, school_days = true, time = "7:30", action = "open" },
 ]
+booking = [
+  { name = "bac", region = "corse", at = "2099-06-15 08:00", ends = "2099-06-16 12:00", slots = 7 },
+  { name = "day", for_each_region = true, school_days = true, time = "8h", ends = "0:00" },
+]
 [[pool.region]]
 name = "corse"
 nominal = 50
 ceiling = 70
+lending_limit = 0
+new_users_per_minute = 90
 weight = 2
 zone = "Europe/Paris"
 reserve = 3

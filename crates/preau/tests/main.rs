@@ -10,6 +10,7 @@
 )]
 
 mod bench;
+mod bookings;
 mod budget;
 mod config;
 mod console;

@@ -153,3 +153,9 @@ pub const SPREAD_MS: u64 = 6_000;
 pub const LOTTERY_S: u32 = 120;
 /// A region reopens after it has had all the slots it asks for during this time, in milliseconds.
 pub const CALM_MS: u64 = 5_000;
+/// Most bookings of one region.
+pub const MAX_BOOKINGS: usize = 64;
+/// How long a booking lasts, in seconds.
+pub const BOOKING_S: RangeInclusive<u32> = 1..=604_800;
+/// A region's limit of new users per minute.
+pub const NEW_USERS_PER_MINUTE: RangeInclusive<u64> = 1..=100_000_000;

@@ -9,6 +9,7 @@ mod access;
 mod allocator;
 mod fences;
 mod gates;
+mod lending;
 mod overtaken;
 mod queues;
 mod revocation;
@@ -324,6 +325,7 @@ fn log_and_snapshot_of_version_4_keep_their_meaning() {
 #[test]
 fn log_and_snapshot_of_version_5_keep_their_meaning() {
     check_golden("allocator", allocator::story(), allocator::tail());
+    check_files("lending", lending::story(), lending::tail());
 }
 
 #[test]

@@ -18,6 +18,10 @@ pub enum Sharing {
     Fixed,
     /// The sharing rules split the pool by the demand of this moment.
     Shared,
+    /// The same, up to the ceilings.
+    Capped,
+    /// Each region has its nominal and no more.
+    Alone,
 }
 
 /// Which waiting user of a region is next.
@@ -69,28 +73,31 @@ impl Central {
         }
     }
 
+    fn shares(&self) -> bool {
+        matches!(self.sharing, Sharing::Shared | Sharing::Capped)
+    }
+
+    fn ceiling(&self, run: &Run<'_>, region: usize) -> Option<u64> {
+        run.scenario.region[region]
+            .ceiling
+            .filter(|_| self.sharing == Sharing::Capped)
+    }
+
     /// Rebalances the capacity.
     fn rebalance(&mut self, run: &Run<'_>) {
         let regions = &run.scenario.region;
         self.targets = match self.sharing {
             Sharing::Fixed => (0..regions.len()).map(|r| portal(run, r)).collect(),
-            Sharing::Shared => {
-                let nominals: u64 = regions.iter().map(|r| r.nominal).sum();
-                let scaled = |nominal: u64| match nominals > run.capacity {
-                    true => {
-                        (u128::from(nominal) * u128::from(run.capacity) / u128::from(nominals))
-                            as u64
-                    }
-                    false => nominal,
-                };
+            Sharing::Alone => run.scenario.guarantees(run.capacity).collect(),
+            Sharing::Shared | Sharing::Capped => {
                 let claims: Vec<quota::RegionRequest<'_>> = regions
                     .iter()
                     .enumerate()
                     .map(|(at, region)| quota::RegionRequest {
                         name: &region.name,
                         demand: run.meter.used[at] + run.meter.waiting[at],
-                        nominal: scaled(region.nominal),
-                        ceiling: None,
+                        nominal: region.nominal,
+                        ceiling: self.ceiling(run, at),
                         weight: region.weight,
                     })
                     .collect();
@@ -103,7 +110,7 @@ impl Central {
     /// Admits users of a region while it has free slots.
     fn serve(&mut self, run: &mut Run<'_>, region: usize) {
         while run.meter.waiting[region] > 0 && run.meter.used[region] < self.targets[region] {
-            if self.sharing == Sharing::Shared && run.meter.all_used >= run.capacity {
+            if self.shares() && run.meter.all_used >= run.capacity {
                 return;
             }
             let Some(user) = self.next(run, region) else {
@@ -200,10 +207,9 @@ impl Policy for Central {
         self.changed = true;
         let region = run.region(user);
         // If the pool has room for every user, the region may grow before the next rebalance.
-        if self.sharing == Sharing::Shared
-            && run.meter.all_used + run.meter.all_waiting <= run.capacity
-        {
-            self.targets[region] = run.meter.used[region] + run.meter.waiting[region];
+        if self.shares() && run.meter.all_used + run.meter.all_waiting <= run.capacity {
+            let users = run.meter.used[region] + run.meter.waiting[region];
+            self.targets[region] = users.min(self.ceiling(run, region).unwrap_or(users));
         }
         self.join(run, user);
         self.serve(run, region);
@@ -215,7 +221,7 @@ impl Policy for Central {
     fn ended(&mut self, run: &mut Run<'_>, user: u32) {
         self.changed = true;
         self.serve(run, run.region(user));
-        if self.sharing == Sharing::Shared && run.meter.all_used < run.capacity {
+        if self.shares() && run.meter.all_used < run.capacity {
             self.serve_all(run);
         }
     }

@@ -13,6 +13,7 @@ mod pages;
 mod portals;
 mod preau;
 mod random;
+mod regions;
 mod report;
 mod results;
 mod run;
@@ -23,12 +24,13 @@ mod visits;
 pub use clock::{Offset, TimeOfDay};
 pub use meter::Sample;
 pub use pages::PortalFigures;
+pub use regions::{RegionFigures, Waits};
 pub use report::report;
 pub use results::{Morning, PolicyKind, Results};
 pub use run::Estimates;
 pub use scenario::{
-    Arrivals, Bots, Class, Fault, FrontEnds, Overload, Pages, Patience, Region, Retry, Rules,
-    Scenario, Sessions, Shape,
+    Arrivals, Bots, Class, Fault, FrontEnds, Lending, Overload, Pages, Patience, Region, Retry,
+    Rules, Scenario, ScenarioFile, Servers, Sessions, Shape,
 };
 pub use users::ScriptedUser;
 pub use visits::Visit;

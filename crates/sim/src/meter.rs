@@ -1,5 +1,6 @@
 //! Measures a run from the users' side, in the same way for every policy.
 
+use crate::regions::{HAND_OVER_S, RegionMeter};
 use crate::scenario::Scenario;
 use crate::users::{Ms, Users};
 
@@ -45,10 +46,7 @@ pub struct Meter {
     pub used_while_waiting: u128,
     /// Seats that could have been in use, summed over the same seconds.
     pub usable_while_waiting: u128,
-    /// Most seconds in a row in which users of a region waited, and none of them was admitted.
-    pub longest_stall_s: u32,
-    /// The current run of such seconds in each region.
-    stalls_s: Vec<u32>,
+    pub regions: Vec<RegionMeter>,
     /// Most seats ever in use beyond `allowed`.
     pub max_over_budget: u64,
     /// Most slots that may be in use: the capacity, or more while slots drain after a capacity cut.
@@ -162,8 +160,7 @@ impl Meter {
             region_inversions: zeros(),
             used_while_waiting: 0,
             usable_while_waiting: 0,
-            longest_stall_s: 0,
-            stalls_s: vec![0; regions],
+            regions: vec![RegionMeter::default(); regions],
             max_over_budget: 0,
             allowed: scenario.capacity,
             seated_in: vec![vec![0; length + 1]; regions],
@@ -253,7 +250,7 @@ impl Meter {
             first,
         } = admission;
         self.waits_no_more(region, class, since);
-        self.stalls_s[region] = 0;
+        self.regions[region].count_admission();
         self.used[region] += 1;
         self.all_used += 1;
         self.max_over_budget = self
@@ -277,11 +274,15 @@ impl Meter {
         let since = since.max(self.queue(region, class).opened);
         let tenths = now.saturating_sub(since) / TENTH;
         self.waited[region] += u64::from(tenths);
-        let waits = &mut self.waits[usize::from(class)];
-        if waits.len() <= tenths as usize {
-            waits.resize(tenths as usize + 1, 0);
+        for waits in [
+            &mut self.waits[usize::from(class)],
+            &mut self.regions[region].waits,
+        ] {
+            if waits.len() <= tenths as usize {
+                waits.resize(tenths as usize + 1, 0);
+            }
+            waits[tenths as usize] += 1;
         }
-        waits[tenths as usize] += 1;
         let second = (now - self.begins[region]) as usize / 1_000;
         if let Some(count) = self.seated_in[region].get_mut(second) {
             *count += 1;
@@ -290,6 +291,7 @@ impl Meter {
 
     /// Counts a session that has ended or, if `lost`, was cut short.
     pub fn ends_session(&mut self, region: usize, class: u8, lost: bool) {
+        self.regions[region].count_end();
         self.used[region] -= 1;
         self.all_used -= 1;
         if !self.is_bot(class) {
@@ -310,11 +312,19 @@ impl Meter {
     }
 
     /// Ends a second. `handed_out` is the number of slots that the policy has handed out.
-    pub fn second(&mut self, now: Ms, capacity: u64, handed_out: u64) {
+    pub fn second(&mut self, scenario: &Scenario, now: Ms, capacity: u64, handed_out: u64) {
         self.lasting_inversions += self.queues.iter_mut().map(Queue::second).sum::<u64>();
-        for (stall_s, &waiting) in self.stalls_s.iter_mut().zip(&self.waiting) {
-            self.longest_stall_s = self.longest_stall_s.max(*stall_s);
-            *stall_s = if waiting > 0 { *stall_s + 1 } else { 0 };
+        let late_s = (now as usize / 1_000).saturating_sub(HAND_OVER_S);
+        let regions = self
+            .queues
+            .chunks_mut(self.classes)
+            .zip(scenario.guarantees(capacity));
+        for (at, (queues, guarantee)) in regions.enumerate() {
+            let is_late = queues
+                .iter_mut()
+                .any(|it| !it.is_closed && it.any_before(late_s));
+            let unused = guarantee.saturating_sub(self.used[at]) * u64::from(is_late);
+            self.regions[at].second(self.waiting[at] > 0, unused);
         }
         // After a capacity cut, the slots in use drain and must not grow again.
         self.set_capacity(capacity, handed_out);

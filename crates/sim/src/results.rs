@@ -1,6 +1,7 @@
 //! The policies that can be compared, and the results of a run.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use serde::Serialize;
 
@@ -10,8 +11,9 @@ use crate::meter::{Meter, Sample};
 use crate::pages::PortalFigures;
 use crate::portals::{NoLimit, Static};
 use crate::preau::Preau;
+use crate::regions::{RegionFigures, Waits};
 use crate::run::{Estimates, Policy, PolicyResults, Run};
-use crate::scenario::Scenario;
+use crate::scenario::{Lending, Scenario, ScenarioFile};
 use crate::users::{self, ScriptedUser, Users};
 
 /// A policy: how a run decides which users are admitted.
@@ -60,9 +62,13 @@ impl PolicyKind {
             Self::NoLimit => Box::new(NoLimit::new(seed)),
             Self::Static => Box::new(Static::new(seed)),
             Self::StaticFifo => Box::new(Central::new(Sharing::Fixed, Order::Fifo, seed)),
-            Self::Random => Box::new(Central::new(Sharing::Shared, Order::Random, seed)),
-            Self::Preau => Box::new(Preau::new(&morning.scenario, seed, morning.gates)),
-            Self::Ideal => Box::new(Central::new(Sharing::Shared, Order::Fifo, seed)),
+            Self::Random => Box::new(Central::new(morning.sharing, Order::Random, seed)),
+            Self::Preau => Box::new(Preau::new(&morning.scenario, seed, morning.gates).lending(
+                &morning.scenario,
+                &morning.users,
+                &morning.lending,
+            )),
+            Self::Ideal => Box::new(Central::new(morning.sharing, Order::Fifo, seed)),
         }
     }
 }
@@ -74,28 +80,43 @@ pub struct Morning {
     seed: u64,
     users: Users,
     gates: Option<u8>,
+    sharing: Sharing,
+    lending: Lending,
+    /// The waits of each region alone.
+    alone: OnceLock<Vec<Waits>>,
 }
 
 impl Morning {
     /// Draws the users of a scenario.
     pub fn new(scenario: Scenario, seed: u64) -> Self {
         let users = Users::draw(&scenario, seed);
-        Self {
-            scenario,
-            seed,
-            users,
-            gates: None,
-        }
+        Self::with_users(scenario, seed, users)
     }
 
     /// Returns a morning with the given users, all in the scenario's first region.
     pub fn scripted(scenario: Scenario, seed: u64, script: Vec<ScriptedUser>) -> Self {
         let users = Users::scripted(&scenario, script);
+        Self::with_users(scenario, seed, users)
+    }
+
+    /// Draws the users of a scenario, and follows its servers and its lending.
+    pub fn of(file: ScenarioFile, seed: u64) -> Self {
+        Self {
+            sharing: file.servers.map_or(Sharing::Shared, |_| Sharing::Capped),
+            lending: file.lending,
+            ..Self::new(file.scenario, seed)
+        }
+    }
+
+    fn with_users(scenario: Scenario, seed: u64, users: Users) -> Self {
         Self {
             scenario,
             seed,
             users,
             gates: None,
+            sharing: Sharing::Shared,
+            lending: Lending::default(),
+            alone: OnceLock::new(),
         }
     }
 
@@ -138,9 +159,19 @@ impl Morning {
     /// Replays the morning under one policy. After each second, `progress` gets the seconds replayed and their
     /// total.
     pub fn replay(&self, policy: PolicyKind, progress: &mut dyn FnMut(u64, u64)) -> Results {
+        let alone = self.alone.get_or_init(|| {
+            let mut run = Run::new(&self.scenario, self.seed, &self.users);
+            run.execute(
+                &mut Central::new(Sharing::Alone, Order::Fifo, self.seed),
+                &mut |_, _| {},
+            );
+            (0..self.scenario.region.len())
+                .map(|at| waits_in(&run.meter, at))
+                .collect()
+        });
         let mut run = Run::new(&self.scenario, self.seed, &self.users);
         let policy_results = run.execute(policy.build(self).as_mut(), progress);
-        Results::of(policy, &self.scenario, &run, policy_results)
+        Results::of(policy, &self.scenario, &run, policy_results, alone)
     }
 }
 
@@ -209,6 +240,7 @@ pub struct Results {
 #[non_exhaustive]
 pub struct Plots {
     longest_stall_s: u32,
+    regions: Vec<RegionFigures>,
     /// State of the regions at regular intervals.
     #[serde(skip)]
     pub samples: Vec<Sample>,
@@ -248,11 +280,17 @@ impl Results {
         self.plots.longest_stall_s
     }
 
+    /// The results of each region, in the order of the scenario.
+    pub fn regions(&self) -> &[RegionFigures] {
+        &self.plots.regions
+    }
+
     fn of(
         policy: PolicyKind,
         scenario: &Scenario,
         run: &Run<'_>,
         policy_results: PolicyResults,
+        alone: &[Waits],
     ) -> Self {
         let meter = &run.meter;
         let all = sum_waits(&meter.waits);
@@ -304,7 +342,21 @@ impl Results {
             wall_s: 0.0,
             events: run.events,
             plots: Plots {
-                longest_stall_s: meter.longest_stall_s,
+                longest_stall_s: meter
+                    .regions
+                    .iter()
+                    .map(|it| it.longest_stall_s)
+                    .max()
+                    .unwrap_or(0),
+                regions: Vec::from_iter(meter.regions.iter().enumerate().map(|(at, it)| {
+                    RegionFigures {
+                        name: scenario.region[at].name.clone(),
+                        waits: waits_in(meter, at),
+                        alone: alone[at],
+                        below_guarantee_s: it.below_guarantee_s,
+                        longest_standstill_s: it.longest_standstill_s,
+                    }
+                })),
                 samples: meter.samples.clone(),
                 waits: all,
                 inversions: meter.region_inversions.clone(),
@@ -314,6 +366,15 @@ impl Results {
                 mean_wait_s,
             },
         }
+    }
+}
+
+fn waits_in(meter: &Meter, region: usize) -> Waits {
+    let waits = &meter.regions[region].waits;
+    Waits {
+        wait_p50_s: percentile(waits, 0.5),
+        wait_p90_s: percentile(waits, 0.9),
+        gave_up: meter.gave_up[region],
     }
 }
 

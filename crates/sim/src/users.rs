@@ -64,7 +64,7 @@ impl Users {
             .collect();
         let own = i64::from(scenario.utc_offset.seconds);
         let eastmost = offsets.iter().copied().fold(own, i64::max);
-        let counts = by_population(scenario, scenario.users);
+        let counts = scenario.by_population(scenario.users);
         let times = scenario.bots.as_ref().map_or(0, |s| u64::from(s.times));
         let all = (scenario.users * (1 + times)) as usize;
         let mut users = Self {
@@ -143,23 +143,6 @@ impl Users {
     pub fn len(&self) -> usize {
         self.arrival.len()
     }
-}
-
-/// Splits a number of users or front-ends between the regions by population. Remainders go to the largest
-/// fraction first, then by name.
-pub fn by_population(scenario: &Scenario, users: u64) -> Vec<u64> {
-    let claims: Vec<quota::RegionRequest<'_>> = scenario
-        .region
-        .iter()
-        .map(|region| quota::RegionRequest {
-            name: &region.name,
-            demand: u64::from(u32::MAX),
-            nominal: 0,
-            ceiling: None,
-            weight: region.population,
-        })
-        .collect();
-    quota::share(users, &claims)
 }
 
 /// UTC offset of a region's clock, in seconds.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use sim::{Fault, Morning, PolicyKind, Results, Scenario};
+use sim::{Fault, Morning, PolicyKind, Results, Scenario, ScenarioFile};
 
 fn file(name: &str) -> PathBuf {
     let scenarios = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/scenarios");
@@ -13,8 +13,9 @@ fn file(name: &str) -> PathBuf {
 }
 
 fn morning(name: &str, scale: f64, seed: u64) -> Morning {
-    let scenario = Scenario::load(&file(name)).unwrap();
-    Morning::new(scenario.scaled(scale).unwrap(), seed)
+    let mut file = ScenarioFile::load(&file(name)).unwrap();
+    file.scenario = file.scenario.scaled(scale).unwrap();
+    Morning::of(file, seed)
 }
 
 fn replay(morning: &Morning, policy: PolicyKind) -> Results {

@@ -5,6 +5,8 @@ use std::time::Duration;
 use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
+use budget_file::settings::Settings;
+use quota::EditRegion;
 use serde::Serialize;
 use tonic::Request;
 
@@ -55,6 +57,16 @@ impl Cluster {
         changes: Vec<Change>,
         expected_revision: u64,
     ) -> Result<Changed, Failure> {
+        self.edit(changes, &[], expected_revision).await
+    }
+
+    /// Like [`Cluster::configure`], with edits that follow the changes.
+    pub async fn edit(
+        &self,
+        changes: Vec<Change>,
+        edits: &[EditRegion],
+        expected_revision: u64,
+    ) -> Result<Changed, Failure> {
         let request = v1::ConfigureRequest {
             changes: changes.into_iter().map(Into::into).collect(),
             expected_revision,
@@ -63,7 +75,17 @@ impl Cluster {
         let answer = self
             .call(|channel| {
                 let request = request.clone();
-                async move { budget(channel).configure(request).await }
+                async move {
+                    if edits.is_empty() {
+                        return budget(channel).configure(request).await;
+                    }
+                    let mut request = v1::EditBudgetRequest::from(request);
+                    request
+                        .changes
+                        .extend(edits.iter().cloned().map(Into::into));
+                    let answer = budget(channel).edit_budget(request).await?;
+                    Ok(answer.map(|it| it.configured.unwrap_or_default()))
+                }
             })
             .await?;
         Ok(Changed {
@@ -78,6 +100,16 @@ impl Cluster {
     pub async fn change_pool(
         &self,
         name: &str,
+        decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
+    ) -> Result<Changed, Failure> {
+        self.edit_pool(name, &[], decide).await
+    }
+
+    /// Like [`Cluster::change_pool`], with edits that follow the changes.
+    pub async fn edit_pool(
+        &self,
+        name: &str,
+        edits: &[EditRegion],
         mut decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
     ) -> Result<Changed, Failure> {
         let (mut tries, mut tried) = (1, Vec::new());
@@ -87,7 +119,12 @@ impl Cluster {
                 read => read?,
             };
             let changes = decide(read.pools.first())?;
-            if changes.is_empty() {
+            let mut edits = edits.to_vec();
+            if !edits.is_empty() {
+                let now = Settings::of_cluster(&self.regions(name, false).await?);
+                edits.retain(|it| now.of(name, &it.region).set(it.setting.clone()) != it.setting);
+            }
+            if changes.is_empty() && edits.is_empty() {
                 return Ok(Changed {
                     changed: false,
                     revision: read.revision,
@@ -97,10 +134,10 @@ impl Cluster {
             // Over a slow link, nearer operators would always win. A mode overwrites no other
             // setting, so it goes through once their changes prove to have no bearing on it.
             let is_mode = |it: &Change| matches!(it, Change::SetMode(_) | Change::SetTerm(_));
-            let is_settled = changes == tried && changes.iter().all(is_mode);
+            let is_settled = tries > 1 && changes == tried && changes.iter().all(is_mode);
             let revision = if is_settled { 0 } else { read.revision };
             tried.clone_from(&changes);
-            match self.configure(changes, revision).await {
+            match self.edit(changes, &edits, revision).await {
                 Err(failure) if failure.is(Reason::RevisionMismatch) && tries < MAX_TRIES => {
                     tries += 1;
                 }

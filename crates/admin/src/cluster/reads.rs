@@ -133,16 +133,61 @@ impl Cluster {
         }
     }
 
+    /// Like [`Cluster::audit`], with the values of the records that edit a region.
+    pub async fn edits(
+        &self,
+        mut filter: v1::ListAuditRequest,
+    ) -> Result<Vec<(v1::AuditRecord, Option<v1::RegionEdited>)>, Failure> {
+        let (mut all, mut request) = (Vec::new(), v1::ListEditsRequest::default());
+        loop {
+            request.audit = Some(filter.clone());
+            let list =
+                |channel| async { if_known(budget(channel).list_edits(request.clone()).await) };
+            let Some(page) = self.call(list).await? else {
+                all.extend(self.audit(filter).await?.into_iter().map(|it| (it, None)));
+                return Ok(all);
+            };
+            let (audit, mut edits) = (
+                page.audit.unwrap_or_default(),
+                page.edits.into_iter().peekable(),
+            );
+            for record in audit.records {
+                let edit = edits.next_if(|it| it.number == record.number);
+                all.push((record, edit));
+            }
+            if audit.next_page_token.is_empty() {
+                return Ok(all);
+            }
+            filter.page_token = audit.next_page_token;
+        }
+    }
+
+    /// Returns the details of a pool's regions, or of all if `pool` is empty. Nodes of release
+    /// 0.4.0 or earlier have none.
+    pub async fn regions(
+        &self,
+        pool: &str,
+        stale: bool,
+    ) -> Result<Vec<v1::RegionDetails>, Failure> {
+        let (mut all, mut request) = (Vec::new(), v1::ListRegionsRequest::default());
+        (request.pool, request.stale) = (pool.into(), stale);
+        loop {
+            let list =
+                |channel| async { if_known(budget(channel).list_regions(request.clone()).await) };
+            let page = self.call(list).await?.unwrap_or_default();
+            all.extend(page.regions);
+            if page.next_page_token.is_empty() {
+                return Ok(all);
+            }
+            request.page_token = page.next_page_token;
+        }
+    }
+
     /// Puts a question to the gates of the caller's regions, and returns them with their answers.
     pub async fn ask_gates(&self, kind: Kind) -> Result<Vec<v1::AskedGate>, Failure> {
         let mut request = v1::AskGatesRequest::default();
         request.question.get_or_insert_default().kind = Some(kind);
-        let ask = |channel| async move {
-            match maintenance(channel).ask_gates(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-                answer => Ok(answer?.map(Some)),
-            }
-        };
+        let ask = |channel| async move { if_known(maintenance(channel).ask_gates(request).await) };
         // The leader waits 5 s for a silent gate.
         let cluster = self.clone().with_usual_timeout(Duration::from_secs(20));
         let why = "the leader's release can't ask the gates";
@@ -201,5 +246,13 @@ impl Cluster {
             return Ok(newer);
         }
         Ok(status)
+    }
+}
+
+/// Returns `None` if the node is of a release that lacks the call.
+fn if_known<T>(answer: tonic::Result<Response<T>>) -> tonic::Result<Response<Option<T>>> {
+    match answer {
+        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+        answer => Ok(answer?.map(Some)),
     }
 }

@@ -12,6 +12,7 @@ use super::observer::Observer;
 use super::problem::Problem;
 use super::releases::GateRelease;
 use crate::cluster::{Cluster, maintenance};
+use crate::output::limits::RegionLimits;
 
 /// Codes of the reports on certificates, which have no region.
 pub(super) const OF_NODE: &str = "node_certificate";
@@ -37,6 +38,7 @@ pub struct Outcome {
     pub cut_off: Vec<u64>,
     /// The releases of the gates that report.
     pub releases: Vec<GateRelease>,
+    pub limits: Vec<RegionLimits>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -88,6 +90,7 @@ impl From<v1::DiagnoseResponse> for Outcome {
             heard_nodes: response.heard_nodes,
             behind_balancer: Vec::new(),
             cut_off: Vec::new(),
+            limits: Vec::new(),
             releases: response
                 .releases
                 .into_iter()
@@ -107,11 +110,11 @@ impl Outcome {
     pub async fn of(cluster: &Cluster) -> Self {
         let request = v1::DiagnoseRequest::default();
         let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
-        cluster
-            .call(diagnose)
-            .await
-            .map(Self::from)
-            .unwrap_or_default()
+        let (diagnosed, regions) = tokio::join!(cluster.call(diagnose), cluster.regions("", false));
+        Self {
+            limits: regions.into_iter().flatten().map(Into::into).collect(),
+            ..diagnosed.map(Self::from).unwrap_or_default()
+        }
     }
 
     /// Leaves out that a portal is slow if it fails, that a region is full if it is stuck, and that

@@ -1,10 +1,21 @@
 //! Says why users wait, from the budget's figures.
 
 use crate::output::counted;
+use crate::output::limits::RegionLimits;
 use crate::output::pools::{Pool, Region};
 
 /// Returns what keeps a region's users out: those of a class, or of any that is open.
 pub fn why_waiting(pool: &Pool, region: &Region, class: Option<&str>) -> String {
+    why_limited(pool, region, class, &[])
+}
+
+/// The same, if the regions' lending limits, bookings and rates are known.
+pub fn why_limited(
+    pool: &Pool,
+    region: &Region,
+    class: Option<&str>,
+    limits: &[RegionLimits],
+) -> String {
     let classes = pool.class_modes.iter().chain(&region.class_modes);
     let classes = classes.filter(|it| Some(&*it.class) == class);
     let classes = classes.map(|it| (format!("class {:?}", it.class), it.mode, &it.reason));
@@ -23,7 +34,21 @@ pub fn why_waiting(pool: &Pool, region: &Region, class: Option<&str>) -> String 
     let slots = |count| counted(count, "slot");
     let is_reached = |limit: &u64| region.target >= *limit;
     let (portal, capacity) = (&region.portal, slots(pool.capacity));
-    if let Some(limit) = portal.slots.filter(is_reached) {
+    let mut limits = limits.iter().filter(|it| it.pool == pool.name);
+    // Both lists are sorted by name.
+    let others = limits
+        .clone()
+        .zip(&pool.regions)
+        .filter(|(_, it)| it.name != region.name);
+    let unlent: u64 = others
+        .map(|(limits, it)| limits.unlent.saturating_sub(it.held))
+        .sum();
+    if let Some(rate) = limits
+        .find(|it| it.region == region.name)
+        .and_then(RegionLimits::rate_text)
+    {
+        rate
+    } else if let Some(limit) = portal.slots.filter(is_reached) {
         format!("an operator has limited the portal to {}", slots(limit))
     } else if let Some(limit) = portal.limit.filter(is_reached) {
         format!("the portal was slow, and is limited to {}", slots(limit))
@@ -41,6 +66,11 @@ pub fn why_waiting(pool: &Pool, region: &Region, class: Option<&str>) -> String 
         )
     } else if region.target >= region.wanted {
         "slots are on their way to the region".into()
+    } else if unlent > 0 {
+        format!(
+            "the pool is full but for {}, which other regions have booked or don't lend",
+            slots(unlent)
+        )
     } else if pool.regions.len() == 1 {
         format!("the portal is full, with a capacity of {capacity}")
     } else {

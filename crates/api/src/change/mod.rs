@@ -82,6 +82,7 @@ impl From<v1::change::Change> for v1::Change {
 fn edit(field: &str, edit: v1::Edit) -> Result<Edit, Refusal> {
     match edit.edit {
         Some(v1::edit::Edit::Change(released)) => change(field, released).map(Edit::Change),
+        Some(v1::edit::Edit::Region(it)) => crate::region::edit(field, it).map(Edit::Region),
         None => {
             let expected = "an edit that this node knows; for a newer kind, upgrade all nodes";
             Err(invalid(&format!("{field}.edit"), "nothing", expected))

@@ -313,10 +313,13 @@ impl Task {
     fn settle(&mut self, tag: Tag, outcome: Outcome) {
         let now = clock::now();
         match outcome {
-            Outcome::Answered(answer, rules) => {
+            Outcome::Answered(answer, terms) => {
                 (self.pauses, self.answered) = (None, now);
-                if let (SharedAdmitter::Queue(queue), Some(rules)) = (&self.admitter, rules) {
-                    queue.set_rules(rules);
+                if let (SharedAdmitter::Queue(queue), Some(terms)) = (&self.admitter, terms) {
+                    queue.lock().gate.queue.set_pace(terms.pace);
+                    if let Some(rules) = terms.rules {
+                        queue.set_rules(rules);
+                    }
                 }
                 self.admitter
                     .with(|admitter| self.keeper.answered(now, tag, answer, admitter));

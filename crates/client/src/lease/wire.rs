@@ -15,17 +15,24 @@ use super::queue_reports;
 use crate::clock;
 use crate::nodes::{self, Nodes};
 use crate::shared_queue::KnownRules;
-use api::health::ANSWER_AGE;
+use api::health::{ANSWER_AGE, PACE};
 use front_end::lease::{Answer, Names, Refused, Request};
 
 /// Outcome of a request.
 pub enum Outcome {
-    /// The cluster carried it out. The pool's rules come with it if they have changed.
-    Answered(Answer, Option<KnownRules>),
+    /// The cluster carried it out.
+    Answered(Answer, Option<QueueTerms>),
     /// The cluster refused it. Repeating it would not help.
     Refused(Refused, Status),
     /// No answer came, so the cluster may have carried it out or not.
     Failed(Status),
+}
+
+/// What comes with the answer to a queue's report.
+pub struct QueueTerms {
+    /// The pool's rules, if they have changed.
+    pub rules: Option<KnownRules>,
+    pub pace: Option<Duration>,
 }
 
 /// Sends a request, on one node after another, until the cluster answers or the time is up.
@@ -42,7 +49,7 @@ pub async fn send(
         })
         .await
     {
-        Ok((answer, rules)) => Outcome::Answered(answer, rules),
+        Ok((answer, terms)) => Outcome::Answered(answer, terms),
         Err(status) if is_unanswered(&status) => Outcome::Failed(status),
         Err(status) => Outcome::Refused(refused(&status), status),
     }
@@ -79,7 +86,7 @@ async fn one_try(
     names: &Names,
     known: &Known,
     request: &Request,
-) -> Result<(Answer, Option<KnownRules>), Status> {
+) -> Result<(Answer, Option<QueueTerms>), Status> {
     let answer = match *request {
         Request::Take {
             epoch,
@@ -115,21 +122,27 @@ async fn one_try(
                     .as_ref()
                     .map(|queue| queue_reports::request(queue, known)),
             };
-            let (renewed, fences) = renew(channel, request, gate.as_deref(), known).await?;
+            let renewed = renew(channel, request, gate.as_deref(), known).await?;
+            let pace_us = renewed
+                .metadata()
+                .get(PACE)
+                .and_then(|it| it.to_str().ok()?.parse().ok());
+            let (renewed, fences) = renewed.into_inner();
             let (response, directory) = (renewed.renew.unwrap_or_default(), renewed.directory);
             let fences = fences.into_iter().map(Into::into).collect();
             nodes.follow(&response.nodes);
             let grant = granted(response.grant)?;
             match response.queue {
                 Some(queue) => {
-                    let (grant, changed) = queue_reports::response(grant, queue, &known.rules);
+                    let (grant, rules) = queue_reports::response(grant, queue, &known.rules);
                     let answer = match gate {
                         Some(_) => {
                             Answer::GateGrant(grant.into(), directory.map(Into::into), fences)
                         }
                         None => Answer::QueueGrant(Box::new(grant)),
                     };
-                    return Ok((answer, changed));
+                    let pace = pace_us.map(Duration::from_micros);
+                    return Ok((answer, Some(QueueTerms { rules, pace })));
                 }
                 None => Answer::Grant(grant),
             }
@@ -156,7 +169,7 @@ async fn take(
         let lease = Some(request.clone());
         let mut client = RestartServiceClient::new(channel.clone());
         if let Some(answer) = if_known(client.take_over(v1::TakeOverRequest { lease }).await)? {
-            return Ok(answer.grant);
+            return Ok(answer.into_inner().grant);
         }
     }
     let response = LeaseServiceClient::new(channel).lease(request).await?;
@@ -169,7 +182,7 @@ async fn renew(
     request: v1::RenewRequest,
     gate: Option<&(GateReport, Option<Fence>)>,
     known: &Known,
-) -> Result<(v1::RenewGateResponse, Vec<v1::ListedFence>), Status> {
+) -> Result<Response<(v1::RenewGateResponse, Vec<v1::ListedFence>)>, Status> {
     if let Some((gate, fence)) = gate {
         let mut client = GateServiceClient::new(channel.clone());
         let renewal = v1::RenewGateRequest {
@@ -182,18 +195,20 @@ async fn renew(
             let mut request = v1::RenewFencedRequest::default();
             (request.renewal, request.fence) = (Some(renewal.clone()), Some(fence.clone().into()));
             if let Some(answer) = if_known(client.renew_fenced(with_age(request, known)).await)? {
-                return Ok((answer.renewal.unwrap_or_default(), answer.fences));
+                return Ok(answer.map(|it| (it.renewal.unwrap_or_default(), it.fences)));
             }
         }
         if let Some(answer) = if_known(client.renew_gate(with_age(renewal, known)).await)? {
-            return Ok((answer, Vec::new()));
+            return Ok(answer.map(|it| (it, Vec::new())));
         }
     }
     let response = LeaseServiceClient::new(channel)
         .renew(with_age(request, known))
         .await?;
-    let (renew, directory) = (Some(response.into_inner()), None);
-    Ok((v1::RenewGateResponse { renew, directory }, Vec::new()))
+    Ok(response.map(|it| {
+        let (renew, directory) = (Some(it), None);
+        (v1::RenewGateResponse { renew, directory }, Vec::new())
+    }))
 }
 
 /// Adds the age of the last answer, because the cluster can't tell whether its answers arrive.
@@ -206,10 +221,10 @@ fn with_age<T>(message: T, known: &Known) -> tonic::Request<T> {
 }
 
 /// Returns `None` if the node is of a release that lacks the call.
-fn if_known<T>(answer: Result<Response<T>, Status>) -> Result<Option<T>, Status> {
+fn if_known<T>(answer: Result<T, Status>) -> Result<Option<T>, Status> {
     match answer {
         Err(status) if status.code() == Code::Unimplemented => Ok(None),
-        answer => Ok(Some(answer?.into_inner())),
+        answer => answer.map(Some),
     }
 }
 

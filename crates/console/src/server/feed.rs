@@ -10,6 +10,7 @@ use admin::diagnosis::{
 };
 use admin::failure::Failure;
 use admin::output::json;
+use admin::output::limits::RegionLimits;
 use admin::week::Week;
 use api::v1;
 use jiff::Timestamp;
@@ -42,6 +43,7 @@ struct Picture<'a> {
     is_checked: bool,
     observers: &'a [Observer],
     releases: &'a [GateRelease],
+    limits: &'a [RegionLimits],
     holdbacks: Vec<Holdback>,
     #[serde(flatten)]
     status: &'a Status,
@@ -135,6 +137,7 @@ impl Feed {
                 is_checked: polled.outcome.unheard_gates.is_some(),
                 observers: &polled.outcome.observers,
                 releases: &polled.outcome.releases,
+                limits: &polled.outcome.limits,
                 holdbacks: Holdback::all(&polled.status),
                 status: &polled.status,
                 marks: &polled.timeline.marks,

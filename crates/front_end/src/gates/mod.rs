@@ -125,6 +125,8 @@ pub struct SavedGates {
     pub promises: Promises,
     is_joining: bool,
     at_work: AtWork,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pace: Option<Duration>,
 }
 
 impl SavedGates {
@@ -200,6 +202,7 @@ impl Gate {
             promises: self.promises.clone(),
             is_joining: self.joining.is_some(),
             at_work: self.queue.saved_work(),
+            pace: self.queue.pace(),
         }
     }
 

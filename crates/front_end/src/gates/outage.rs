@@ -20,7 +20,7 @@ impl Gate {
     /// Returns the users to ask of a gate, if the region's next one waits there.
     pub(super) fn fetch_from(&self, now: Duration, issuer: u32) -> Option<Fetch> {
         let users = match self.queue.slots.is_cut_off {
-            true => self.queue.slots.free(),
+            true => self.queue.slots.free().min(self.queue.slots.tokens(now)),
             false if now < self.listed_at + IN_TOUCH => MAX_ROWS as u64,
             false => 0,
         };

@@ -258,6 +258,7 @@ impl Gate {
     /// `lease_end` is the deadline of the lease, if that is resumed.
     pub fn resume_gate(&mut self, now: Duration, saved: SavedGates, lease_end: Option<Duration>) {
         self.queue.resume_work(saved.at_work);
+        self.queue.set_pace(saved.pace);
         let extra_s = self.promises.extra_s;
         self.promises = saved.promises.resumed(now, lease_end.is_some(), extra_s);
         if lease_end.is_none() {

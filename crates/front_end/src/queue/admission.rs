@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quota::Admission;
 
-use super::slab::{BySecond, Entry, State};
+use super::slab::{BySecond, Entry, NONE, State};
 use super::{Event, Queue, Turn};
 
 impl Queue {
@@ -79,7 +79,13 @@ impl Queue {
         };
         while let Some(at) = self.next_waiting() {
             let Entry { class, second, .. } = self.users[at];
-            if !self.walks_in(now, class, second) || !self.slots.seats.admit(|| now) {
+            let has_slot = self.walks_in(now, class, second)
+                && match self.users[at].start {
+                    NONE => self.slots.walk_in(now),
+                    // A session that goes on is no new user.
+                    _ => self.slots.seats.admit(|| now),
+                };
+            if !has_slot {
                 return;
             }
             self.users.dequeue(at);

@@ -39,7 +39,7 @@ impl Queue {
             return false;
         }
         if self.slots.is_cut_off {
-            return self.slots.free() > 0;
+            return self.slots.free().min(self.slots.tokens(now)) > 0;
         }
         if self.calls.opens() {
             return true;

@@ -168,6 +168,17 @@ impl Queue {
         self.users.set_classes(priorities);
     }
 
+    /// Sets this front-end's part of its region's rate, as the time between two new users. It
+    /// applies while no node answers.
+    pub fn set_pace(&mut self, pace: Option<Duration>) {
+        self.slots.pace = pace;
+    }
+
+    /// Returns what [`Queue::set_pace`] has set.
+    pub fn pace(&self) -> Option<Duration> {
+        self.slots.pace
+    }
+
     /// Adds a user. They get a seat at once if the region is open, a slot is free and no user of the class waits here.
     pub fn arrive(&mut self, now: Duration, class: u8) -> Arrival {
         self.arrive_as(now, class, None)
@@ -214,7 +225,7 @@ impl Queue {
         self.users[at].is_counted = is_counted;
         let user = User { id, index: at };
         let first_in_line = self.users.waiting[usize::from(class)].is_empty();
-        if self.walks_in(now, class, second) && first_in_line && self.slots.seats.admit(|| now) {
+        if self.walks_in(now, class, second) && first_in_line && self.slots.walk_in(now) {
             self.start_session(at, now_s);
             return Arrival::Seated(user);
         }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quota::TokenBucket;
+
 use crate::seats::SeatCounter;
 
 /// The slots of a queue. The argument `awaited` counts the slots that are kept for users from
@@ -23,9 +25,27 @@ pub struct Slots {
     pub reserve_granted: u64,
     /// Whether no node answers, so that this front-end lets its own queue in.
     pub is_cut_off: bool,
+    /// Its part of the region's rate, as the time between two new users.
+    pub pace: Option<Duration>,
+    tokens: TokenBucket,
 }
 
 impl Slots {
+    /// New users whom the rate lets in now. While a node answers, the cluster keeps the rate.
+    pub fn tokens(&self, now: Duration) -> u64 {
+        let pace = self.pace.filter(|_| self.is_cut_off);
+        pace.map_or(u64::MAX, |pace| self.tokens.tokens(now, pace))
+    }
+
+    /// Takes a slot for a new user whom the cluster has not admitted.
+    pub fn walk_in(&mut self, now: Duration) -> bool {
+        let enters = self.tokens(now) > 0 && self.seats.admit(|| now);
+        if let Some(pace) = self.pace.filter(|_| enters && self.is_cut_off) {
+            self.tokens.take(1, now, pace);
+        }
+        enters
+    }
+
     /// Slots that this front-end could give to users now.
     pub fn free(&self) -> u64 {
         let usage = self.seats.usage();

@@ -6,9 +6,10 @@
 use std::time::Duration;
 
 use calendar::due_entries;
-use quota::{Call, Command, Origin, State};
+use quota::{Command, Operation, Origin, Proposal, State};
 use tokio::time::{MissedTickBehavior, interval};
 
+use super::bookings::due_bookings;
 use super::overrides::due_ends;
 use super::rewind::Rewind;
 use crate::raft::{Replica, RequestError};
@@ -62,20 +63,24 @@ pub(crate) async fn apply_calendars(replica: Replica) {
         }
         // After the entries, which may have changed the usual values.
         let (ends, next_end) = replica.with_state(|state| due_ends(state, now_s));
-        if let Some(ends) = ends.filter(|_| done) {
-            let mut call = Call::from(Command::Configure(ends));
+        let (booked, next_booking) = replica.with_state(|state| due_bookings(state, now_s));
+        let ends = ends.map(|it| (it.into(), "ended overrides whose time is up"));
+        let booked = booked.map(|it| (it, "began or ended bookings"));
+        // Both expect the same revision. The second follows with the next look.
+        if let Some((edit, what)) = ends.or(booked).filter(|_| done) {
+            let mut proposal = Proposal::from(Operation::EditBudget(edit));
             // Reports and the console select audit records by their time.
-            call.origin = Some(Box::new(Origin {
+            proposal.origin = Some(Box::new(Origin {
                 unix_ms: unix_time_ms(),
                 ..Origin::default()
             }));
-            match replica.propose(call).await {
-                Ok(Ok(_)) => tracing::info!("ended overrides whose time is up"),
-                Ok(Err(refusal)) => tracing::warn!(%refusal, "end of overrides refused"),
+            match replica.propose(proposal).await {
+                Ok(Ok(_)) => tracing::info!("{what}"),
+                Ok(Err(refusal)) => tracing::warn!(%refusal, "timed change refused"),
                 Err(_) => done = false,
             }
         }
-        let next = next.into_iter().chain(next_end).min();
+        let next = next.into_iter().chain(next_end).chain(next_booking).min();
         waiting = done.then_some(Waiting {
             revision,
             now_s,

@@ -214,10 +214,21 @@ impl Diagnosis {
 fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
     let (mut samples, now_s) = (BTreeMap::new(), (state.now_ms() / 1_000) as u32);
     for pool in state.pools() {
-        let free = pool.capacity.saturating_sub(pool.held + pool.reserved);
+        let regions = state.regions(&pool.name).into_iter();
+        let regions = Vec::from_iter(regions.zip(state.region_details(&pool.name)));
+        let unlent = regions
+            .iter()
+            .map(|(region, it)| it.unlent.saturating_sub(region.held));
+        let taken = pool.held + pool.reserved + unlent.sum::<u64>();
         let queues = state.queues(&pool.name, &Forecast::default());
-        for (region, queue) in state.regions(&pool.name).into_iter().zip(queues) {
+        for ((region, details), queue) in regions.into_iter().zip(queues) {
             if queue.mode == Mode::Open && queue.waiting > 0 {
+                let own = details.unlent.saturating_sub(region.held);
+                // Slots that the rate doesn't let the region fill are not idle by a fault.
+                let free = pool
+                    .capacity
+                    .saturating_sub(taken - own)
+                    .min(details.may_admit);
                 let sample = Sample {
                     waiting: queue.waiting,
                     admitted: queue.totals.iter().map(|it| it.admitted).sum(),

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use api::health::{MAX_PROBLEMS, SYMPTOMS};
 use api::v1::RegionFinding;
 use monitoring::Metrics;
-use quota::{ClassView, Mode, PoolView, QueueView, RegionHealth, RegionView, State, UserTotals};
+use quota::{
+    ClassView, Mode, PoolView, QueueView, RegionDetails, RegionHealth, RegionView, State,
+    UserTotals,
+};
 
 use crate::forecasts::Forecasts;
 
@@ -33,6 +36,7 @@ struct Region {
     /// Names of the pool and of the region.
     labels: [Arc<str>; 2],
     view: RegionView,
+    details: RegionDetails,
     queue: QueueView,
     health: RegionHealth,
     /// Names of the pool's classes.
@@ -66,13 +70,15 @@ impl Budget {
                 this.has_more |= regions.len() > room;
                 let regions = regions
                     .into_iter()
+                    .zip(state.region_details(&name))
                     .zip(state.queues(&name, &forecasts.of(&name)))
                     .take(room)
                     .zip(&mut health);
                 this.regions
-                    .extend(regions.map(|((view, queue), health)| Region {
+                    .extend(regions.map(|(((view, details), queue), health)| Region {
                         labels: [name.clone(), view.name.as_str().into()],
                         view,
+                        details,
                         queue,
                         health,
                         classes: classes.clone(),
@@ -154,6 +160,21 @@ impl Budget {
             "region_nominal_slots",
             "Slots that the region is guaranteed",
             |region| region.view.nominal,
+        );
+        add(
+            "region_desired_slots",
+            "Slots that the region would be given if no portal had a limit, bookings included",
+            |region| region.details.desired,
+        );
+        add(
+            "region_unlent_slots",
+            "Slots that no other region may use: booked, or above the lending limit",
+            |region| region.details.unlent,
+        );
+        add(
+            "region_waits_for_rate",
+            "1 while the region's users wait for its `new_users_per_minute`, else 0",
+            |region| region.details.waits_for_rate.into(),
         );
         add(
             "region_target_slots",

@@ -8,9 +8,11 @@ use tonic::{Request, Response, Status};
 
 use super::context::{ANSWER_BYTES, Context};
 use super::history::list_history;
-use super::lists::{list_access, list_audit, list_leases, list_pools};
+use super::lists::{list_access, list_audit, list_edits, list_leases, list_pools, list_regions};
 use crate::access::Caller;
 use crate::calendar;
+use crate::raft::blocking;
+use crate::wall_clock::unix_time_s;
 
 /// The service.
 pub(crate) struct Budget(pub Context);
@@ -115,6 +117,36 @@ impl BudgetService for Budget {
             .await
     }
 
+    async fn list_edits(
+        &self,
+        request: Request<v1::ListEditsRequest>,
+    ) -> Result<Response<v1::ListEditsResponse>, Status> {
+        let answer = self.0.answer_read(
+            request,
+            false,
+            |context, state, caller, message| {
+                let reader = context.operator(state, caller, "read the audit trail")?;
+                list_edits(state, &message.audit.clone().unwrap_or_default(), reader)
+            },
+            |channel, request| async { Client::new(channel).list_edits(request).await },
+        );
+        answer.await
+    }
+
+    async fn list_regions(
+        &self,
+        request: Request<v1::ListRegionsRequest>,
+    ) -> Result<Response<v1::ListRegionsResponse>, Status> {
+        let stale = request.get_ref().stale;
+        let answer = self.0.answer_read(
+            request,
+            stale,
+            |_, state, _, message| list_regions(state, message),
+            |channel, request| async { Client::new(channel).list_regions(request).await },
+        );
+        answer.await
+    }
+
     async fn list_history(
         &self,
         request: Request<v1::ListHistoryRequest>,
@@ -194,7 +226,20 @@ async fn edit_budget(
     let edit = EditBudget::try_from(message)
         .and_then(|edit| check_zones(&edit).map(|()| edit))
         .map_err(|refusal| status::refused(&refusal))?;
-    api::configured(context.propose(&caller, edit).await?)
+    if calendar::new_bookings(&edit).next().is_none() {
+        return api::configured(context.propose(&caller, edit).await?);
+    }
+    let proposal = context.prepare(&caller, edit.clone().into()).await?;
+    context.catch_up().await?;
+    let after = context
+        .replica
+        .with_state(|it| it.timetables_after(&edit))
+        .unwrap_or_default();
+    let now_s = unix_time_s();
+    let checked = blocking(move || Ok(calendar::check_fit(&edit, &after, now_s))).await;
+    let checked = checked.map_err(|why| status::Reason::Internal.error(why.to_string()))?;
+    checked.map_err(|refusal| status::refused(&refusal))?;
+    api::configured(context.submit(&caller, proposal).await?)
 }
 
 /// Checks the names of time zones. The state machine can't: it has no list of them.
@@ -206,6 +251,14 @@ fn check_zones(edit: &EditBudget) -> Result<(), Refusal> {
             Err(status::invalid(&field, format!("{zone:?}"), expected))
         }
     };
+    for (i, _, booking) in calendar::new_bookings(edit) {
+        if let Some(zone) = booking.when.zone() {
+            check(
+                format!("changes[{i}].region.setting.booking.weekly.zone"),
+                zone,
+            )?;
+        }
+    }
     for (i, change) in edit.changes.iter().enumerate() {
         match change {
             Edit::Change(Change::SetZone { zone, .. }) if !zone.is_empty() => {

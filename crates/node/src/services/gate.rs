@@ -41,7 +41,8 @@ impl GateService for Gates {
             Ok(renewed.renewal.unwrap_or_default())
         };
         let there = |channel, request| async { Client::new(channel).renew_gate(request).await };
-        self.0.at_leader(request, here, there).await
+        let answer = self.0.at_leader(request, here, there).await?;
+        Ok(self.0.with_pace(answer, |it| it.renew.as_ref()))
     }
 
     async fn renew_fenced(
@@ -58,7 +59,10 @@ impl GateService for Gates {
             context.renew_gate(&caller, renewal, fence).await
         };
         let there = |channel, request| async { Client::new(channel).renew_fenced(request).await };
-        self.0.at_leader(request, here, there).await
+        let answer = self.0.at_leader(request, here, there).await?;
+        Ok(self
+            .0
+            .with_pace(answer, |it| it.renewal.as_ref()?.renew.as_ref()))
     }
 
     async fn report_health(

@@ -53,7 +53,7 @@ impl LeaseService for Leases {
                 )
                 .await?;
         has_grant(answered.get_ref().grant.as_ref())?;
-        Ok(answered)
+        Ok(self.0.with_pace(answered, |it| Some(it)))
     }
 
     async fn r#return(

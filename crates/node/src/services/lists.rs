@@ -186,6 +186,56 @@ pub(super) fn list_audit(
     Ok(answer)
 }
 
+/// Like [`list_audit`], with the values of edits.
+pub(super) fn list_edits(
+    state: &State,
+    request: &v1::ListAuditRequest,
+    reader: Option<&AccessEntry>,
+) -> Result<v1::ListEditsResponse, Refusal> {
+    let mut audit = list_audit(state, request, reader)?;
+    let (mut answer, mut bytes) = (v1::ListEditsResponse::default(), 0);
+    for at in 0..audit.records.len() {
+        let number = audit.records[at].number;
+        if let Some(values) = state.audit_values(number) {
+            let edit = v1::RegionEdited::new(number, values.clone());
+            bytes += edit.encoded_len();
+            answer.edits.push(edit);
+        }
+        if bytes > PAGE_BYTES {
+            audit.records.truncate(at + 1);
+            audit.next_page_token = Position::audit(number).token();
+            break;
+        }
+    }
+    answer.audit = Some(audit);
+    Ok(answer)
+}
+
+/// Returns a page of regions.
+pub(super) fn list_regions(
+    state: &State,
+    request: &v1::ListRegionsRequest,
+) -> Result<v1::ListRegionsResponse, Refusal> {
+    let after = Position::in_regions(&request.page_token)?.unwrap_or_default();
+    let (mut answer, mut bytes) = (v1::ListRegionsResponse::default(), 0);
+    for pool in pool_names(state, &request.pool)?
+        .into_iter()
+        .filter(|it| *it >= after.pool)
+    {
+        let regions = state.region_details(&pool).into_iter();
+        for region in regions.filter(|it| pool > after.pool || it.name > after.holder) {
+            if let Some(last) = answer.regions.last().filter(|_| bytes > PAGE_BYTES) {
+                answer.next_page_token = Position::region(&last.pool, &last.name).token();
+                return Ok(answer);
+            }
+            let region = v1::RegionDetails::new(&pool, region);
+            bytes += region.encoded_len();
+            answer.regions.push(region);
+        }
+    }
+    Ok(answer)
+}
+
 /// Returns the name that a filter gives, if any.
 fn given(name: &str) -> Option<&str> {
     Some(name).filter(|name| !name.is_empty())

@@ -20,6 +20,7 @@ use api::v1::peer_service_client::PeerServiceClient as Peers;
 use api::v1::restart_service_client::RestartServiceClient as Restarts;
 use futures_util::stream;
 use prost::Message as _;
+use quota::{EditRegion, RegionSetting};
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
@@ -116,6 +117,17 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let (batch, held) = (v1::LeaseBatchRequest::default(), Vec::<v1::HoldRequest>::new());
     let mut terms = v1::GetTermsRequest::default();
     terms.lease_id = lease_id;
+    let set = |region, setting: RegionSetting| {
+        let mut request = v1::EditBudgetRequest::default();
+        request.request_id = format!("{region} {setting:?}");
+        request.changes.push(EditRegion::new("ent", region, setting).into());
+        request
+    };
+    let rate = move |region| set(region, RegionSetting::NewUsersPerMinute(None));
+    let lend = set("normandie", RegionSetting::LendingLimit(None));
+    let book = set("normandie", RegionSetting::NoBooking("exam".into()));
+    let begin = set("normandie", RegionSetting::Booked(0));
+    let (regions, edits) = (v1::ListRegionsRequest::default(), v1::ListEditsRequest::default());
     let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
@@ -141,6 +153,13 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Budget.configure(configure("grant", grant("new", v1::Role::Viewer, &[]))), "BudgetService/Configure", "-----x-"),
         row!(Budget.edit_budget(edit("own-edit", pause("normandie"))), "BudgetService/EditBudget", "---xxx-"),
         row!(Budget.edit_budget(edit("other-edit", pause("bretagne"))), "BudgetService/EditBudget", "----xx-"),
+        row!(Budget.edit_budget(rate("normandie")), "BudgetService/EditBudget", "---xxx-"),
+        row!(Budget.edit_budget(rate("bretagne")), "BudgetService/EditBudget", "----xx-"),
+        row!(Budget.edit_budget(lend), "BudgetService/EditBudget", "----xx-"),
+        row!(Budget.edit_budget(book), "BudgetService/EditBudget", "----xx-"),
+        row!(Budget.edit_budget(begin), "BudgetService/EditBudget", "-------"),
+        row!(Budget.list_regions(regions), "BudgetService/ListRegions", "-xxxxx-"),
+        row!(Budget.list_edits(edits), "BudgetService/ListEdits", "---xxx-"),
         row!(Budget.list_pools(v1::ListPoolsRequest::default()), "BudgetService/ListPools", "-xxxxx-"),
         row!(Budget.list_history(v1::ListHistoryRequest::default()), "BudgetService/ListHistory", "-xxxxx-"),
         row!(Budget.list_leases(v1::ListLeasesRequest::default()), "BudgetService/ListLeases", "-xxxxx-"),

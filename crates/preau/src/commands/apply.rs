@@ -6,6 +6,7 @@ use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
 use admin::output::{Output, note, print_line, thousands, warn};
 use budget_file::diff::Diff;
+use budget_file::settings::Settings;
 use budget_file::{Budget, CatchUp, Pool};
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
@@ -55,6 +56,8 @@ Budget file:
   name = \"normandie\"
   nominal = 146_854         # slots guaranteed
   ceiling = 300_000         # most slots it may hold (default: no ceiling)
+  lending_limit = 100_000   # most of its nominal that others may borrow (default: all)
+  new_users_per_minute = 30_000  # at all its front-ends together (default: no limit)
   weight = 3_346            # part in the slots that are lent (default: 1)
   zone = \"Europe/Paris\"     # time zone for the calendar
   school_zone = \"B\"         # zone or académie in the school calendar (default: its name)
@@ -63,6 +66,14 @@ Budget file:
   [[pool.region.holder]]    # optional: a reserve for one front-end
   name = \"portal-7\"
   reserve = 100
+
+  [[pool.booking]]          # optional: slots that are free for a region at once
+  name = \"morning\"
+  region = \"normandie\"      # or for_each_region = true
+  days = \"mon-fri\"          # the start, as in [[pool.calendar]]
+  time = \"08:45\"
+  ends = \"09:30\"
+  slots = 200_000           # default: its nominal
 
   [[access]]                # optional: who may do what; see preau access --help
   name = \"gate.normandie\"  # as in the certificate
@@ -113,6 +124,9 @@ struct Applied<'a> {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let mut budget = Budget::read(&args.file)?;
+    budget
+        .check_bookings()
+        .map_err(|why| Failure::usage(format!("{}: {why}", args.file)))?;
     let removes_all = args.prune && !args.allow_empty && budget.pools.is_empty();
     let refuse = |content: &str| {
         let why = format!(
@@ -144,6 +158,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         false => cluster.access().await?,
     };
     let mut diff = Diff::between(&names.0, &access, &budget, args.prune)?;
+    diff.add_settings(
+        &Settings::of_cluster(&cluster.regions("", false).await?),
+        &budget,
+    );
     if args.recover {
         diff.recover()?;
     }
@@ -216,9 +234,11 @@ fn sessions_end(pool: &Pool) -> bool {
 /// Makes the changes. During an upgrade, the cluster can't yet catch up with a calendar.
 async fn configure(cluster: &Cluster, diff: &Diff, revision: u64) -> Result<Changed, Failure> {
     let all = [diff.changes(), diff.late.clone()].concat();
-    match cluster.configure(all, revision).await {
+    match cluster.edit(all, &diff.edits, revision).await {
         Err(failure)
-            if !diff.late.is_empty() && failure.to_string().contains("cluster_version") =>
+            if !diff.late.is_empty()
+                && diff.edits.is_empty()
+                && failure.to_string().contains("cluster_version") =>
         {
             note("until all nodes are upgraded, calendar entries begin with their next occurrence");
             cluster.configure(diff.changes(), revision).await

@@ -78,25 +78,25 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         region,
         ..v1::ListAuditRequest::default()
     };
-    let records = cluster.audit(filter).await?;
+    let records = cluster.edits(filter).await?;
     for (flag, time) in [("--since", &args.since), ("--until", &args.until)] {
         time.iter().for_each(|time| time.print_reading(flag));
     }
     let trail = Trail {
-        records: records.into_iter().map(Into::into).collect(),
+        records: records.into_iter().map(Record::new).collect(),
     };
     output.show(&trail, Trail::text)
 }
 
-impl From<v1::AuditRecord> for Record {
-    fn from(record: v1::AuditRecord) -> Self {
+impl Record {
+    fn new((record, values): (v1::AuditRecord, Option<v1::RegionEdited>)) -> Self {
         Self {
             number: record.number,
             time: utc_text(record.unix_ms),
             unix_ms: record.unix_ms,
             caller: record.caller,
             address: record.address,
-            event: Event::new(record.event),
+            event: Event::new(record.event).with_values(values),
             comment: record.comment,
         }
     }

@@ -6,6 +6,7 @@ use admin::output::overrides::Override;
 use admin::output::{Output, note, warn};
 use api::v1;
 use budget_file::diff::Diff;
+use budget_file::settings::Settings;
 use budget_file::{Budget, export};
 use serde::Serialize;
 
@@ -34,7 +35,8 @@ struct Exported {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let (now, access) = (cluster.pools("", false).await?, cluster.access().await?);
-    let mut budget = export::text(&now.pools, &access);
+    let settings = Settings::of_cluster(&cluster.regions("", false).await?);
+    let mut budget = export::text_with(&now.pools, &settings, &access);
     // Any other caller reads only their own role.
     if matches!(&access[..], [only] if only.role() != v1::Role::Admin) {
         let why = "unless you are an admin, the file lacks all roles but your own";
@@ -59,7 +61,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     // A program can store what no file can say, such as two names that differ only by case.
     let read = Budget::parse(&budget).map_err(Failure::operation);
-    match read.and_then(|file| Diff::between(&now.pools, &access, &file, false)) {
+    let diff = read.and_then(|file| {
+        file.check_bookings().map_err(Failure::operation)?;
+        let mut diff = Diff::between(&now.pools, &access, &file, false)?;
+        diff.add_settings(&settings, &file);
+        Ok(diff)
+    });
+    match diff {
         Ok(diff) if diff.is_empty() => {}
         Ok(diff) => note(&format!("`preau apply` would change this: {}", diff.text())),
         Err(why) => note(&format!("mend this before you apply the file: {why}")),

@@ -4,6 +4,7 @@ pub mod access;
 pub mod apply;
 pub mod audit;
 pub mod backup;
+pub mod booking;
 pub mod cert;
 pub mod console;
 pub mod doctor;

@@ -4,13 +4,17 @@ use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::Output;
+use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
 use admin::output::pools::Pools;
 use api::v1;
 use api::v1::change::Change;
 use budget_file::portal::{FixedSlots, parse_slots};
+use budget_file::settings::{Limit, limit};
 use clap::Subcommand;
-use quota::limits::{MAX_MIN_GATES, MAX_SLOTS, MAX_WEIGHT, SLOW_MS};
+use quota::limits::{MAX_MIN_GATES, MAX_SLOTS, MAX_WEIGHT, NEW_USERS_PER_MINUTE, SLOW_MS};
+use quota::{EditRegion, RegionSetting};
+use serde::Serialize;
 
 use super::pool::read_pool;
 
@@ -73,6 +77,7 @@ Examples:
   preau region set ent normandie --nominal 146855 --weight 3346
   preau region set ent normandie --ceiling 300000
   preau region set ent normandie --no-ceiling
+  preau region set ent normandie --lending-limit 100000 --new-users-per-minute 30000
   preau region set ent la-reunion --zone Indian/Reunion --reserve 3000
   preau region set ent normandie --portal-slots 70000    # whatever the portal's health")]
 struct Set {
@@ -93,6 +98,14 @@ struct Set {
     /// [new region: 1].
     #[arg(long, value_name = "N", value_parser = whole::<u32>(1..=u64::from(MAX_WEIGHT)))]
     weight: Option<u32>,
+    /// Most slots of its nominal that other regions may borrow, or "unlimited"
+    /// [new region: unlimited].
+    #[arg(long, value_name = "SLOTS", value_parser = limit(0..=MAX_SLOTS))]
+    lending_limit: Option<Limit>,
+    /// Most users who enter in a minute at all its front-ends together, or "unlimited"
+    /// [new region: unlimited].
+    #[arg(long, value_name = "N", value_parser = limit(NEW_USERS_PER_MINUTE))]
+    new_users_per_minute: Option<Limit>,
     /// IANA time zone for the calendar, such as Europe/Paris; empty for none.
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
@@ -134,6 +147,13 @@ struct Remove {
     cluster: cluster::Args,
 }
 
+#[derive(Serialize)]
+struct WithLimits<T, L> {
+    #[serde(flatten)]
+    it: T,
+    limits: L,
+}
+
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     match &args.command {
         Command::List(args) => {
@@ -141,7 +161,15 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let pool = args.pool.as_deref().unwrap_or_default();
             let pool = cluster.pool_name(pool, args.stale).await?;
             let pools = Pools::from(cluster.pools(&pool, args.stale).await?);
-            output.show(&pools, |pools| regions_table(&pools.pools).trim_fmt())
+            let limits = cluster.regions(&pool, args.stale).await?.into_iter();
+            let limits = Vec::from_iter(limits.map(RegionLimits::from));
+            output.show(
+                &WithLimits {
+                    it: &pools,
+                    limits: &limits,
+                },
+                |_| regions_table(&pools.pools).trim_fmt() + &limits_text(&limits),
+            )
         }
         Command::Show(args) => {
             let cluster = args.cluster.cluster()?;
@@ -156,7 +184,15 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                     name, pool.name, pool.name
                 )));
             };
-            output.show(region, |_| regions_table([&pool]).trim_fmt())
+            let mut limits = cluster.regions(&pool.name, args.stale).await?.into_iter();
+            let limits = limits.find(|it| it.name == name).map(RegionLimits::from);
+            output.show(
+                &WithLimits {
+                    it: region,
+                    limits: &limits,
+                },
+                |_| regions_table([&pool]).trim_fmt() + &limits_text(limits.as_slice()),
+            )
         }
         Command::Set(args) => set(args, output).await,
         Command::Remove(args) => {
@@ -202,7 +238,19 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         region.holders.retain(|_, slots| *slots > 0);
         Ok(region.changes(&pool, found.as_ref()))
     };
-    let changed = cluster.change_pool(&pool, decide).await?;
+    let settings = [
+        args.lending_limit
+            .map(|it| RegionSetting::LendingLimit(it.most)),
+        args.new_users_per_minute
+            .map(|it| RegionSetting::NewUsersPerMinute(it.most)),
+    ];
+    let edits = Vec::from_iter(
+        settings
+            .into_iter()
+            .flatten()
+            .map(|it| EditRegion::new(&pool, &name, it)),
+    );
+    let changed = cluster.edit_pool(&pool, &edits, decide).await?;
     let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))
 }

@@ -7,6 +7,7 @@ use admin::diagnosis::{
     Finding, GateRelease, Holdback, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose,
 };
 use admin::failure::Failure;
+use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::overrides::overrides_text;
 use admin::output::pool_tables::{pools_table, regions_table};
 use admin::output::pools::Pool;
@@ -48,6 +49,7 @@ struct Diagnosed {
     releases: Vec<GateRelease>,
     /// The nodes that hold the cluster version back.
     holdbacks: Vec<Holdback>,
+    limits: Vec<RegionLimits>,
 }
 
 impl Diagnosed {
@@ -67,6 +69,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         reports: outcome.reports,
         observers: outcome.observers,
         releases: outcome.releases,
+        limits: outcome.limits,
         holdbacks: Holdback::all(&status),
         status,
     };
@@ -187,7 +190,7 @@ fn text(all: &Diagnosed) -> String {
                 text += &format!("\n\n{portals}");
             }
         }
-        text += &format!("\n\n{pools}\n\n{regions}");
+        text += &format!("\n\n{pools}\n\n{regions}{}", limits_text(&all.limits));
         for pool in &budget.pools {
             let mut timed = pool.overrides.clone();
             timed.retain(|it| it.until_unix_s.is_some());

@@ -1,6 +1,7 @@
 //! The budget that `preau dev` loads, at the scale and speed of the simulation.
 
 use admin::failure::Failure;
+use admin::output::note;
 use budget_file::Budget;
 
 const FRANCE: &str = include_str!("../../../../deploy/france.toml");
@@ -8,7 +9,11 @@ const FRANCE: &str = include_str!("../../../../deploy/france.toml");
 /// Reads the budget file at `path`, or the budget for France.
 pub fn read(path: Option<&str>) -> Result<Budget, Failure> {
     match path {
-        Some(path) => Budget::read(path),
+        Some(path) => Budget::read(path).inspect(|budget| {
+            if budget.settings != Default::default() {
+                note("this leaves out lending limits, bookings and rates; `preau apply` adds them");
+            }
+        }),
         None => Budget::parse(FRANCE)
             .map_err(|why| Failure::operation(format!("the built-in budget is wrong: {why}"))),
     }

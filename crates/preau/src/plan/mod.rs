@@ -1,6 +1,7 @@
 //! `preau plan`: how a budget file shares the slots, without a cluster.
 
 pub mod demands;
+mod guarantees;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +19,7 @@ use quota::{Mode, PoolView, RegionRequest, RegionView, State, share};
 use serde::Serialize;
 
 use demands::{Demands, HEADINGS};
+use guarantees::Guarantee;
 
 /// How far `--at` may be in the future, in seconds.
 const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
@@ -37,6 +39,10 @@ Columns:
   BORROWED  the part of them above its nominal
   SHORT     slots that it asks for and does not get
   CLOSED    classes that the calendar keeps out at that time
+
+  GUARANTEE     its nominal, or what it has booked for the time of --at
+  AT ONCE       the part of it that no other region can have borrowed
+  LONGEST WAIT  for the rest: the pool's reclaim time and a lease lifetime
 
 A plan file has the demands itself, and no pool or calendar:
   capacity = 120
@@ -98,6 +104,8 @@ struct Granted {
     granted: u64,
     /// The part of `granted` above the nominal.
     borrowed: u64,
+    #[serde(flatten)]
+    guarantee: Guarantee,
 }
 
 enum File {
@@ -129,7 +137,14 @@ fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failu
     let pool = find_pool(&state, args.pool.as_deref()).map_err(Failure::usage)?;
     let regions = state.regions(&pool.name);
     let demands = demands_by_name(&args.demand.concat(), &pool, &regions)?;
-    let plan = Plan::new(&pool, &regions, demands, at_s).map_err(Failure::usage)?;
+    let plan = Plan::new(
+        &pool,
+        &regions,
+        Guarantee::all(&state, &pool, at_s),
+        demands,
+        at_s,
+    )
+    .map_err(Failure::usage)?;
     budget.print_notes();
     if let Some(at) = &args.at {
         at.print_reading("--at");
@@ -197,6 +212,7 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
             "--at: {given} given, expected at most a year from now"
         ));
     }
+    budget.check_bookings()?;
     budget.state_at(at_s)
 }
 
@@ -239,6 +255,7 @@ impl Plan {
     fn new(
         pool: &PoolView,
         regions: &[RegionView],
+        guarantees: Vec<Guarantee>,
         mut demands: BTreeMap<String, u64>,
         at_unix_s: Option<i64>,
     ) -> Result<Self, String> {
@@ -276,27 +293,34 @@ impl Plan {
             };
             asked.push((demand, closed));
         }
-        let requests = regions.iter().zip(&asked);
-        let requests = requests.map(|(region, (demand, _))| RegionRequest {
+        let needs = Vec::from_iter(regions.iter().zip(&asked).map(|(region, (demand, _))| {
+            let limits = [*demand, region.ceiling, region.portal.settings.slots];
+            limits.into_iter().flatten().fold(usable, u64::min)
+        }));
+        let requests = regions.iter().zip(&needs).zip(&guarantees);
+        let requests = requests.map(|((region, &need), it)| RegionRequest {
             name: &region.name,
-            demand: demand.unwrap_or(usable),
-            nominal: region.nominal,
-            ceiling: [region.ceiling, region.portal.settings.slots]
-                .into_iter()
-                .flatten()
-                .min(),
+            demand: need.max(it.unlent),
+            nominal: it.guarantee,
+            ceiling: None,
             weight: region.weight,
         });
-        let shares = share(usable, &requests.collect::<Vec<_>>());
-        let granted = regions.iter().zip(asked).zip(&shares);
-        let granted = granted.map(|((region, (demand, closed)), &granted)| Granted {
-            name: region.name.clone(),
-            nominal: region.nominal,
-            demand,
-            closed,
-            granted,
-            borrowed: granted.saturating_sub(region.nominal),
-        });
+        let shares = share(usable, &requests.collect::<Vec<_>>())
+            .into_iter()
+            .zip(needs);
+        let shares = Vec::from_iter(shares.map(|(share, need)| share.min(need)));
+        let granted = regions.iter().zip(asked).zip(shares.iter().zip(guarantees));
+        let granted = granted.map(
+            |((region, (demand, closed)), (&granted, guarantee))| Granted {
+                guarantee,
+                name: region.name.clone(),
+                nominal: region.nominal,
+                demand,
+                closed,
+                granted,
+                borrowed: granted.saturating_sub(region.nominal),
+            },
+        );
         Ok(Self {
             pool: pool.name.clone(),
             at_unix_s,
@@ -340,8 +364,19 @@ impl Plan {
         if self.reserved > 0 {
             text += &format!(", {} more are reserved", thousands(self.reserved));
         }
+        let idle: u64 = self
+            .regions
+            .iter()
+            .map(|it| it.guarantee.unlent.saturating_sub(it.granted))
+            .sum();
+        if idle > 0 {
+            text += &format!(", {} booked or not lent", thousands(idle));
+        }
         if let Some(at) = self.at_unix_s {
             text += &format!(", at {}", zoned_text(at));
+        }
+        if self.regions.len() > 1 {
+            text += &guarantees::text(self.regions.iter().map(|it| (&*it.name, &it.guarantee)));
         }
         text
     }

@@ -9,7 +9,7 @@ use admin::failure::Failure;
 use admin::flag_values::{decimal, whole};
 use admin::output::Output;
 use indicatif::{ProgressBar, ProgressStyle};
-use sim::{Morning, PolicyKind, Results, Scenario};
+use sim::{Morning, PolicyKind, Results, ScenarioFile};
 
 /// Simulate a school morning under one or more admission policies.
 ///
@@ -58,17 +58,16 @@ pub struct Args {
 
 pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let policies = parse_policies(&args.policy).map_err(Failure::usage)?;
-    let scenario = Scenario::load(&args.scenario).map_err(Failure::usage)?;
-    let scenario = match args.scale {
-        1.0 => scenario,
-        scale => scenario.scaled(scale).map_err(Failure::usage)?,
-    };
+    let mut file = ScenarioFile::load(&args.scenario).map_err(Failure::usage)?;
+    if args.scale != 1.0 {
+        file.scenario = file.scenario.scaled(args.scale).map_err(Failure::usage)?;
+    }
     if let Some(path) = &args.report {
         // Fail now if the file can't be written, not after minutes of simulation.
         write(path, "")?;
     }
     let started = Instant::now();
-    let mut morning = Morning::new(scenario, args.seed);
+    let mut morning = Morning::of(file, args.seed);
     if let Some(gates) = args.gates {
         morning = morning.with_gates(gates);
     }

@@ -83,7 +83,37 @@ pub fn results(runs: &[Results]) -> String {
     }
     row("run time", &|run| format!("{:.1} s", run.wall_s));
     row("events", &|run| thousands(run.events));
-    rows.trim_fmt()
+    let own = runs
+        .iter()
+        .find(|run| run.policy == "preau")
+        .or(runs.first());
+    rows.trim_fmt() + &own.map(regions).unwrap_or_default()
+}
+
+/// Returns each region's figures, beside what it would have had alone with its nominal.
+fn regions(run: &Results) -> String {
+    let title = format!("region, with {}", run.policy);
+    let mut rows = table(&[
+        &title,
+        ">wait p90",
+        ">alone",
+        ">gave up",
+        ">alone",
+        ">below guarantee",
+        ">standstill",
+    ]);
+    for it in run.regions() {
+        rows.add_row([
+            it.name.clone(),
+            seconds(it.waits.wait_p90_s),
+            seconds(it.alone.wait_p90_s),
+            thousands(it.waits.gave_up),
+            thousands(it.alone.gave_up),
+            seconds(it.below_guarantee_s.into()),
+            seconds(it.longest_standstill_s.into()),
+        ]);
+    }
+    format!("\n\n{}", rows.trim_fmt())
 }
 
 /// Formats a time: `119.9 s` or `10 min 05 s`.

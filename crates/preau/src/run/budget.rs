@@ -12,6 +12,7 @@ use api::v1;
 use api::v1::change::Change;
 use budget_file::{Pool, Region};
 use quota::limits::MAX_SLOTS;
+use quota::{EditRegion, RegionSetting};
 
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
 const SESSION: v1::SessionRules = v1::SessionRules {
@@ -96,6 +97,20 @@ pub async fn load(
         ));
     }
     Ok(in_force)
+}
+
+/// Sets or removes the region's limit of new users per minute.
+pub async fn set_rate(
+    cluster: &Cluster,
+    (pool, region): (&str, &str),
+    users: Option<u64>,
+) -> Result<(), Failure> {
+    let edit = EditRegion::new(pool, region, RegionSetting::NewUsersPerMinute(users));
+    cluster
+        .with_comment("preau run")?
+        .edit(Vec::new(), &[edit], 0)
+        .await
+        .map(drop)
 }
 
 /// Waits until the cluster has heard of the gate. The first user then finds the portal open, and

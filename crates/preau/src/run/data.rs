@@ -23,6 +23,8 @@ pub struct Data(PathBuf);
 pub struct LastStart {
     pub port: u16,
     pub capacity: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_users_per_minute: Option<u64>,
 }
 
 impl Data {

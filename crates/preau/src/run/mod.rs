@@ -21,7 +21,7 @@ use admin::output::{Output, warn};
 use client::Options;
 use gate::Gate;
 use preau_console::Console;
-use quota::limits::MAX_SLOTS;
+use quota::limits::{MAX_SLOTS, NEW_USERS_PER_MINUTE};
 
 use crate::local::FIRST_PORT;
 use crate::log::{Log, LogFormat, parse_filter};
@@ -62,6 +62,10 @@ pub struct Args {
     /// start before, so that a restart never undoes `preau pool capacity`.
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
     capacity: u64,
+    /// Most users who enter in a minute, so that an opening doesn't overload the login. Like
+    /// --capacity, a later start applies it only if it differs from the start before.
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
+    new_users_per_minute: Option<u64>,
     /// Let only you, root and the members of GROUP make changes. GROUP is optional. Other accounts
     /// can look, and the audit trail names who acted. Needs Linux.
     #[arg(long, env = "PREAU_RESTRICT", value_name = "GROUP")]
@@ -183,9 +187,15 @@ async fn start(
         .map_err(|error| Failure::operation(error.to_string()))?;
     budget::form(&cluster, node).await?;
     let (pool, region) = (config.pool.clone(), config.region.clone());
-    let is_new = last.is_none_or(|last| last.capacity != args.capacity);
+    let is_new = last
+        .as_ref()
+        .is_none_or(|last| last.capacity != args.capacity);
     let capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
+    if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
+        budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
+    }
     data.save(&LastStart {
+        new_users_per_minute: args.new_users_per_minute,
         port: node.port(),
         capacity: args.capacity,
     })?;

@@ -8,7 +8,11 @@ use crate::markdown::{table, with_separators};
 use crate::pages::page;
 
 /// Every kind of table, in a file that sets an unknown key there.
-const TABLES: [(&str, &str); 8] = [
+const TABLES: [(&str, &str); 9] = [
+    (
+        "[[pool.booking]]",
+        "[[pool.booking]]\nname = 'a'\nfor_each_region = true\nat = '2027-04-06'\nends = '9:00'",
+    ),
     ("[[access]]", "[[access]]\nname = \"a\"\nrole = \"admin\""),
     ("[[pool]]", ""),
     ("[pool.session]", "[pool.session]"),

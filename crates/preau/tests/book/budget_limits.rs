@@ -45,6 +45,8 @@ pub fn table_of_limits() -> String {
         "Entries of a pool's calendar; `for_each_region` makes one for each region"
             MAX_CALENDAR_ENTRIES;
         "The same before cluster version 3" MAX_CALENDAR;
+        "Bookings of a region" MAX_BOOKINGS;
+        "Length of a booking, in seconds" BOOKING_S;
         "Periods off of one calendar entry, holidays included" MAX_EXCEPTIONS;
         "Passes of one region, and passes for a whole pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
@@ -94,6 +96,7 @@ pub fn table_of_limits() -> String {
 fn settings() -> Vec<Limit> {
     limits! {
         "weight" MAX_WEIGHT;
+        "new_users_per_minute" NEW_USERS_PER_MINUTE;
         "min_gates" MAX_MIN_GATES;
         "ttl_ms" TTL_MS;
         "ttl_ms" DEFAULT_TTL_MS;

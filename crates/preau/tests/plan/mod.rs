@@ -62,8 +62,10 @@ fn time(days: i64, time: &str) -> String {
 fn json_output_has_exactly_these_fields() {
     let expected = concat!(
         r#"{"pool":"ent","at_unix_s":null,"capacity":120,"reserved":0,"granted":100,"regions":["#,
-        r#"{"name":"corse","nominal":20,"demand":null,"closed":[],"granted":30,"borrowed":10},"#,
-        r#"{"name":"normandie","nominal":40,"demand":70,"closed":[],"granted":70,"borrowed":30}]}"#,
+        r#"{"name":"corse","nominal":20,"demand":null,"closed":[],"granted":30,"borrowed":10,"#,
+        r#""guarantee":20,"unlent":0,"at_once":0,"longest_wait_s":5100,"bookings":[]},"#,
+        r#"{"name":"normandie","nominal":40,"demand":70,"closed":[],"granted":70,"borrowed":30,"#,
+        r#""guarantee":40,"unlent":0,"at_once":40,"longest_wait_s":0,"bookings":[]}]}"#,
         "\n"
     );
     let flags = ["--demand", "normandie=70", "--output", "json"];

@@ -8,6 +8,8 @@ pub(crate) mod last_classes;
 pub(crate) mod portal_health;
 pub(crate) mod priority;
 pub(crate) mod queue;
+pub(crate) mod rate;
+pub(crate) mod recovery;
 pub(crate) mod sessions;
 pub(crate) mod turns;
 pub(crate) mod walk_in;

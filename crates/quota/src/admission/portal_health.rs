@@ -79,18 +79,31 @@ pub(crate) struct RegionLoad {
     pub max: u64,
 }
 
+/// A round that has just ended.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Round {
+    /// Slow answers in a thousand.
+    pub slow: u64,
+    pub is_slow: bool,
+    pub sessions: u64,
+    /// The limit during the round.
+    pub limit: Option<u64>,
+    /// See [`RegionLoad::max`].
+    pub max: u64,
+}
+
 impl PortalHealth {
-    /// Adds the answers that a front-end saw. Ends the round if it is over.
+    /// Adds the answers that a front-end saw. Ends and returns the round if it is over.
     pub fn add(
         &mut self,
         front_end: LeaseId,
         seen: PortalAnswers,
         load: RegionLoad,
         now: ClusterTime,
-    ) {
+    ) -> Option<Round> {
         if *self == Self::default() && seen.answers == 0 {
             // Nobody watches this portal.
-            return;
+            return None;
         }
         let has_paused = now >= self.round_began.plus_ms(2 * ROUND_MS);
         if has_paused {
@@ -112,14 +125,27 @@ impl PortalHealth {
                 .values()
                 .copied()
                 .fold(AnswerSum::default(), AnswerSum::plus);
-            self.decide(median_slow(seen.values()), load, now);
+            let (slow, limit) = (median_slow(seen.values()), self.limit);
+            self.decide(slow, load, now);
+            return Some(Round {
+                slow,
+                is_slow: self.is_slow(slow),
+                sessions: load.in_use,
+                limit,
+                max: load.max,
+            });
         }
+        None
+    }
+
+    fn is_slow(&self, slow: u64) -> bool {
+        slow > SLOW_PER_MILLE && self.last.slow >= FEW
     }
 
     /// Sets the limit. `slow` of a thousand answers were slow.
     fn decide(&mut self, slow: u64, load: RegionLoad, now: ClusterTime) {
         let limit = match self.limit {
-            limit if slow > SLOW_PER_MILLE && self.last.slow >= FEW => {
+            limit if self.is_slow(slow) => {
                 self.needed_at = now;
                 self.calm_rounds = 0;
                 let cut = ((slow - SLOW_PER_MILLE) / 2).min(MAX_CUT_PER_MILLE);

@@ -164,6 +164,15 @@ impl RegionQueue {
         self.terms[usize::from(class)].is_shut
     }
 
+    /// Waiting users whose class is not shut.
+    pub fn users_who_count(&self) -> u64 {
+        let classes = self.classes.iter().zip(&self.terms);
+        classes
+            .filter(|(_, terms)| !terms.is_shut)
+            .map(|(class, _)| class.users)
+            .sum()
+    }
+
     /// Whether any user waits for whom others have to make room. Those who go last have to wait until others are done.
     pub fn others_wait(&self) -> bool {
         self.oldest_s().is_some()
@@ -395,6 +404,11 @@ impl RegionQueue {
         if let Some(second) = now {
             *self.complete_before.entry(second).or_default() += 1;
         }
+    }
+
+    /// Front-ends whose last report still counts.
+    pub fn reporting(&self) -> u64 {
+        self.complete_before.values().map(|&it| u64::from(it)).sum()
     }
 
     /// The latest second before which some front-end has reported every user; 0 if none has.

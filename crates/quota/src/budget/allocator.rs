@@ -2,9 +2,10 @@
 //!
 //! Free slots serve, in this order:
 //!
-//! 1. needs within a guarantee;
-//! 2. needs above it, up to the target that [`sharing`](super::sharing) gives by weight;
-//! 3. spare slots that no arrivals justify.
+//! 1. needs within a guarantee, and slots that are booked or not lent;
+//! 2. a borrower's [trickle](super::lending::Trickle);
+//! 3. needs above the guarantee, up to the target that [`sharing`](super::sharing) gives by weight;
+//! 4. spare slots that no arrivals justify.
 //!
 //! A region leaves free what the others lack in an earlier line, so it gains nothing by renewing
 //! first. Only sums are read: the cost doesn't grow with the number of regions or holders.
@@ -30,12 +31,23 @@ impl Pool {
 
         let guaranteed = need.min(guarantee).saturating_sub(own);
         let guaranteed = guaranteed.min(guarantee.saturating_sub(held).min(free).max(kept));
+        let trickle = region.trickle.slots.min(need.saturating_sub(own));
+        let trickle = trickle.min(free.saturating_sub(others.unmet));
         let target = self.target(region);
         let borrowed = target.min(need).saturating_sub(own);
-        let borrowed = borrowed.min(free.saturating_sub(others.unmet));
+        let borrowed = borrowed.min(free.saturating_sub(others.unmet + others.trickle));
         let spare = target.saturating_sub(own);
         let spare = spare.min(free.saturating_sub(others.short));
-        guaranteed.max(borrowed).max(spare)
+        guaranteed.max(trickle).max(borrowed).max(spare)
+    }
+
+    /// Whether a region limits its new users, and has slots for more of them than that allows.
+    pub fn has_slots_for_rate(&self, region: &Region) -> bool {
+        let users = region.leases.demand + region.deferred - region.leases.stock;
+        let needed = |burst: u64| burst.min(users.saturating_sub(region.leases.own()));
+        region
+            .burst()
+            .is_some_and(|burst| region.admits && self.may_take(region, 0) >= needed(burst))
     }
 
     /// Slots that the sharing rules give a region, once the others have given theirs back.

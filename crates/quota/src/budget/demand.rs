@@ -2,7 +2,8 @@
 //!
 //! Its *need* is its real demand: sessions, waiting users, the wishes of block holders, and the
 //! spare slots that its recent arrivals justify. Its *wish* adds all other spare slots. Modes,
-//! ceilings and the portal's limit only cap the two.
+//! ceilings and the portal's limits only cap the two. Its *claim* is the need, or the slots that it
+//! doesn't lend if they are more.
 
 use crate::budget::region::Region;
 
@@ -17,10 +18,14 @@ pub(crate) struct Demand {
     pub aside: u64,
     /// Free slots that are [kept](Region::kept) for the region.
     pub kept: u64,
-    /// The part of the need that is neither held nor kept.
+    /// The part of the claim that is neither held nor kept.
     pub short: u64,
     /// The part of `short` that is within the guarantee.
     pub unmet: u64,
+    /// The part of `unmet` that is booked or not lent.
+    pub unready: u64,
+    /// The part of `short` that a borrower may fill above its target.
+    pub trickle: u64,
 }
 
 impl Demand {
@@ -39,6 +44,8 @@ impl Demand {
             kept: self.kept - before.kept + now.kept,
             short: self.short - before.short + now.short,
             unmet: self.unmet - before.unmet + now.unmet,
+            unready: self.unready - before.unready + now.unready,
+            trickle: self.trickle - before.trickle + now.trickle,
         }
     }
 
@@ -54,30 +61,39 @@ impl Region {
     /// Slots that it still needs within its guarantee are kept for it. Otherwise another owner
     /// could take them on their way from one of its front-ends to the next.
     pub fn count_demand(&mut self, guarantee: u64, freed: u64) -> Demand {
-        let (own, most) = (self.leases.own(), self.usable().unwrap_or(u64::MAX));
-        let need = self.need().min(most);
-        let due = need.min(guarantee).saturating_sub(own);
+        let (own, held, unlent) = (self.leases.own(), self.leases.held, self.unlent(guarantee));
+        // The guarantee takes long to come back, so a region asks for it before its rate allows.
+        let most = self
+            .usable()
+            .unwrap_or(u64::MAX)
+            .min(self.reach_by_rate().max(guarantee));
+        let (asked, uncapped) = (self.leases.demand + self.deferred, self.need());
+        let wish = if self.admits { asked } else { own }.min(most);
+        let need = uncapped.max(unlent).min(wish);
+        let ready = unlent.saturating_sub(held);
+        let due = need.min(guarantee).saturating_sub(own).max(ready);
         let kept = (self.kept.slots + freed).min(due).max(self.announced());
         self.kept.set(kept);
         // Reclaimed slots may still carry the region's sessions.
-        let unmet = due.min(guarantee.saturating_sub(self.leases.held));
-        if unmet <= kept {
+        let unmet = due.min(guarantee.saturating_sub(held)).saturating_sub(kept);
+        if unmet == 0 {
             self.requests.0.clear();
         }
         // A limit of the portal ends no session, so their slots can't be promised to others.
-        let lasting = self.need().min(own);
-        let users = self.leases.demand + self.deferred - self.leases.stock;
+        let lasting = uncapped.min(own);
+        let short = need.saturating_sub(own).max(ready).saturating_sub(kept);
         Demand {
-            users: users.min(need.max(lasting)),
-            aside: lasting.min(guarantee).saturating_sub(need),
+            users: (asked - self.leases.stock)
+                .min(need.max(lasting))
+                .max(unlent),
+            aside: lasting.min(guarantee).max(unlent).saturating_sub(need),
             need,
-            wish: match self.admits {
-                true => (self.leases.demand + self.deferred).min(most),
-                false => need,
-            },
+            wish,
             kept,
-            short: need.saturating_sub(own + kept),
-            unmet: unmet.saturating_sub(kept),
+            short,
+            unmet,
+            unready: ready.saturating_sub(kept),
+            trickle: self.trickle.slots.saturating_sub(kept).min(short - unmet),
         }
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod allocator;
 pub(crate) mod calendar;
 pub(crate) mod debts;
 pub(crate) mod demand;
+pub(crate) mod lending;
 pub(crate) mod mode;
 pub(crate) mod overrides;
 pub(crate) mod owners;

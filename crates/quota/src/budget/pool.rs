@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use crate::admission::portal_health::Round;
 use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
@@ -13,7 +14,7 @@ use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
-use crate::budget::sharing::{RegionRequest, fill, guaranteed, share_by_name};
+use crate::budget::sharing::{Guarantees, RegionRequest, fill, share_by_name};
 use crate::index::{LeaseId, LeaseIndex, RegionIndex, Slab};
 use crate::leases::holders::Holders;
 use crate::leases::lease::{Granted, Lease};
@@ -50,12 +51,16 @@ pub(crate) struct Pool {
 
     /// Slots counted against the capacity.
     pub held: u64,
+    /// Leases that are live or closing.
+    pub leases: u64,
     /// Leases with a queue.
     pub with_queue: u64,
     pub demand: Demand,
     pub nominals: u64,
-    /// The slots that all nominals guarantee, and their sum, as `demand` has counted them.
-    guarantees: (u64, u64),
+    /// Booked slots above the nominals.
+    pub extras: u64,
+    /// The guarantees, as `demand` has counted them.
+    guarantees: Guarantees,
     /// Slots that reserves take off the capacity.
     pub reserved: u64,
     /// Reserves promised to holders.
@@ -116,7 +121,9 @@ impl Pool {
             held: 0,
             with_queue: 0,
             demand: Demand::default(),
-            guarantees: (0, 0),
+            guarantees: Guarantees::default(),
+            extras: 0,
+            leases: 0,
             nominals: 0,
             reserved: 0,
             promised: 0,
@@ -161,10 +168,9 @@ impl Pool {
         self.unheld().saturating_sub(self.demand.kept)
     }
 
-    /// Slots that a region's nominal guarantees.
+    /// Slots that a region's nominal and its bookings guarantee.
     pub fn guarantee(&self, region: &Region) -> u64 {
-        let (slots, nominals) = self.guarantees;
-        guaranteed(region.nominal, slots, nominals.into())
+        self.guarantees.of(region.nominal, region.extra())
     }
 
     /// Whether the regions ask for more than there is.
@@ -206,6 +212,7 @@ impl Pool {
         now: &LeaseTotals,
     ) {
         self.held = self.held - before.held + now.held;
+        self.leases = self.leases - before.count + now.count;
         self.with_queue = self.with_queue - before.with_queue + now.with_queue;
         let region = &mut self.regions[index];
         region.leases.replace(before, now);
@@ -225,8 +232,8 @@ impl Pool {
     }
 
     fn count_demand(&mut self, index: RegionIndex, freed: u64) {
-        let (region, (slots, nominals)) = (&mut self.regions[index], self.guarantees);
-        let guarantee = guaranteed(region.nominal, slots, nominals.into());
+        let guarantee = self.guarantee(&self.regions[index]);
+        let region = &mut self.regions[index];
         let now = self.accounts.count_demand(region, guarantee, freed);
         let before = std::mem::replace(&mut region.counted, now);
         self.demand = self.demand.replacing(before, now);
@@ -236,7 +243,7 @@ impl Pool {
 
     /// Counts the demand of all regions again.
     pub fn recount(&mut self) {
-        self.guarantees = (self.usable().min(self.nominals), self.nominals);
+        self.guarantees = Guarantees::new(self.usable(), self.nominals, self.extras);
         for index in Vec::from_iter(self.region_names.values().copied()) {
             self.count_demand(index, 0);
         }
@@ -244,7 +251,7 @@ impl Pool {
 
     /// Follows a change of the capacity, the reserves or the nominals.
     fn update_guarantees(&mut self) {
-        if self.guarantees != (self.usable().min(self.nominals), self.nominals) {
+        if self.guarantees != Guarantees::new(self.usable(), self.nominals, self.extras) {
             self.recount();
         }
     }
@@ -268,16 +275,17 @@ impl Pool {
         seen: PortalAnswers,
         free: u64,
         now: ClusterTime,
-    ) {
+    ) -> Option<Round> {
         let slots = self.usable();
         self.change_region(region, |region| {
             let load = region.load(slots, free);
-            region.health.add(lease, seen, load, now);
+            let round = region.health.add(lease, seen, load, now);
             if region.portal.slots.is_some() {
                 // When the operator lets the region follow its portal again, it begins without an old limit.
                 region.health.limit = None;
             }
-        });
+            round
+        })
     }
 
     /// Updates what follows from the queue of a region.
@@ -372,11 +380,11 @@ impl Pool {
         let requests = self.regions_by_name().map(|region| RegionRequest {
             name: &region.name,
             demand: region.counted.claim(),
-            nominal: region.nominal,
+            nominal: self.guarantee(region),
             ceiling: None,
             weight: region.weight,
         });
-        let mut parts = share_by_name(self.usable(), self.nominals.into(), requests);
+        let mut parts = share_by_name(self.usable(), self.guarantees.slots.into(), requests);
         if self.demand.claim() < self.usable() {
             for (part, region) in parts.iter_mut().zip(self.regions_by_name()) {
                 part.wants = region.counted.wish - region.counted.need;

@@ -8,8 +8,11 @@ use smol_str::SmolStr;
 use crate::admission::claims::Claims;
 use crate::admission::portal_health::{PortalHealth, RegionLoad};
 use crate::admission::queue::RegionQueue;
+use crate::admission::rate::Rate;
+use crate::admission::recovery::Recovery;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::demand::Demand;
+use crate::budget::lending::Trickle;
 use crate::budget::mode::Modes;
 use crate::budget::owners::Requests;
 use crate::budget::reserves::Reserves;
@@ -18,6 +21,7 @@ use crate::leases::demand_index::DemandIndex;
 use crate::leases::totals::LeaseTotals;
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::portal::PortalSettings;
+use crate::messages::settings::region::RegionSettings;
 use crate::messages::time::ClusterTime;
 
 /// A region of a pool.
@@ -32,6 +36,7 @@ pub(crate) struct Region {
     pub zone: String,
     pub reserves: Reserves,
     pub options: RegionOptions,
+    pub settings: RegionSettings,
 
     /// Whether the modes of the region and its pool admit users. Single classes can still be shut.
     pub admits: bool,
@@ -41,6 +46,8 @@ pub(crate) struct Region {
     pub counted: Demand,
     pub kept: Kept,
     pub requests: Requests,
+    pub trickle: Trickle,
+    pub rate: Rate,
     /// Start of the region's reclaim time, while it [owes](super::debts) slots.
     pub owes_since: Option<ClusterTime>,
     /// Totals of the region's leases.
@@ -62,6 +69,7 @@ pub(crate) struct Region {
     pub walk_in: WalkIn,
     pub portal: PortalSettings,
     pub health: PortalHealth,
+    pub recovery: Recovery,
     pub claims: Claims,
     /// Leases with a queue, by their fingerprint as [issuers](crate::issuer) of tokens.
     pub issuers: BTreeSet<(u32, LeaseIndex)>,
@@ -108,6 +116,10 @@ impl Region {
             zone: String::new(),
             reserves: Reserves::default(),
             options: RegionOptions::default(),
+            settings: RegionSettings::default(),
+            trickle: Trickle::default(),
+            rate: Rate::default(),
+            recovery: Recovery::default(),
             admits: true,
             share: 0,
             counted: Demand::default(),

@@ -85,6 +85,32 @@ pub(crate) fn guaranteed(nominal: u64, capacity: u64, nominals: u128) -> u64 {
     u64::try_from(part).unwrap_or(nominal)
 }
 
+/// How far a pool can keep its guarantees. Bookings above a nominal come after all nominals.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Guarantees {
+    /// Slots that are guaranteed in all.
+    pub slots: u64,
+    nominals: u64,
+    extras: u64,
+}
+
+impl Guarantees {
+    pub fn new(capacity: u64, nominals: u64, extras: u64) -> Self {
+        Self {
+            slots: capacity.min(nominals.saturating_add(extras)),
+            nominals,
+            extras,
+        }
+    }
+
+    /// The guarantee of a region that has booked `extra` slots above its nominal.
+    pub fn of(self, nominal: u64, extra: u64) -> u64 {
+        let left = self.slots.saturating_sub(self.nominals);
+        guaranteed(nominal, self.slots, self.nominals.into())
+            + guaranteed(extra, left, self.extras.into())
+    }
+}
+
 /// The part of one region, or of another taker.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Part {

@@ -24,6 +24,7 @@ use crate::messages::settings::access::{AccessEntry, Role};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::edit::{Edit, EditBudget};
+use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::state::State;
 
 /// Who may do something.
@@ -113,6 +114,24 @@ impl State {
         Who::AnyOperator.check(caller, "change the budget")?;
         edit.changes.iter().try_for_each(|edit| match edit {
             Edit::Change(change) => self.allows_change(caller, change),
+            Edit::Region(EditRegion {
+                pool,
+                region,
+                setting,
+            }) => {
+                let operator = |region| Who::Operator { pool, region };
+                let (who, action) = match setting {
+                    RegionSetting::NewUsersPerMinute(_) => {
+                        (operator(Some(region)), "set this rate")
+                    }
+                    RegionSetting::LendingLimit(_) => (operator(None), "set lending limits"),
+                    RegionSetting::Booking(_) | RegionSetting::NoBooking(_) => {
+                        (operator(None), "book slots")
+                    }
+                    RegionSetting::Booked(_) => (Who::Cluster, "run bookings"),
+                };
+                who.check(caller, action)
+            }
         })
     }
 

@@ -16,13 +16,14 @@ use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
 use crate::draft::access::AccessDraft;
-use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_RESERVES};
+use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_BOOKINGS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::portal::PortalSettings;
+use crate::messages::settings::region::{EditRegion, RegionSetting, RegionSettings};
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
 
@@ -58,6 +59,7 @@ pub(crate) struct RegionDraft {
     pub zone: String,
     pub portal: PortalSettings,
     pub options: RegionOptions,
+    pub settings: RegionSettings,
     /// Only the configured slots count.
     pub reserves: Reserves,
 }
@@ -206,6 +208,21 @@ impl Draft {
         Ok(())
     }
 
+    /// Makes an edit, whose fields were checked. Returns what would undo it.
+    pub fn edit(&mut self, state: &State, edit: &EditRegion) -> Result<RegionSetting, Refusal> {
+        let region = self
+            .pool(state, &edit.pool)?
+            .region(&edit.pool, &edit.region)?;
+        let before = region.settings.set(edit.setting.clone());
+        if region.settings.bookings.len() > MAX_BOOKINGS {
+            return Err(Refusal::TooMany {
+                what: format!("bookings of region {:?}", edit.region),
+                most: MAX_BOOKINGS as u64,
+            });
+        }
+        Ok(before)
+    }
+
     /// The draft of a pool, which must exist.
     pub fn pool(&mut self, state: &State, name: &str) -> Result<&mut PoolDraft, Refusal> {
         let pool = self.pools.entry(name.into());
@@ -293,6 +310,7 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         zone: r.zone.clone(),
         portal: r.portal,
         options: r.options.clone(),
+        settings: r.settings.clone(),
         reserves: r.reserves.clone(),
     };
     let regions = pool

@@ -9,6 +9,7 @@
 //! The forecast is advice: no decision depends on it, and it is no part of the state. That is why it may use floating
 //! point numbers. Any node can make one from its own [`State`].
 
+mod allocation;
 mod life_table;
 mod modes;
 mod outlook;

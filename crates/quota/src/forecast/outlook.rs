@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use crate::admission::sessions::{ClassLifetimes, WINDOW_S};
-use crate::budget::sharing::{Part, RegionRequest, fill, share_by_name};
 use crate::forecast::Forecast;
+use crate::forecast::allocation::allocate;
 use crate::forecast::life_table::{self, Evidence, HANDOVER_S, LifeTable};
 use crate::forecast::modes::PlannedModes;
 use crate::forecast::past_days::PastDays;
-use crate::forecast::region::{ClassOutlook, RegionOutlook};
+use crate::forecast::region::{ClassOutlook, RegionOutlook, is_paced};
 use crate::forecast::similar_day::SimilarDay;
-use crate::forecast::step::{Chances, PARTS, RATE_S, Step, parts};
+use crate::forecast::step::{Chances, RATE_S, Step};
+use crate::limits::MAX_SLOTS;
 use crate::messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::rules::Rules;
@@ -55,6 +56,8 @@ pub struct Outlook {
     reserved: u64,
     /// Slots that the regions can share, and from when on, in seconds from now.
     usable: Vec<(u32, u64)>,
+    /// From when on the region at a position has booked so many slots.
+    bookings: Vec<(u32, usize, u64)>,
     rules: Arc<Rules>,
     modes: PlannedModes,
     lifetimes: Vec<ClassLifetimes>,
@@ -67,21 +70,22 @@ pub struct Outlook {
 
 impl State {
     /// Copies what a forecast of a pool's waits needs. `None` if there is no such pool, or if hardly any session has ended there
-    /// yet.
+    /// yet, and no rate decides the waits instead.
     pub fn outlook(&self, pool: &str) -> Option<Outlook> {
         let pool = self.find_pool(pool)?;
         let ended = pool.lifetimes.ended();
-        if ended < FEW_SESSIONS {
+        if ended < FEW_SESSIONS && !pool.regions_by_name().any(|it| is_paced(pool, it)) {
             return None;
         }
         let now_s = self.now.second();
         let regions = pool.regions_by_name();
-        let regions = regions.map(|region| RegionOutlook::new(region, &pool.rules, self.now));
+        let regions = regions.map(|region| RegionOutlook::new(pool, region, self.now));
         let regions: Vec<RegionOutlook> = regions.collect();
         Some(Outlook {
             now_s,
             reserved: pool.reserved,
             usable: vec![(0, pool.usable())],
+            bookings: Vec::new(),
             rules: Arc::clone(&pool.rules),
             modes: PlannedModes {
                 pool: pool.modes.clone(),
@@ -100,6 +104,17 @@ impl Outlook {
     pub fn plan_capacity(&mut self, in_s: u32, capacity: u64) {
         let usable = capacity.saturating_sub(self.reserved);
         self.usable.push((in_s, usable));
+    }
+
+    /// Expects a region to have booked so many slots `in_s` seconds from now. Its changes are
+    /// given in their order.
+    pub fn plan_booking(&mut self, in_s: u32, region: &str, slots: u64) {
+        if let Ok(at) = self
+            .regions
+            .binary_search_by(|it| it.name.as_str().cmp(region))
+        {
+            self.bookings.push((in_s, at, slots.min(MAX_SLOTS)));
+        }
     }
 
     /// Expects a calendar entry to take effect `in_s` seconds from now. Entries are given in their
@@ -136,9 +151,15 @@ impl Outlook {
         let likely = self.clone().play(chances.clone(), 1.0);
         let busy = self.play(chances, BUSY);
         let waits = likely.iter().zip(&busy).map(|(likely, busy)| {
+            let ended = if likely.is_paced {
+                f64::INFINITY
+            } else {
+                ended
+            };
             let classes = (0..).zip(likely.classes.iter().zip(&busy.classes));
             // Users who can't enter now read when they can, instead of a wait.
-            let classes = classes.filter(|(_, (likely, _))| likely.is_open_now);
+            let classes =
+                classes.filter(|(_, (likely, _))| likely.is_open_now && ended >= FEW_SESSIONS);
             let classes = classes.map(|(class, (likely, busy))| ClassForecast {
                 class,
                 entries: simplified(&entries(likely, busy, made_s, ended), made_s),
@@ -193,29 +214,18 @@ impl Outlook {
         for region in &mut self.regions {
             region.pass_time(step, chances, arrivals);
         }
-        let requests = self.regions.iter().map(|region| RegionRequest {
-            name: &region.name,
-            demand: parts(region.held) + region.wanted(),
-            nominal: region.nominal.saturating_mul(PARTS),
-            ceiling: region.ceiling.map(|ceiling| ceiling.saturating_mul(PARTS)),
-            weight: region.weight,
-        });
+        for (_, at, slots) in self.bookings.extract_if(.., |it| it.0 < middle_s) {
+            self.regions[at].booked = slots;
+        }
         let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
-        let usable = usable.map_or(0, |(_, slots)| slots.saturating_mul(PARTS));
-        let nominals = requests.clone().map(|it| u128::from(it.nominal)).sum();
-        let shares = share_by_name(usable, nominals, requests);
-        let held: f64 = self.regions.iter().map(|region| region.held).sum();
-        let free = usable.saturating_sub(parts(held));
-        // Each front-end takes what is free when it reports.
-        let takers = self.regions.iter().zip(shares).map(|(region, share)| Part {
-            slots: 0,
-            wants: share.slots.saturating_sub(parts(region.held)),
-            weight: region.front_ends,
-        });
-        let mut takers: Vec<Part> = takers.collect();
-        fill(free, &mut takers);
-        for (region, taker) in self.regions.iter_mut().zip(takers) {
-            region.admit(&self.rules, step, chances, taker.slots);
+        let free = allocate(
+            &self.regions,
+            usable.map_or(0, |it| it.1),
+            step,
+            arrivals > 1.0,
+        );
+        for (region, free) in self.regions.iter_mut().zip(free) {
+            region.admit(&self.rules, step, chances, free);
         }
         let is_planned = !self.modes.entries.is_empty();
         let soon_s = self.now_s.saturating_add(SOON_S);

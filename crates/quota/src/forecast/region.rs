@@ -9,6 +9,7 @@ use crate::admission::priority::{self, Priority};
 use crate::admission::queue::{ClassQueue, NOTICED_S, TermsByClass};
 use crate::admission::sessions::WINDOW_S;
 use crate::budget::mode::Modes;
+use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::forecast::life_table::{self, HANDOVER_S, LifeTable};
 use crate::forecast::similar_day::Repeat;
@@ -31,6 +32,17 @@ pub(super) struct RegionOutlook {
     pub ceiling: Option<u64>,
     pub weight: u32,
     pub front_ends: u32,
+    /// Slots above the lending limit.
+    pub unlent: u64,
+    pub booked: u64,
+    /// Whether it has booked slots for a crowd that has yet to come.
+    pub is_awaited: bool,
+    /// Most new users in a second.
+    rate: f64,
+    /// Whether the rate alone decides when the waiting users enter.
+    pub is_paced: bool,
+    /// Slots that have come free in the last step.
+    pub freed: f64,
     /// Slots that are not expected to come free: those of leases without a queue, and of front-ends that don't report.
     kept: f64,
     /// These slots and those of open sessions, as of the last [`RegionOutlook::pass_time`].
@@ -78,7 +90,8 @@ pub(super) struct Turn {
 }
 
 impl RegionOutlook {
-    pub fn new(region: &Region, rules: &Rules, now: ClusterTime) -> Self {
+    pub fn new(pool: &Pool, region: &Region, now: ClusterTime) -> Self {
+        let rules = &*pool.rules;
         let now_s = now.second();
         let leases = &region.leases;
         let reports = region.queue.complete_before_s().is_some();
@@ -124,6 +137,16 @@ impl RegionOutlook {
             ceiling: region.usable(),
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
+            unlent: region
+                .nominal
+                .saturating_sub(region.settings.lending_limit.unwrap_or(u64::MAX)),
+            booked: region.settings.booked,
+            is_awaited: region.need() < region.settings.booked,
+            rate: region
+                .shared_interval()
+                .map_or(f64::INFINITY, |it| it.as_secs_f64().recip()),
+            is_paced: is_paced(pool, region),
+            freed: 0.0,
             kept: kept as f64,
             held: 0.0,
             slots_per_user: 1.0,
@@ -142,13 +165,14 @@ impl RegionOutlook {
     }
 
     /// Slots that the waiting users need, in [`PARTS`].
-    pub fn wanted(&self) -> u64 {
+    pub fn wanted(&self, step: Step) -> u64 {
         if !self.admits {
             return 0;
         }
         let queues = self.queues.iter().zip(&self.terms);
         let open = queues.filter(|(_, terms)| !terms.is_shut);
         let users: f64 = open.map(|(queue, _)| whole(queue.users)).sum();
+        let users = users.min(self.rate * f64::from(step.until_s - step.from_s));
         parts(users * self.slots_per_user) + u64::from(users > 0.0)
     }
 
@@ -184,6 +208,7 @@ impl RegionOutlook {
         let arrive_s = step.now_s.saturating_add(step.from_s);
         let (mut users, mut slots) = (0.0, 0.0);
         self.held = self.kept;
+        let before = self.kept + self.classes.iter().flat_map(|it| &it.sessions).sum::<f64>();
         for (at, (class, queue)) in self.classes.iter_mut().zip(&mut self.queues).enumerate() {
             let table = chances.sessions.get(at);
             self.held += table.map_or(0.0, |table| table.pass_step(&mut class.sessions));
@@ -210,6 +235,7 @@ impl RegionOutlook {
                 slots += whole(queue.users) * table.map_or(1.0, LifeTable::first_step);
             }
         }
+        self.freed = before - self.held;
         self.slots_per_user = if users > 0.0 { slots / users } else { 1.0 };
     }
 
@@ -278,6 +304,20 @@ impl RegionOutlook {
                 .collect();
         }
     }
+}
+
+/// Whether a region has a rate, and slots for all its waiting users.
+pub(super) fn is_paced(pool: &Pool, region: &Region) -> bool {
+    let room = region
+        .usable()
+        .unwrap_or(u64::MAX)
+        .saturating_sub(region.leases.held);
+    let free = pool
+        .free()
+        .saturating_sub(pool.demand.without(region).short)
+        + region.kept.slots;
+    region.settings.new_users_per_minute.is_some()
+        && region.queue.users_who_count() <= room.min(free)
 }
 
 impl ClassOutlook {

@@ -20,11 +20,17 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         pool.rebalance_if_due(now);
         let (region, target) = (&pool.regions[lease.region], pool.block_target(index, lease));
+        // A new lease has had no pause.
+        let pause_ms = match lease.granted.ttl_ms {
+            0 => 0,
+            _ => now.0.saturating_sub(lease.granted_at().0),
+        };
         let mut more = target.saturating_sub(kept);
         if more > 0 && !mutation::on("grow-past-capacity") {
             let most = region.usable().unwrap_or(u64::MAX);
             more = more
                 .min(pool.may_take(region, 0).saturating_sub(region.announced()))
+                .min(region.tokens(now, pause_ms))
                 .min(most.saturating_sub(region.leases.held));
             if region.leases.with_queue > 0 {
                 let part = region.parts(pool.target(region)).without_queue;
@@ -41,6 +47,8 @@ impl State {
             self.set_lease(index, Phase::Live, granted.slots.min(target), wanted);
         }
         if more > 0 {
+            let (lease, pool) = self.lease_and_pool(index);
+            pool.regions[lease.region].take_tokens(more, now, pause_ms);
             self.set_lease(index, Phase::Live, granted.slots, wanted);
         }
         let granted = self.reclaim(index, granted, may_hoard);

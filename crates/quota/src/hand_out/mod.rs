@@ -2,10 +2,11 @@
 //!
 //! | question | file |
 //! | --- | --- |
-//! | How much does a region ask for? | `budget/demand.rs` |
+//! | How much does a region ask for? | `budget/demand.rs`, `budget/lending.rs` |
 //! | How much does it get? | `budget/allocator.rs`, `budget/owners.rs` |
 //! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
 //! | Who enters on those slots? | `admit.rs` |
+//! | How fast? | `admission/rate.rs` |
 //! | What does it give back, and when? | `budget/debts.rs`, `reclaim.rs` |
 
 mod admit;
@@ -94,10 +95,11 @@ impl Accounts for Current {
     }
 
     fn settle(&self, pool: &mut Pool, now: ClusterTime) {
-        if pool.has_expiry {
+        if pool.has_expiry || pool.demand.unready > 0 {
             pool.serve_owners(now);
         }
-        if pool.has_new_shares {
+        // Sessions above a portal's limit can fill a pool that needs no rebalance.
+        if pool.has_new_shares || !pool.is_contended() && pool.demand.unmet > pool.free() {
             pool.note_requests(now);
             pool.note_debts(now);
         }
@@ -116,7 +118,9 @@ impl Accounts for Current {
     }
 
     fn others_wait(&self, pool: &Pool, region: &Region) -> bool {
-        region.queue.others_wait() && !pool.has_room_alone(region)
+        region.queue.others_wait()
+            && !pool.has_room_alone(region)
+            && !pool.has_slots_for_rate(region)
             || mutation::on("debt-shortens-all") && pool.debt(region) > 0
     }
 }

@@ -33,10 +33,13 @@ struct Decision {
 
 impl Decision {
     fn of(admissions: Vec<Admission>, in_use: u64) -> Self {
-        let users: u64 = admissions.iter().map(|it| u64::from(it.users)).sum();
-        let slots = in_use + users;
+        let slots = in_use + users_of(&admissions);
         Self { admissions, slots }
     }
+}
+
+fn users_of(admissions: &[Admission]) -> u64 {
+    admissions.iter().map(|it| u64::from(it.users)).sum()
 }
 
 impl State {
@@ -59,6 +62,11 @@ impl State {
             Mode::Open => self.decide(index),
             _ => self.decide_without_growth(index, mode),
         };
+        let (now, admitted) = (self.now, users_of(&decision.admissions));
+        let (lease, pool) = self.lease_and_pool(index);
+        let region = &mut pool.regions[lease.region];
+        region.count_admitted(admitted, now);
+        region.trickle.slots = region.trickle.slots.saturating_sub(admitted);
         let slots = decision.slots.max(renew.kept);
         self.change_lease(index, |lease| lease.slots = slots);
 
@@ -93,6 +101,17 @@ impl State {
         let region = &mut pool.regions[lease.region];
         region.queue.take_back_future_turns(now);
         region.count_queue();
+        let (known, returned) = (lease.expect_queue(), lease.slots.saturating_sub(slots));
+        let began = queue.counts.iter().map(|it| u64::from(it.admitted)).sum();
+        let filled = queue
+            .in_use
+            .min(lease.granted.slots)
+            .saturating_sub(known.in_use + users_of(&known.answer.admissions));
+        region.count_entered(
+            (began, filled),
+            now,
+            now.0.saturating_sub(lease.granted_at().0),
+        );
         let users = queue.in_use + users_who_count(&queue.waiting, region.queue.terms());
         let wanted = (users + region.lots() * spare).min(MAX_SLOTS);
         self.change_lease(index, |lease| {
@@ -101,8 +120,18 @@ impl State {
             (known.in_use, known.spare, known.stock) = (queue.in_use, spare, wanted - users);
         });
         let (lease, pool) = self.lease_and_pool(index);
-        pool.count_answers(lease.region, lease.id, queue.portal, pool.unheld(), now);
+        let round = pool.count_answers(lease.region, lease.id, queue.portal, pool.unheld(), now);
+        if let Some(round) = round {
+            pool.change_region(lease.region, |region| {
+                let users = region.leases.demand + region.deferred - region.leases.stock;
+                let users = (region.queue.reporting() == region.leases.with_queue).then_some(users);
+                region
+                    .recovery
+                    .follow(round, users, &mut region.health.limit);
+            });
+        }
         pool.rebalance_if_due(now);
+        pool.earn_trickle(lease.region, returned);
     }
 
     /// Decides in a region whose mode admits users. The caller then sets the lease's slots.
@@ -115,23 +144,27 @@ impl State {
             region.leases.queue_held,
             region.parts(pool.target(region)).with_queue,
         );
-        let may_take = |idle| {
-            pool.may_take(region, idle)
-                .min(part.saturating_sub(held - idle))
-        };
+        let room = |idle| part.saturating_sub(held - idle).max(region.trickle.slots);
+        let may_take = |idle| pool.may_take(region, idle).min(room(idle));
         // Announced admissions may finish, but no front-end can put them off for ever.
         let announced = match now < region.kept.allowed_at.plus_ms(STALE_MS) {
             true => region.announced().min(pool.unheld()),
             false => 0,
         };
         let (allowed, reachable) = (pool.may_take(region, 0), may_take(held));
-        let available = allowed.min(part.saturating_sub(held)).max(announced);
+        let available = allowed.min(room(0)).max(announced);
         let free = match kept - in_use {
             // Until an idle slot is given back, it helps no owner.
             idle @ 1.. if pool.recalled(region) == 0 => may_take(idle).max(announced),
             _ => available,
         };
+        let tokens = region.tokens(now, 0);
+        let for_arrivals = tokens.saturating_sub(region.queue.users_who_count());
+        let ready = region
+            .unlent(pool.guarantee(region))
+            .saturating_sub(region.leases.held);
         let supply = match kept + available >= users {
+            _ if for_arrivals < region.leases.with_queue => Supply::None,
             true => supply(region, lease, reachable, now),
             // Other front-ends have the slots, and give them back once the region queues.
             false => Supply::None,
@@ -139,17 +172,18 @@ impl State {
 
         let region = &mut pool.regions[lease.region];
         // Counting the lease's new slots leaves only guaranteed or announced slots.
-        region.kept.slots = allowed.max(announced);
+        region.kept.slots = allowed.max(announced).max(region.kept.slots.min(ready));
         if allowed >= announced {
             region.kept.allowed_at = now;
         }
         switch(region, supply, now);
         let is_open = region.walk_in.is_open(now);
         if !is_open && !region.walk_in.ends_open() {
-            return Decision::of(self.admit_next(index, free), in_use);
+            return Decision::of(self.admit_next(index, free.min(tokens)), in_use);
         }
         // Arrivals walk in now or soon, and the front-end lets its waiting users in by itself.
-        let slots = (users + spare_slots(region, known.spare, reachable)).min(kept + available);
+        let spare = spare_slots(region, known.spare, reachable, for_arrivals);
+        let slots = (users + spare).min(kept + available);
         let admissions = match is_open {
             true => self.admit_all(index),
             false => self.admit_overtaken(index, slots - in_use),
@@ -164,7 +198,11 @@ impl State {
         switch(&mut pool.regions[lease.region], Supply::None, now);
         let (region, in_use) = (&pool.regions[lease.region], lease.expect_queue().in_use);
         let owed = pool.debt(region).max(pool.recalled(region));
-        let admissions = match (mode, lease.slots.saturating_sub(in_use + owed)) {
+        let free = lease
+            .slots
+            .saturating_sub(in_use + owed)
+            .min(region.tokens(now, 0));
+        let admissions = match (mode, free) {
             (Mode::Frozen, free @ 1..) => self.admit_own(index, free),
             _ => Vec::new(),
         };
@@ -233,7 +271,7 @@ fn switch(region: &mut Region, supply: Supply, now: ClusterTime) {
 }
 
 /// Spare slots of a front-end that asks for `asked`: its part of the region's spare slots.
-fn spare_slots(region: &Region, asked: u64, reachable: u64) -> u64 {
+fn spare_slots(region: &Region, asked: u64, reachable: u64, tokens: u64) -> u64 {
     // The second lot is for the time in which the region closes.
     let lots = if region.walk_in.ends_open() {
         region.lots()
@@ -241,7 +279,11 @@ fn spare_slots(region: &Region, asked: u64, reachable: u64) -> u64 {
         1
     };
     let lot = reachable.saturating_sub(region.leases.queue_users()) / lots;
-    part_of(lot.min(region.leases.spare), asked, region.leases.spare)
+    part_of(
+        lot.min(tokens).min(region.leases.spare),
+        asked,
+        region.leases.spare,
+    )
 }
 
 /// Sessions that a front-end shortens. With those of the others, they are no more than the debt.

@@ -14,6 +14,7 @@
 //! | | a region that opens admits no user ahead of those that are still to be reported |
 //! | | slots kept for overtaken users stall no other such users, and end with a pause |
 //! | 5 | one allocator, which serves guarantees first; limits of passes and leases by region |
+//! | | lending limits, bookings and the trickle; new users per minute; recovery from outages |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -62,6 +63,7 @@ impl Operation {
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),
+                    Edit::Region(_) => 5,
                 });
                 versions.max().unwrap_or(FIRST_VERSION)
             }

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::admission::rate::Rate;
+use crate::admission::recovery::Recovery;
+use crate::budget::lending::Trickle;
 use crate::budget::overrides::{Key, Override};
 use crate::budget::owners::Requests;
 use crate::budget::region::{Kept, Turn};
@@ -11,12 +14,14 @@ use crate::codec::DecodeError;
 use crate::draft::drafted;
 use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
-use crate::limits::MAX_SLOTS;
+use crate::limits::{MAX_BOOKINGS, MAX_SLOTS};
 use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
+use crate::messages::settings::region::EditRegion;
 use crate::messages::time::ClusterTime;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
+use crate::state::audit::Values;
 
 /// One field. The position of a variant is its tag, so a new one goes to the end.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -62,13 +67,32 @@ pub(super) enum Field {
         owes_since: Option<ClusterTime>,
     },
     Patience(Vec<(LeaseId, u8)>),
+    /// These come first, because all guarantees of their pool depend on them.
+    Setting(EditRegion),
+    AuditValues(u64, Values),
+    Pace {
+        pool: String,
+        region: String,
+        pace: (Rate, Trickle, Recovery),
+    },
 }
 
 impl State {
     /// Returns the fields that differ from their defaults.
     pub(super) fn fields(&self) -> Vec<Field> {
         let revoked = Some(self.access.revoked()).filter(|it| !it.is_empty());
-        let mut fields = Vec::from_iter(revoked.cloned().map(Field::Revoked));
+        let mut fields = Vec::new();
+        for pool in self.pools_by_name() {
+            for region in pool.regions_by_name() {
+                let field = |it| Field::Setting(EditRegion::new(&pool.name, &region.name, it));
+                fields.extend(region.settings.all().into_iter().map(field));
+            }
+        }
+        let records = self.audit.records().into_iter();
+        fields.extend(
+            records.filter_map(|it| Some(Field::AuditValues(it.record.number, it.values.clone()?))),
+        );
+        fields.extend(revoked.cloned().map(Field::Revoked));
         for pool in self.pools_by_name() {
             if !pool.overrides.is_empty() {
                 fields.push(Field::Overrides {
@@ -111,6 +135,11 @@ impl State {
                     let (lease, slots) = (lease.id, lease.queue.as_ref()?.stock);
                     (slots > 0).then_some(Field::Stock { lease, slots })
                 }));
+                let pace = (region.rate, region.trickle, region.recovery);
+                if pace != Default::default() {
+                    let (pool, region) = (pool.name.to_string(), region.name.to_string());
+                    fields.push(Field::Pace { pool, region, pace });
+                }
                 if region.kept.slots > 0
                     || region.owes_since.is_some()
                     || !region.requests.0.is_empty()
@@ -135,9 +164,16 @@ impl State {
 
     pub(super) fn restore_fields(&mut self, fields: &[Field]) -> Result<(), DecodeError> {
         let unbalanced = Vec::from_iter(self.pools.values_mut().map(|it| it.is_unbalanced));
-        for field in fields {
+        let settings = fields
+            .iter()
+            .take_while(|it| matches!(it, Field::Setting(_)))
+            .count();
+        for (nth, field) in (1..).zip(fields) {
             let restored = self.restore_field(field);
             restored.ok_or_else(|| damaged(format!("{field:?} is not valid")))?;
+            if nth == settings {
+                self.pools.values_mut().for_each(|pool| pool.recount());
+            }
         }
         // Restoring a region's demand is no change of it.
         for (pool, is_unbalanced) in self.pools.values_mut().zip(unbalanced) {
@@ -204,6 +240,29 @@ impl State {
                 pool.change_region(lease.region, |region| region.add_turn(index, *turn));
             }
             _ if self.version() < 5 => return None,
+            Field::Setting(edit) => {
+                edit.check(str::to_owned).ok()?;
+                let (pool, region) = self.find_region(&edit.pool, &edit.region)?;
+                let pool = &mut self.pools[pool];
+                let region = &mut pool.regions[region];
+                pool.extras -= region.extra();
+                region.settings.set(edit.setting.clone());
+                pool.extras += region.extra();
+                (region.settings.bookings.len() <= MAX_BOOKINGS).then_some(())?;
+            }
+            Field::AuditValues(number, values) => {
+                values
+                    .iter()
+                    .try_for_each(|it| it.check(str::to_owned))
+                    .ok()?;
+                self.audit.add_values(*number, values.clone());
+            }
+            Field::Pace { pool, region, pace } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                self.pools[pool].change_region(region, |region| {
+                    (region.rate, region.trickle, region.recovery) = *pace;
+                });
+            }
             Field::Stock { lease, slots } => {
                 let index = self.leases.find(*lease).ok()?;
                 self.leases[index].queue.as_ref()?.complete_before_s?;

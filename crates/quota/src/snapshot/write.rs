@@ -36,8 +36,12 @@ impl State {
         }
         let mut fields = self.fields();
         // All other fields are about leases and their waiting users.
-        fields
-            .retain(|field| matches!(field, Field::RegionOption { .. } | Field::Overrides { .. }));
+        fields.retain(|field| {
+            matches!(
+                field,
+                Field::RegionOption { .. } | Field::Overrides { .. } | Field::Setting(_)
+            )
+        });
         self.encode(&state, &fields)
     }
 

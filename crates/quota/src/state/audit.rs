@@ -13,6 +13,9 @@ use crate::limits::{MAX_ACCESS_AUDIT_BYTES, MAX_AUDIT_BYTES, MAX_AUDIT_RECORD_BY
 use crate::messages::audit::{AuditEvent, AuditRecord, Setting};
 use crate::messages::call::Origin;
 use crate::messages::command::MemberChange;
+use crate::messages::settings::change::Change;
+use crate::messages::settings::option::RegionOption;
+use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 
@@ -42,6 +45,23 @@ struct Ring {
 pub(crate) struct Recorded {
     pub at: ClusterTime,
     pub record: AuditRecord,
+    /// A setting before and after, which an [`AuditEvent`] can't express.
+    #[serde(skip)]
+    pub values: Option<Values>,
+}
+
+pub(crate) type Values = Box<[RegionSetting; 2]>;
+
+impl Recorded {
+    fn size(&self) -> usize {
+        codec::size(self) + self.values.as_ref().map_or(0, codec::size)
+    }
+
+    /// Whether the calendar has made the change.
+    fn is_routine(&self) -> bool {
+        matches!(self.record.event, AuditEvent::CalendarEntryRun { .. })
+            || matches!(self.values.as_deref(), Some([RegionSetting::Booked(_), _]))
+    }
 }
 
 /// Who gave a command.
@@ -63,17 +83,67 @@ impl State {
         }
         self.audit.add(self.now, caller, origin, event);
     }
+
+    /// Records an edit, if it has changed anything. Released programs see a change without values.
+    pub(crate) fn record_edit(
+        &mut self,
+        author: Author<'_>,
+        before: RegionSetting,
+        edit: &EditRegion,
+    ) {
+        if before != edit.setting {
+            let EditRegion {
+                pool,
+                region,
+                setting,
+            } = edit.clone();
+            let after = Change::SetOption {
+                pool,
+                region,
+                option: RegionOption::Setting,
+            };
+            self.record(
+                author,
+                AuditEvent::Changed {
+                    before: vec![after.clone()],
+                    after,
+                },
+            );
+            self.audit
+                .add_values(self.audit.last, Box::new([before, setting]));
+        }
+    }
 }
 
 impl AuditTrail {
+    /// Gives the record with this number its values.
+    pub fn add_values(&mut self, number: u64, values: Values) {
+        let ring = &mut self.budget;
+        if let Some(at) = ring.find(number) {
+            ring.bytes -= ring.records[at].size();
+            ring.records[at].values = Some(values);
+            ring.bytes += ring.records[at].size();
+            ring.shrink(MAX_BUDGET_BYTES);
+        }
+    }
+
+    pub fn values(&self, number: u64) -> Option<&[RegionSetting; 2]> {
+        self.budget.records[self.budget.find(number)?]
+            .values
+            .as_deref()
+    }
+
     /// Makes room for a record at the cost of old calendar runs. A long calendar has thousands a
     /// day, which would push out the operators' changes within a week.
     fn drop_routine(&mut self) {
         let ring = &mut self.budget;
-        let is_run = |it: &Recorded| matches!(it.record.event, AuditEvent::CalendarEntryRun { .. });
         while ring.bytes + 2 * MAX_AUDIT_RECORD_BYTES > MAX_BUDGET_BYTES
             && let older = ring.records.len() / 2
-            && let Some(at) = ring.records.iter().take(older).position(is_run)
+            && let Some(at) = ring
+                .records
+                .iter()
+                .take(older)
+                .position(Recorded::is_routine)
         {
             ring.remove(at);
         }
@@ -96,7 +166,11 @@ impl AuditTrail {
             record.event = AuditEvent::LongChange(Setting::of(after));
         }
         self.last = number;
-        self.push(Recorded { at, record });
+        self.push(Recorded {
+            at,
+            record,
+            values: None,
+        });
     }
 
     fn push(&mut self, recorded: Recorded) {
@@ -165,8 +239,18 @@ impl AuditTrail {
 
 impl Ring {
     fn push(&mut self, recorded: Recorded, most: usize) {
-        self.bytes += codec::size(&recorded);
+        self.bytes += recorded.size();
         self.records.push_back(recorded);
+        self.shrink(most);
+    }
+
+    fn find(&self, number: u64) -> Option<usize> {
+        self.records
+            .binary_search_by_key(&number, |it| it.record.number)
+            .ok()
+    }
+
+    fn shrink(&mut self, most: usize) {
         while self.bytes > most {
             self.remove(0);
         }
@@ -174,7 +258,7 @@ impl Ring {
 
     fn remove(&mut self, at: usize) {
         if let Some(removed) = self.records.remove(at) {
-            self.bytes -= codec::size(&removed);
+            self.bytes -= removed.size();
         }
     }
 }

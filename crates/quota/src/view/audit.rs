@@ -2,6 +2,7 @@
 
 use crate::messages::audit::AuditRecord;
 use crate::messages::settings::access::{AccessEntry, Role};
+use crate::messages::settings::region::RegionSetting;
 use crate::state::State;
 
 /// Selects records of the audit trail; all of them by default.
@@ -31,6 +32,12 @@ impl State {
         let records = records.map(|recorded| &recorded.record);
         let selected = records.filter(|record| filter.selects(record));
         selected.take(limit).collect()
+    }
+
+    /// Returns a setting before and after, if the record with this number is that of an
+    /// [`EditRegion`](crate::EditRegion).
+    pub fn audit_values(&self, number: u64) -> Option<&[RegionSetting; 2]> {
+        self.audit.values(number)
     }
 
     /// Number of the newest record of the audit trail; 0 if there was none yet.

@@ -153,6 +153,9 @@ impl RegionHealth {
 fn expected_gates(region: &Region, now_ms: u64) -> u32 {
     let reported_s = u64::from(region.queue.window) * u64::from(WINDOW_S);
     let is_missed = reported_s > 0 && now_ms / 1_000 < reported_s + MISSED_S;
-    let RegionOption::MinGates(least) = region.options.get(RegionOption::MinGates(0));
+    let least = match region.options.get(RegionOption::MinGates(0)) {
+        RegionOption::MinGates(least) => least,
+        RegionOption::Setting => 0,
+    };
     least.max(is_missed.into())
 }

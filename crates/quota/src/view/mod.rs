@@ -8,4 +8,5 @@ pub(crate) mod leases;
 pub(crate) mod overrides;
 pub(crate) mod pools;
 pub(crate) mod queues;
+pub(crate) mod regions;
 pub(crate) mod terms;

@@ -1,5 +1,7 @@
 //! The pool's terms for a block holder's sessions.
 
+use std::time::Duration;
+
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::LeaseId;
@@ -25,9 +27,22 @@ pub struct Terms {
     pub reclaim_in_ms: Option<u64>,
     /// Slots that the holder can ask for as spare ones without keeping a user out.
     pub spare: u64,
+    /// The holder's part of its region's rate, as the time between two new users.
+    pub pace: Option<Duration>,
 }
 
 impl State {
+    /// Returns the time that a holder leaves between two new users while it reaches no node, if
+    /// its region limits them.
+    pub fn pace(&self, id: LeaseId) -> Option<Duration> {
+        let index = self
+            .leases
+            .find(id)
+            .ok()
+            .filter(|&it| self.leases[it].phase == Phase::Live)?;
+        self.region_of(index).pace()
+    }
+
     /// Returns the terms of a live lease at a cluster time.
     ///
     /// # Errors
@@ -56,6 +71,7 @@ impl State {
             owed,
             reclaim_in_ms: (owed > 0).then(|| due.0.saturating_sub(now_ms)),
             spare: spare(pool, region),
+            pace: region.pace(),
         })
     }
 }
@@ -63,13 +79,10 @@ impl State {
 /// A lease's part of half the slots that no region needs. With the whole, holders that all take
 /// their parts would swing between many spare slots and none.
 fn spare(pool: &Pool, region: &Region) -> u64 {
-    let free = pool
-        .unheld()
-        .saturating_sub(pool.demand.kept + pool.demand.short);
-    let leases: u64 = pool.regions.iter().map(|(_, it)| it.leases.count).sum();
+    let free = pool.free().saturating_sub(pool.demand.short);
     let room = region
         .usable()
         .unwrap_or(u64::MAX)
         .saturating_sub(region.counted.need);
-    (free / leases.max(1)).min(room / region.leases.count.max(1)) / 2
+    (free / pool.leases.max(1)).min(room / region.leases.count.max(1)) / 2
 }

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use front_end::fake_network::{Host, Links};
 use quota::{
-    Action, CalendarEntry, Change, Class, Command, Configure, Forecast, LogEntry, Mode, Outcome,
-    PastDays, Proposal, Reply, Rules, SetPool, SetRegion, State, When,
+    Action, CalendarEntry, Change, Class, Edit, EditBudget, EditRegion, Forecast, LogEntry, Mode,
+    Operation, Outcome, PastDays, Proposal, RegionSetting, Reply, Rules, SetPool, SetRegion, State,
+    When,
 };
 
 use crate::clock::TimeOfDay;
 use crate::random::{Draw, exponential, rng};
-use crate::scenario::{Fault, FrontEnds, Scenario};
-use crate::users::{self, Ms};
+use crate::scenario::{Fault, FrontEnds, Lending, Scenario};
+use crate::users::{self, Ms, Users};
 
 pub const POOL: &str = "ent";
 /// Cluster time when the replay begins. Whole seconds keep the seconds of both clocks aligned.
@@ -30,6 +31,8 @@ pub struct Coordinator {
     configured: u64,
     /// Calendar entries, with their times.
     planned: Vec<(Ms, CalendarEntry)>,
+    /// From when on a region has booked so many slots.
+    bookings: Vec<(Ms, String, u64)>,
     /// The newest forecast of the waits.
     forecast: Forecast,
     /// The pool's earlier days, and the time at which this one's replay begins, since 1970.
@@ -51,6 +54,7 @@ impl Coordinator {
             random: rng(seed, Draw::Network, 0),
             configured: 0,
             planned: planned_entries(scenario),
+            bookings: Vec::new(),
             forecast: Forecast::default(),
             past: Default::default(),
             lost_until: 0,
@@ -114,21 +118,60 @@ impl Coordinator {
         for (at, entry) in self.planned.iter().filter(|(at, _)| *at > now) {
             outlook.plan_entry((at - now) / 1_000, entry);
         }
+        for (at, region, slots) in &self.bookings {
+            outlook.plan_booking(at.saturating_sub(now) / 1_000, region, *slots);
+        }
         outlook.recall(&self.past.0, unix_s);
         outlook.forecast()
     }
 
-    /// Applies changes of the budget. They always succeed, because the scenario has been checked.
-    fn configure(&mut self, now: Ms, changes: Vec<Change>) {
-        self.configured += 1;
-        let outcome = self.apply(
+    /// Sets the lending limits, and plans the bookings.
+    pub fn set_lending(&mut self, scenario: &Scenario, users: &Users, lending: &Lending) {
+        let timetable = self.state.timetable(POOL).unwrap_or_default();
+        for (region, users) in scenario.region.iter().zip(&users.by_region) {
+            let known = timetable.regions.iter().find(|it| it.name == region.name);
+            let nominal = known.map_or(0, |it| it.nominal);
+            let limit = lending.limit.map(|share| (nominal as f64 * share) as u64);
+            self.set(0, &region.name, RegionSetting::LendingLimit(limit));
+            for (time, (lead_s, slots)) in lending
+                .booked
+                .iter()
+                .zip([(timetable.return_s, nominal), (0, 0)])
+            {
+                let at = (users.begins + time.seconds * 1_000)
+                    .saturating_sub((scenario.from.seconds + lead_s) * 1_000);
+                self.bookings.push((at, region.name.clone(), slots));
+            }
+        }
+        self.run_bookings(0);
+    }
+
+    /// Begins and ends the bookings that are due, as a leader does.
+    pub fn run_bookings(&mut self, now: Ms) {
+        let due = self
+            .bookings
+            .extract_if(.., |it| it.0.max(self.lost_until) <= now);
+        for (_, region, slots) in Vec::from_iter(due) {
+            self.set(now, &region, RegionSetting::Booked(slots));
+        }
+    }
+
+    fn set(&mut self, now: Ms, region: &str, setting: RegionSetting) {
+        self.edit(
             now,
-            Command::Configure(Configure {
-                request_id: format!("replay-{}", self.configured),
-                expected_revision: None,
-                changes,
-            }),
+            vec![Edit::Region(EditRegion::new(POOL, region, setting))],
         );
+    }
+
+    fn configure(&mut self, now: Ms, changes: Vec<Change>) {
+        self.edit(now, changes.into_iter().map(Edit::Change).collect());
+    }
+
+    /// Edits the budget. That always succeeds, because the scenario has been checked.
+    fn edit(&mut self, now: Ms, edits: Vec<Edit>) {
+        self.configured += 1;
+        let request = EditBudget::new(format!("replay-{}", self.configured), edits);
+        let outcome = self.apply(now, Operation::from(request));
         debug_assert!(matches!(outcome, Some(Ok(_))), "{outcome:?}");
     }
 

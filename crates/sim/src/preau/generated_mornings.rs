@@ -8,7 +8,7 @@ use crate::clock::TimeOfDay;
 use crate::random::normal;
 use crate::run::{Estimates, Run};
 use crate::scenario::{Fault, Scenario, Shape};
-use crate::users::{ScriptedUser, Users, by_population};
+use crate::users::{ScriptedUser, Users};
 
 const MORNINGS: u64 = 30;
 /// Mornings on which the first figure is within 20 %: on a pool's first day, and after a similar
@@ -34,7 +34,7 @@ fn smaller(regions: usize, users: f64, capacity: f64) -> Scenario {
     scenario.region.truncate(regions);
     (scenario.users, scenario.capacity) = (users as u64, capacity as u64);
     scenario.front_ends.count = 1;
-    let nominals = by_population(&scenario, scenario.capacity * 3 / 4);
+    let nominals = scenario.by_population(scenario.capacity * 3 / 4);
     for (region, nominal) in scenario.region.iter_mut().zip(nominals) {
         region.nominal = nominal;
     }

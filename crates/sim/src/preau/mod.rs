@@ -19,8 +19,8 @@ use front_end::tokens::Token;
 
 use crate::random::{Draw, rng};
 use crate::run::{Run, Stage};
-use crate::scenario::Scenario;
-use crate::users::{Ms, by_population, retry_ms};
+use crate::scenario::{Lending, Scenario};
+use crate::users::{Ms, Users, retry_ms};
 use coordinator::{Coordinator, POOL, ms_of, time_of};
 use estimates::EstimateMeter;
 use portals::Swing;
@@ -138,6 +138,12 @@ impl Preau {
             max_over: 0,
             swings: vec![Swing::default(); scenario.region.len()],
         }
+    }
+
+    /// Gives the regions their lending limits and bookings.
+    pub fn lending(mut self, scenario: &Scenario, users: &Users, lending: &Lending) -> Self {
+        self.network.links.set_lending(scenario, users, lending);
+        self
     }
 
     fn queue(&mut self, front_end: usize) -> &mut Queue {
@@ -403,7 +409,7 @@ fn new_host(scenario: &Scenario, names: Names, seed: u64) -> Host {
 
 /// Number of front-ends in each region: in proportion to its population, at least two.
 fn counts(scenario: &Scenario) -> Vec<usize> {
-    let shared = by_population(scenario, scenario.front_ends.count.into());
+    let shared = scenario.by_population(scenario.front_ends.count.into());
     shared
         .into_iter()
         .map(|count| (count as usize).max(2))

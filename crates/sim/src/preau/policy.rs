@@ -85,6 +85,7 @@ impl Policy for Preau {
             }
             Tick::Second => {
                 self.advance(run);
+                self.network.links.run_bookings(run.now);
                 self.check_budget(run);
                 if (run.now / 1_000).is_multiple_of(POLL_S) {
                     self.poll_estimates(run);

@@ -182,7 +182,8 @@ impl<'a> Run<'a> {
                 self.handle(policy, event);
             }
             self.now = over;
-            self.meter.second(over, self.capacity, policy.handed_out());
+            self.meter
+                .second(self.scenario, over, self.capacity, policy.handed_out());
             progress(second as u64 + 1, seconds as u64);
         }
         policy.end(self)

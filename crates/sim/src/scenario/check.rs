@@ -252,7 +252,7 @@ fn number<T: Into<u64>>(field: &str, given: T, least: T, most: T) -> Result<(), 
     refuse(field, given, format!("a whole number, {least} to {most}"))
 }
 
-fn real(field: &str, given: f64, least: f64, most: f64) -> Result<(), String> {
+pub(super) fn real(field: &str, given: f64, least: f64, most: f64) -> Result<(), String> {
     if (least..=most).contains(&given) {
         return Ok(());
     }

@@ -5,14 +5,14 @@ use std::path::Path;
 use input::name::respell;
 use serde::Deserialize;
 
-use super::{Fault, Scenario};
+use super::{Fault, Scenario, ScenarioFile};
 
 /// Largest file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Most files in a chain of bases.
 const MAX_BASES: usize = 4;
 
-impl Scenario {
+impl ScenarioFile {
     /// Loads a scenario file and its bases.
     ///
     /// # Errors
@@ -39,7 +39,11 @@ impl Scenario {
                 ));
             };
             at = at.parent().unwrap_or(Path::new("")).join(name);
-            let (below, _) = read(&at)?;
+            let (mut below, _) = read(&at)?;
+            if table.contains_key("region") {
+                // It is about the regions that this file replaces.
+                below.remove("lending");
+            }
             table = lay_over(below, table);
             based = true;
         }
@@ -55,6 +59,32 @@ impl Scenario {
     /// If the text is not a valid scenario. The message names the field.
     pub fn parse(text: &str) -> Result<Self, String> {
         input::toml::deserialize(text).and_then(Self::checked)
+    }
+
+    fn checked(self) -> Result<Self, String> {
+        Self {
+            scenario: self.scenario.checked()?,
+            ..self
+        }
+        .fitted()
+    }
+}
+
+impl Scenario {
+    /// Like [`ScenarioFile::load`], without the lending.
+    ///
+    /// # Errors
+    /// If a file can't be read or has an invalid value. The message names the file and the field.
+    pub fn load(path: &Path) -> Result<Self, String> {
+        ScenarioFile::load(path).map(|file| file.scenario)
+    }
+
+    /// Like [`ScenarioFile::parse`], without the lending.
+    ///
+    /// # Errors
+    /// If the text is not a valid scenario. The message names the field.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        ScenarioFile::parse(text).map(|file| file.scenario)
     }
 
     /// Spells the regions and classes in faults as the scenario does, then checks every value.

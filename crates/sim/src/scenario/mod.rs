@@ -5,6 +5,9 @@
 
 mod check;
 mod load;
+mod sharing;
+
+pub use sharing::{Lending, ScenarioFile, Servers};
 
 use quota::ClassPriority;
 use serde::Deserialize;
@@ -327,6 +330,30 @@ pub enum Fault {
 }
 
 impl Scenario {
+    /// Returns the nominals, lowered in proportion if the capacity is below their sum.
+    pub(crate) fn guarantees(&self, capacity: u64) -> impl Iterator<Item = u64> {
+        let nominals = self.region.iter().map(|it| u128::from(it.nominal));
+        let all = nominals.clone().sum::<u128>().max(1);
+        nominals.map(move |it| (it * all.min(capacity.into()) / all) as u64)
+    }
+
+    /// Splits a number of users or front-ends between the regions by population. Remainders go to the largest
+    /// fraction first, then by name.
+    pub(crate) fn by_population(&self, users: u64) -> Vec<u64> {
+        let claims: Vec<quota::RegionRequest<'_>> = self
+            .region
+            .iter()
+            .map(|region| quota::RegionRequest {
+                name: &region.name,
+                demand: u64::from(u32::MAX),
+                nominal: 0,
+                ceiling: None,
+                weight: region.population,
+            })
+            .collect();
+        quota::share(users, &claims)
+    }
+
     /// Returns the classes, with the bots' class last.
     pub fn classes(&self) -> Vec<Class> {
         let mut classes = self.class.clone();

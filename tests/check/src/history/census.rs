@@ -32,6 +32,9 @@ pub struct RegionCount {
     pub name: String,
     /// Its guaranteed slots.
     pub nominal: u64,
+    /// The part of them that it has booked, or doesn't lend.
+    #[serde(default)]
+    pub unlent: u64,
     /// Most slots that it may have.
     pub ceiling: Option<u64>,
     /// Its front-ends with a queue.

@@ -42,6 +42,7 @@ pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
                 (Rule::GuaranteesFirst, pool.guarantees_first(region, judged)),
                 (Rule::Isolation, pool.isolation(region, judged)),
                 (Rule::BoundedReturn, pool.bounded_return(region, judged)),
+                (Rule::BoundedReturn, pool.at_once(region)),
                 (Rule::DebtSize, pool.debt_size(region, judged)),
                 (Rule::PeopleFirst, pool.people_first(region, judged)),
             ];
@@ -126,6 +127,25 @@ impl Pool<'_> {
         })
     }
 
+    /// Slots that an owner has booked in time, or doesn't lend, are there at once.
+    fn at_once(&self, region: usize) -> Finding {
+        (0..self.standings.len()).find_map(|at| {
+            let it = Some(self.standings[at][region]).filter(|it| it.served < it.steady)?;
+            let start = self.time.before(at, self.return_ns(at)).unwrap_or(0);
+            let ahead = self.time.counts[start..]
+                .iter()
+                .take_while(|it| it.at_ns <= self.time.counts[at].at_ns + self.time.lag_ns);
+            let unlent = ahead.map(|it| it.regions[region].unlent).min()?;
+            let what = || {
+                (
+                    at,
+                    format!("has only {} of {unlent} unlent slots", it.served),
+                )
+            };
+            (it.served + it.withheld < unlent).then(what)
+        })
+    }
+
     fn return_ns(&self, at: usize) -> u64 {
         let census = self.time.counts[at];
         (census.reclaim_ms + census.ttl_ms) * MS + self.time.lag_ns
@@ -138,7 +158,7 @@ impl Pool<'_> {
         let may_keep = |at: usize| {
             let asked = self
                 .others(region, at)
-                .map(|(_, it)| it.most_users + it.withheld + it.spare);
+                .map(|(_, it)| it.unlent.max(it.most_users + it.withheld + it.spare));
             let left = self.time.counts[at].capacity.saturating_sub(asked.sum());
             left.max(count(at).nominal)
                 .saturating_sub(self.standings[at][region].withheld)
@@ -185,7 +205,9 @@ impl Pool<'_> {
             let is_judged = all[region].is_short() && !all.iter().any(|it| it.is_cut_off);
             judged.add(Subject::Shortages, is_judged);
             let spare = |it: &Standing| if it.is_short() { 0 } else { it.spare };
-            let explained = all.iter().map(|it| it.served + it.withheld + spare(it));
+            let explained = all
+                .iter()
+                .map(|it| it.unlent.max(it.served + it.withheld + spare(it)));
             let idle = census.capacity.saturating_sub(explained.sum());
             since_ns = (is_judged && idle > 0).then(|| since_ns.unwrap_or(census.at_ns));
             let waiting = self.time.of(region, at).waiting;

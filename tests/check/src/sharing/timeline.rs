@@ -62,6 +62,7 @@ impl<'a> Timeline<'a> {
             is_sound,
             withheld,
             spare,
+            unlent: around.map(|it| it.unlent).max()?,
             served: now.sessions + last.entered.saturating_sub(now.entered),
             wanted: up_to(now.ceiling.unwrap_or(u64::MAX)),
             due: up_to(now.nominal),
@@ -79,6 +80,7 @@ pub struct Standing {
     /// Whether it is neither cut off nor hinders itself.
     pub is_sound: bool,
     pub withheld: u64,
+    pub unlent: u64,
     /// Most spare slots that its arrivals justify.
     pub spare: u64,
     /// Its sessions, and the users who enter within the lag.

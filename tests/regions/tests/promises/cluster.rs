@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use front_end::fake_network::{Host, Links};
-use quota::{Change, Command, Configure, LogEntry, Operation, Outcome, Proposal, Reply, State};
+use quota::{Command, Edit, EditBudget, LogEntry, Operation, Outcome, Proposal, Reply, State};
 
 pub const POOL: &str = "ent";
 /// Cluster time at the start, so that a front-end can report arrivals an hour early.
@@ -49,13 +49,9 @@ impl Cluster {
         self.run(now_ms, region, Operation::from(command).into())
     }
 
-    pub fn configure(&mut self, now_ms: u64, change: Change) {
-        let configure = Configure {
-            request_id: self.state.revision().to_string(),
-            expected_revision: None,
-            changes: vec![change],
-        };
-        self.command(now_ms, "", Command::Configure(configure))
+    pub fn edit(&mut self, now_ms: u64, edit: Edit) {
+        let request = EditBudget::new(self.state.revision().to_string(), vec![edit]);
+        self.run(now_ms, "", Operation::from(request).into())
             .unwrap();
     }
 

@@ -3,6 +3,8 @@
 
 mod cluster;
 mod foreign;
+mod lending;
+mod rate;
 mod seeds;
 mod stories;
 mod world;

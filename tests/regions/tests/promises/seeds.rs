@@ -6,7 +6,10 @@ use std::ops::Range;
 
 use check::{Judged, Subject};
 use fastrand::Rng;
-use quota::{Change, Command, Mode, NEWEST_VERSION, PortalSettings, Reclaim, RemoveHolder, Rules};
+use quota::{
+    Change, Command, Mode, NEWEST_VERSION, PortalSettings, Reclaim, RegionSetting, RemoveHolder,
+    Rules,
+};
 
 use crate::cluster::POOL;
 use crate::foreign::Vice;
@@ -116,12 +119,41 @@ fn misbehave(world: &mut World, random: &mut Rng) {
     }
 }
 
+/// Changes what a region lends or has booked, or Bretagne's rate.
+fn change_lending(world: &mut World, random: &mut Rng) {
+    let (all, capacity) = (&world.pool.regions, world.pool.capacity);
+    let region = random.usize(..all.len());
+    let unowned = capacity - all.iter().map(|it| it.nominal).sum::<u64>();
+    let most = (all[region].nominal + unowned / all.len() as u64)
+        .min(all[region].ceiling.unwrap_or(capacity));
+    let slots = random.u64(..=most);
+    match random.u8(..8) {
+        0 | 1 => world.set(
+            region,
+            RegionSetting::Booked(pick(random, &[0, slots, most])),
+        ),
+        2 => world.set(
+            region,
+            RegionSetting::LendingLimit(pick(random, &[None, Some(0), Some(slots)])),
+        ),
+        3 => world.set(
+            BRETAGNE,
+            RegionSetting::NewUsersPerMinute(Some(slots).filter(|&it| it > 0)),
+        ),
+        _ => {}
+    }
+}
+
 fn run(seed: u64, is_verbose: bool) -> World {
     let random = &mut Rng::with_seed(seed);
     let mut world = set_up(seed, random);
     world.is_verbose = is_verbose;
     let return_s = (world.pool.reclaim_ms + world.pool.ttl_ms) / 1_000;
+    let mut lending = (seed / 6 % 2 == 1).then(|| Rng::with_seed(!seed));
     for _ in 0..20 {
+        if let Some(random) = &mut lending {
+            change_lending(&mut world, random);
+        }
         world.run(random.u64(1..return_s / 3));
         world.net.links.snapshot();
         if random.bool() {
@@ -150,13 +182,13 @@ fn check(seeds: Range<u64>) -> Judged {
 
 #[test]
 fn promises_hold_in_pools_of_each_size() {
-    assert!(check(0..6).of(Subject::Borrowers) > 0);
+    assert!(check(3..9).of(Subject::Borrowers) > 0);
 }
 
 #[test]
 #[ignore = "long: many seeds"]
 fn promises_hold_for_many_seeds() {
-    let seeds = std::env::var("PREAU_SHARING_SEEDS").unwrap_or("6..60".into());
+    let seeds = std::env::var("PREAU_SHARING_SEEDS").unwrap_or("9..60".into());
     let (from, to) = seeds.split_once("..").unwrap();
     let judged = check(from.parse().unwrap()..to.parse().unwrap());
     for &subject in Subject::ALL.iter().filter(|it| it.needs_census()) {

@@ -10,7 +10,7 @@ use crate::foreign::Vice;
 use crate::world::Kind::{Block, Gate, Queue};
 use crate::world::{BRETAGNE, CORSE, NORMANDIE, World};
 
-const FOR_EVER: std::ops::Range<u64> = 1 << 40..1 << 41;
+pub const FOR_EVER: std::ops::Range<u64> = 1 << 40..1 << 41;
 
 /// Returns the world after the story under today's rules.
 fn mended(rule: Rule, story: impl Fn(u8) -> World) -> World {
@@ -232,7 +232,7 @@ fn newcomers_walk_into_a_small_portal_with_two_gates() {
 }
 
 /// Sessions never end, and an owner has its slots within 60 + 40 s.
-fn endless(nominals: &[u64]) -> World {
+pub fn endless(nominals: &[u64]) -> World {
     let mut world = World::new(NEWEST_VERSION, 1, 100, nominals);
     let rules = Rules {
         reclaim_after_s: Some(60),
@@ -287,5 +287,32 @@ fn sessions_above_a_portals_limit_cancel_no_debt() {
         world.run(120);
         let [bretagne, corse, owner] = [0, 1, 2].map(|it| world.count(it).sessions);
         assert_eq!((bretagne + corse, owner), (60, 40));
+    }
+}
+
+#[test]
+fn owners_keep_their_order_if_the_borrowers_have_slow_portals() {
+    for (first, second) in [(2, 3), (3, 2)] {
+        let mut world = endless(&[10, 10, 40, 40]);
+        world.add(BRETAGNE, Block, 50);
+        world.add(CORSE, Block, 50);
+        world.run(30);
+        for region in ["bretagne", "corse"] {
+            let portal = PortalSettings {
+                slots: Some(2),
+                ..PortalSettings::default()
+            };
+            world.configure(Change::SetPortal {
+                pool: POOL.into(),
+                region: region.into(),
+                portal,
+            });
+        }
+        let owners = [first, second].map(|it| world.add(it, Block, 0));
+        world.arrive(owners[0], 0, 40);
+        world.run(90);
+        world.arrive(owners[1], 0, 40);
+        world.run(15);
+        assert_eq!([first, second].map(|it| world.count(it).sessions), [40, 0]);
     }
 }

@@ -12,7 +12,8 @@ use front_end::lease::{self, Keeper};
 use front_end::queue::{self, Arrival, Event, Queue, UserState};
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, DEFAULT_TTL_MS};
 use quota::{
-    Change, Class, ClassPriority, Command, Mode, Reclaim, Rules, SetPool, SetRegion, State,
+    Change, Class, ClassPriority, Command, Edit, EditRegion, Mode, Reclaim, RegionSetting,
+    RegionSettings, Rules, SetPool, SetRegion, State,
 };
 use regions::Portal;
 
@@ -51,6 +52,7 @@ pub struct World {
     pub front_ends: Vec<FrontEnd>,
     /// The settings, without users.
     pub pool: Census,
+    settings: [RegionSettings; NAMES.len()],
     pub now_ms: u64,
     pub stay_ms: Range<u64>,
     history: Vec<Record>,
@@ -81,6 +83,7 @@ impl World {
                 round_ms: 1_000,
                 ..Census::default()
             },
+            settings: Default::default(),
             now_ms: 0,
             stay_ms: 30_000..90_000,
             history: Vec::new(),
@@ -101,7 +104,15 @@ impl World {
     }
 
     pub fn configure(&mut self, change: Change) {
-        self.net.links.configure(self.now_ms, change);
+        self.net.links.edit(self.now_ms, Edit::Change(change));
+    }
+
+    pub fn set(&mut self, region: usize, setting: RegionSetting) {
+        self.settings[region].set(setting.clone());
+        self.net.links.edit(
+            self.now_ms,
+            Edit::Region(EditRegion::new(POOL, NAMES[region], setting)),
+        );
     }
 
     pub fn set_rules(&mut self, ttl_ms: u64, mut rules: Rules) {
@@ -297,6 +308,22 @@ impl World {
             it.portal.add_to(&mut census.regions[it.region]);
         }
         for (at, region) in census.regions.iter_mut().enumerate() {
+            let set = &self.settings[at];
+            region.unlent = region
+                .nominal
+                .saturating_sub(set.lending_limit.unwrap_or(u64::MAX))
+                .max(set.booked);
+            region.nominal = region.nominal.max(set.booked);
+            if let Some(users) = set.new_users_per_minute {
+                // Its guarantee waits for its users, and so do the slots for their next minute.
+                region.hinders_itself = true;
+                region.withheld += region.waiting.min(
+                    region
+                        .nominal
+                        .saturating_sub(region.sessions)
+                        .max(users + 1),
+                );
+            }
             let reclaimed = self
                 .net
                 .links

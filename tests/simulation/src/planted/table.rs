@@ -125,6 +125,13 @@ pub const FINDERS: &[(&str, Finder)] = &[
         ),
     ),
     (
+        "lend-booked",
+        story(
+            "lending::booked_or_unlent_slots_are_there_at_once",
+            "BoundedReturn",
+        ),
+    ),
+    (
         "guarantee-up-for-grabs",
         story(
             "stories::owner_that_comes_back_takes_no_slot_from_one_that_lent_nothing",

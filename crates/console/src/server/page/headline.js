@@ -13,7 +13,7 @@ export const LEVELS = {
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
-  newcomers_lost: 'bad',
+  newcomers_lost: 'bad', paced: 'busy',
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
@@ -37,11 +37,24 @@ const NAMED = [
 const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEVELS[code]);
 
 // Returns the symptoms, and then all known causes.
-export function problemsOf({ reports, problems, demo }) {
+export function problemsOf({ reports, problems: found, limits, demo }) {
+  const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits) : it));
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: hasWords(it) ? it.code : kind }));
   const all = [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
   return all.map((it) => (demo && it.pool === DEMO_PORTAL.pool ? atDemoPortal(it, demo) : it));
+}
+
+// A region whose users wait for its rate is not full.
+function byReason({ pool, regions, ...full }, limits) {
+  const paced = limits.filter((it) => it.pool === pool && it.waits_for_rate);
+  const rateOf = ({ region }) => paced.find((it) => it.region === region)?.new_users_per_minute;
+  const others = regions.filter((it) => !rateOf(it));
+  const slowed = regions.filter(rateOf).map((it) => ({ ...it, pool, rate: rateOf(it) }));
+  return [
+    ...(others.length ? [{ ...full, pool, regions: others }] : []),
+    ...slowed.map((it) => ({ ...it, kind: 'paced' })),
+  ];
 }
 
 function atDemoPortal(problem, { speed }) {

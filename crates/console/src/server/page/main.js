@@ -116,6 +116,7 @@ function showPlace(pool, region, clock) {
   say(get('place-text'), [
     region?.borrowed && t.borrowsText(region.borrowed),
     region?.lent && t.lendsText(region.lent),
+    ...limitsOf(pool, isOnePortal ? pool.regions[0] : region),
     ...classModes(pool, region),
     (region || isOnePortal) && most && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s)),
     overrideEnds(pool, region, clock) || (!isOnePortal && nextEvent(pool, region, clock)),
@@ -136,6 +137,18 @@ function showPlace(pool, region, clock) {
   const words = (mark) => (isStart(mark) ? { [language]: t.started } : mark.words.local);
   const worded = isOnePortal ? marks.map((mark) => ({ ...mark, words: words(mark) })) : marks;
   showLines(lines, worded, Boolean(region), clock);
+}
+
+// What a region has booked or doesn't lend, and its rate. For the pool, the sum of the bookings.
+function limitsOf(pool, region) {
+  const all = picture.limits.filter((it) => it.pool === pool.name);
+  const own = all.find((it) => it.region === region?.name);
+  const booked = (own ? [own] : all).reduce((sum, it) => sum + Math.min(it.booked, it.unlent), 0);
+  return [
+    booked && t.bookedText(booked),
+    own?.unlent > booked && t.unlentText(own.unlent),
+    own?.new_users_per_minute && t.rateText(own.new_users_per_minute),
+  ];
 }
 
 // The classes that can't enter, and how many of their users are there already.

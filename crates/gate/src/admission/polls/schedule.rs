@@ -121,6 +121,17 @@ impl PollSchedule {
         self.pause_s(usual_s.clamp(MIN_PAUSE_S, MAX_PAUSE_S), now, random)
     }
 
+    /// Returns the pause of a user whose turn the region's rate decides, in seconds. If the first
+    /// users heard of their turn late, they would enter together with the next ones.
+    pub fn pause_at_pace_s(&self, ahead: u64, pace: Duration, now: Duration, random: f64) -> u32 {
+        let usual_s = (ahead as f64 * pace.as_secs_f64()) as u32 / POLLS_PER_WAIT;
+        self.pause_s(
+            usual_s.clamp(MIN_PAUSE_S, UNKNOWN_WAIT_PAUSE_S),
+            now,
+            random,
+        )
+    }
+
     /// Returns a pause of about `usual_s` seconds, or a longer one if polls are booked out.
     pub fn pause_s(&self, usual_s: u32, now: Duration, random: f64) -> u32 {
         self.whole_s(self.pause(usual_s, now, random))

@@ -38,6 +38,8 @@ pub struct CachedStatus {
     pub peers: (u64, u64),
     /// Slots that are held back for the copies of other gates.
     pub held: u64,
+    /// The time between two of this gate's new users, if the region has a rate.
+    pub pace: Option<Duration>,
     cached_at: Instant,
     /// When the coordinator last answered.
     connected_at: Instant,
@@ -70,6 +72,7 @@ impl StatusCache {
         let reachable = peers.iter().filter(|peer| peer.is_reachable).count();
         status.peers = (reachable as u64, (peers.len() - reachable) as u64);
         status.held = front_end.peers().held();
+        status.pace = front_end.pace();
         *self.latest.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(status));
     }
 
@@ -112,6 +115,7 @@ impl CachedStatus {
             first_class,
             peers: (0, 0),
             held: 0,
+            pace: None,
             cached_at: now,
             connected_at,
             leased_until,

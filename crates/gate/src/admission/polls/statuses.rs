@@ -113,12 +113,16 @@ impl Statuses {
         // An estimate makes sense only while the gate admits users.
         let wait = place.wait.filter(|_| state == State::Waiting);
         let (now, random) = (self.started.elapsed(), fastrand::f64());
-        let ask_in_s = match is_shut {
-            true => {
+        let pace = cached
+            .pace
+            .filter(|_| wait.is_none() && opens_unix_s.is_none());
+        let ask_in_s = match (pace, is_shut) {
+            (Some(pace), _) => self.polls.pause_at_pace_s(place.ahead, pace, now, random),
+            (None, true) => {
                 let left_s = opens_unix_s.map(seconds_until);
                 self.polls.pause_before_opening_s(left_s, now, random)
             }
-            false => self.polls.pause_in_queue_s(place.ahead, wait, now, random),
+            (None, false) => self.polls.pause_in_queue_s(place.ahead, wait, now, random),
         };
         UserStatus {
             // Before the opening, there is no order yet.

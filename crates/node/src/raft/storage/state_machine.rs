@@ -133,7 +133,9 @@ impl AppliedState {
         if has_records {
             self.read(|state| {
                 let records = state.audit_after(known);
-                records.for_each(|record| log_record(log_id.index, record));
+                records.for_each(|record| {
+                    log_record(log_id.index, record, state.audit_values(record.number))
+                });
             });
         }
         outcomes
@@ -151,7 +153,7 @@ impl AppliedState {
 }
 
 /// Logs a record of the audit trail. `docs/src/reference/node.md` promises the target and the fields to log collectors.
-fn log_record(log_index: u64, record: &AuditRecord) {
+fn log_record(log_index: u64, record: &AuditRecord, values: Option<&[quota::RegionSetting; 2]>) {
     let AuditRecord {
         number,
         origin,
@@ -168,6 +170,7 @@ fn log_record(log_index: u64, record: &AuditRecord) {
         address,
         comment = origin.comment,
         event = %serde_json::to_string(event).unwrap_or_default(),
+        values = values.and_then(|it| serde_json::to_string(it).ok()),
         "recorded a change"
     );
 }

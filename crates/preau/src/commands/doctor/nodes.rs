@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Status, Survey, diagnose, why_waiting};
+use admin::diagnosis::{Status, Survey, diagnose, why_limited};
 use admin::output::counted;
 use admin::output::pools::Pool;
 use api::status::Reason;
@@ -39,7 +39,10 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
             .iter()
             .filter(|it| it.longest_wait_s() >= LONG_WAIT_S)
         {
-            let (name, why) = (&region.name, why_waiting(pool, region, None));
+            let (name, why) = (
+                &region.name,
+                why_limited(pool, region, None, &outcome.limits),
+            );
             let users = counted(region.queued(), "user");
             report.waiting.push(format!(
                 "Waiting in {name} ({}): {users}, because {why}.",

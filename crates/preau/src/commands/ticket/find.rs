@@ -1,7 +1,7 @@
 //! `preau ticket find`: why a user waits.
 
 use admin::cluster;
-use admin::diagnosis::why_waiting;
+use admin::diagnosis::why_limited;
 use admin::failure::Failure;
 use admin::output::pools::Pools;
 use admin::output::{Output, counted, thousands};
@@ -62,13 +62,20 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (pool, region) = pool.zip(region).ok_or_else(gone)?;
     let class = pool.rules.classes.get(user.class as usize);
     let class = class.map_or_else(String::new, |it| it.0.name.clone());
+    let limits = Vec::from_iter(
+        cluster
+            .regions(&pool.name, false)
+            .await?
+            .into_iter()
+            .map(Into::into),
+    );
     let (state, reason) = match (user.admitted_ago_s, user.is_called) {
         (Some(_), _) => ("seated", "the user is in".into()),
         (None, true) => (
             "called",
             "a slot waits for the next poll of their page".into(),
         ),
-        (None, false) => ("waiting", why_waiting(pool, region, Some(&class))),
+        (None, false) => ("waiting", why_limited(pool, region, Some(&class), &limits)),
     };
     let found = Found {
         reference: reference.to_string(),

@@ -47,10 +47,18 @@ impl State {
         }
 
         let mut draft = Draft::default();
-        let mut events = Vec::new();
-        for (i, Edit::Change(change)) in changes.iter().enumerate() {
-            change.check(|path| format!("changes[{i}].{path}"))?;
-            events.extend(draft.make(self, change)?);
+        let (mut events, mut edited) = (Vec::new(), Vec::new());
+        for (i, change) in changes.iter().enumerate() {
+            match change {
+                Edit::Change(change) => {
+                    change.check(|path| format!("changes[{i}].{path}"))?;
+                    events.extend(draft.make(self, change)?);
+                }
+                Edit::Region(edit) => {
+                    edit.check(|path| format!("changes[{i}].region.{path}"))?;
+                    edited.push((draft.edit(self, edit)?, edit));
+                }
+            }
         }
         let Draft { pools, access } = draft;
         self.check(&pools)?;
@@ -58,6 +66,9 @@ impl State {
 
         for event in events {
             self.record(author, event);
+        }
+        for (before, edit) in edited {
+            self.record_edit(author, before, edit);
         }
         if !access.is_empty() {
             let owners = self.lasting_owners();
@@ -225,6 +236,7 @@ impl State {
                 pool.region_names.remove(&region.name);
                 pool.demand = pool.demand.without(&region);
                 pool.nominals -= region.nominal;
+                pool.extras -= region.extra();
                 pool.reserved -= region.reserves.reserved();
                 pool.promised -= region.reserves.promised;
             }
@@ -271,12 +283,14 @@ impl Pool {
             }
         };
         self.nominals = self.nominals - self.regions[index].nominal + terms.nominal;
+        self.extras -= self.regions[index].extra();
         self.change_region(index, |region| {
             (region.nominal, region.ceiling, region.weight) =
                 (terms.nominal, terms.ceiling, terms.weight);
             (region.modes, region.zone, region.portal) = (terms.modes, terms.zone, terms.portal);
-            region.options = terms.options;
+            (region.options, region.settings) = (terms.options, terms.settings);
         });
+        self.extras += self.regions[index].extra();
         self.change_reserves(index, |reserves| {
             reserves.shared = terms.reserves.shared;
             reserves.by_holder = terms.reserves.by_holder;

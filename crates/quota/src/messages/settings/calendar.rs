@@ -56,6 +56,33 @@ pub enum When {
 }
 
 impl When {
+    /// Refuses invalid values. `field` turns the name of a field into its path.
+    pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
+        let weekly = |path: &str, days: u8, minute: u16| {
+            let field = |name: &str| field(&format!("{path}.{name}"));
+            check::number(&field("days"), days, &(1..=127))?;
+            check::number(&field("minute"), minute, &(0..=1_439))?;
+            let zone = self.zone();
+            zone.map_or(Ok(()), |zone| {
+                check::text(&field("zone"), zone, MAX_ZONE_BYTES)
+            })
+        };
+        match self {
+            Self::At { .. } => {}
+            Self::Weekly { days, minute, .. } => weekly("weekly", *days, *minute)?,
+            Self::Dated {
+                days,
+                minute,
+                dates,
+                ..
+            } => {
+                weekly("dated.weekly", *days, *minute)?;
+                dates.check(|name| field(&format!("dated.{name}")))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the name of the time zone, if the entry has one of its own.
     pub fn zone(&self) -> Option<&str> {
         match self {
@@ -98,28 +125,7 @@ impl CalendarEntry {
         if let Some(class) = &self.class {
             check::name(&field("class"), class)?;
         }
-        let weekly = |path: &str, days: u8, minute: u16| {
-            let field = |name: &str| field(&format!("{path}.{name}"));
-            check::number(&field("days"), days, &(1..=127))?;
-            check::number(&field("minute"), minute, &(0..=1_439))?;
-            let zone = self.when.zone();
-            zone.map_or(Ok(()), |zone| {
-                check::text(&field("zone"), zone, MAX_ZONE_BYTES)
-            })
-        };
-        match &self.when {
-            When::At { .. } => {}
-            When::Weekly { days, minute, .. } => weekly("weekly", *days, *minute)?,
-            When::Dated {
-                days,
-                minute,
-                dates,
-                ..
-            } => {
-                weekly("dated.weekly", *days, *minute)?;
-                dates.check(|name| field(&format!("dated.{name}")))?;
-            }
-        }
+        self.when.check(&field)?;
         match &self.action {
             Action::SetCapacity(slots) => {
                 for (name, place) in [("region", &self.region), ("class", &self.class)] {

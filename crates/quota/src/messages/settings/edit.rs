@@ -5,6 +5,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::messages::extended::{self, Extended, Variant};
 use crate::messages::settings::change::{Change, Configure};
+use crate::messages::settings::region::EditRegion;
+
+const REGION: u32 = 18;
 
 /// Like [`Configure`], with [`Edit`]s. Both have the same bytes in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +29,8 @@ pub struct EditBudget {
 pub enum Edit {
     /// A change of release 0.2.0.
     Change(Change),
+    /// A setting of a region.
+    Region(EditRegion),
 }
 
 impl EditBudget {
@@ -53,13 +58,17 @@ impl Serialize for Edit {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Change(change) => change.serialize(serializer),
+            Self::Region(it) => serializer.serialize_newtype_variant("Edit", REGION, "Region", it),
         }
     }
 }
 
 impl Extended for Edit {
     fn read<'de, A: VariantAccess<'de>>(variant: Variant<A>) -> Result<Self, A::Error> {
-        variant.released().map(Self::Change)
+        match variant.tag {
+            REGION => variant.value().map(Self::Region),
+            _ => variant.released().map(Self::Change),
+        }
     }
 }
 

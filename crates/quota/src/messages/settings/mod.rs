@@ -8,4 +8,5 @@ pub(crate) mod edit;
 pub(crate) mod option;
 pub(crate) mod pass;
 pub(crate) mod portal;
+pub(crate) mod region;
 pub(crate) mod rules;

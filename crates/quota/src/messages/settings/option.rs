@@ -1,7 +1,7 @@
 //! Options of a region: settings that are stored with a tag, and only if they are set.
 //!
-//! A new setting is a new variant at the end of [`RegionOption`]. Log, snapshot, backup and audit
-//! trail keep their formats.
+//! Their protobuf message can't grow, so a new setting is a
+//! [`RegionSetting`](crate::RegionSetting).
 
 use std::mem::discriminant;
 
@@ -18,6 +18,9 @@ use crate::messages::refusal::Refusal;
 pub enum RegionOption {
     /// Number of gates that must report, or the diagnosis complains. The default is 0.
     MinGates(u32),
+    /// Stands for a [`RegionSetting`](crate::RegionSetting) in an audit record, and sets nothing.
+    /// [`State::audit_values`](crate::State::audit_values) has its values.
+    Setting,
 }
 
 impl RegionOption {
@@ -25,6 +28,7 @@ impl RegionOption {
     pub(crate) fn version(self) -> u8 {
         match self {
             Self::MinGates(_) => 2,
+            Self::Setting => 5,
         }
     }
 
@@ -32,12 +36,14 @@ impl RegionOption {
     pub(crate) fn unset(self) -> Self {
         match self {
             Self::MinGates(_) => Self::MinGates(0),
+            Self::Setting => self,
         }
     }
 
     /// Refuses invalid values. `field` turns the name of a field into its path.
     pub(crate) fn check(self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
         match self {
+            Self::Setting => Ok(()),
             Self::MinGates(count) => {
                 check::number(&field("min_gates"), count, &(0..=MAX_MIN_GATES))
             }

@@ -63,6 +63,10 @@ export const texts = (f) => {
         ? [`${named(full[0].region)} is full: ${who}`, 'People enter in turn, as slots become free.']
         : [`${regions(full.length)} are full: ${who}`, `Above all ${some(full.map((region) => named(region.region)))}. People enter in turn.`];
     },
+    paced: ({ region, waiting, rate }, named) => [
+      `${named(region)}: ${wait(waiting)}, and the portal fills gradually`,
+      `There is room, but the limit is ${people(rate)} a minute.`,
+    ],
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
         ? `The portal of ${named(slow[0].region)} is slow: ${slow[0].usable_percent} % of its slots are usable`
@@ -184,6 +188,9 @@ export const texts = (f) => {
 
     // The chosen region.
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,
+    bookedText: (n) => `${f.count(n, 'slot is', 'slots are')} booked.`,
+    unlentText: (n) => `Never lends ${slots(n)}.`,
+    rateText: (n) => `Lets in at most ${people(n)} a minute.`,
     lendsText: (n) => `Lends ${slots(n)} to other regions.`,
     classMode: (users, where, mode, early) =>
       `Class “${users}” is ${modes[mode]}${where && ` in ${where}`}${

@@ -87,6 +87,10 @@ export const texts = (f) => {
         ? [`${named(full[0].region)} : complet. ${who}`, 'Chacun entre à son tour, quand une place se libère.']
         : [`${regions(full.length)} au complet : ${who}`, `Surtout ${some(full.map((region) => named(region.region)))}. Chacun entre à son tour.`];
     },
+    paced: ({ region, waiting, rate }, named) => [
+      `${named(region)} : ${wait(waiting)}, le portail se remplit peu à peu`,
+      `Il reste des places, mais la limite est de ${people(rate)} par minute.`,
+    ],
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
         ? `${named(slow[0].region)} : le portail est lent, ${
@@ -234,6 +238,9 @@ export const texts = (f) => {
 
     // La région choisie.
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
+    bookedText: (n) => `${f.count(n, 'place est réservée', 'places sont réservées')}.`,
+    unlentText: (n) => `Garde toujours ${slots(n)}.`,
+    rateText: (n) => `Fait entrer au plus ${people(n)} par minute.`,
     lendsText: (n) => `Prête ${slots(n)} aux autres régions.`,
     classMode: (users, where, mode, early) =>
       `Classe « ${users} » ${modes[mode]}${where && ` (${where})`}${

@@ -1,0 +1,121 @@
+//! Converts the lending limits, bookings and rates of regions.
+
+use quota::{Booking, EditRegion, Refusal, RegionDetails, RegionSetting, RegionSettings};
+
+use crate::status::invalid;
+use crate::v1;
+use crate::v1::region_setting::Setting;
+use crate::v1::{booking, calendar_entry};
+
+/// Converts an edit. `field` is its path for error messages.
+pub(crate) fn edit(field: &str, edit: v1::EditRegion) -> Result<EditRegion, Refusal> {
+    let setting = edit
+        .setting
+        .and_then(v1::RegionSetting::known)
+        .ok_or_else(|| {
+            let expected =
+                "lending_limit, new_users_per_minute, no_booking, or a booking with a time";
+            invalid(&format!("{field}.region.setting"), "nothing", expected)
+        })?;
+    Ok(EditRegion::new(&edit.pool, &edit.region, setting))
+}
+
+impl From<EditRegion> for v1::Edit {
+    fn from(it: EditRegion) -> Self {
+        let (pool, region, setting) = (it.pool, it.region, Some(it.setting.into()));
+        v1::edit::Edit::Region(v1::EditRegion {
+            pool,
+            region,
+            setting,
+        })
+        .into()
+    }
+}
+
+impl v1::RegionSetting {
+    /// Returns the setting; `None` if it is missing, or unknown to this release.
+    pub fn known(self) -> Option<RegionSetting> {
+        Some(match self.setting? {
+            Setting::LendingLimit(it) => RegionSetting::LendingLimit(it.most),
+            Setting::NewUsersPerMinute(it) => RegionSetting::NewUsersPerMinute(it.most),
+            Setting::NoBooking(name) => RegionSetting::NoBooking(name),
+            Setting::Booked(slots) => RegionSetting::Booked(slots),
+            Setting::Booking(it) => {
+                let when = match it.when? {
+                    booking::When::AtUnixS(at) => calendar_entry::When::AtUnixS(at),
+                    booking::When::Weekly(it) => calendar_entry::When::Weekly(it),
+                    booking::When::Dated(it) => calendar_entry::When::Dated(it),
+                };
+                RegionSetting::Booking(Booking::new(it.name, when.into(), it.duration_s, it.slots))
+            }
+        })
+    }
+}
+
+impl From<RegionSetting> for v1::RegionSetting {
+    fn from(setting: RegionSetting) -> Self {
+        let setting = match setting {
+            RegionSetting::LendingLimit(most) => Setting::LendingLimit(v1::Limit { most }),
+            RegionSetting::NewUsersPerMinute(most) => {
+                Setting::NewUsersPerMinute(v1::Limit { most })
+            }
+            RegionSetting::NoBooking(name) => Setting::NoBooking(name),
+            RegionSetting::Booked(slots) => Setting::Booked(slots),
+            RegionSetting::Booking(it) => Setting::Booking(v1::Booking {
+                name: it.name,
+                when: Some(match it.when.into() {
+                    calendar_entry::When::AtUnixS(at) => booking::When::AtUnixS(at),
+                    calendar_entry::When::Weekly(it) => booking::When::Weekly(it),
+                    calendar_entry::When::Dated(it) => booking::When::Dated(it),
+                }),
+                duration_s: it.duration_s,
+                slots: it.slots,
+            }),
+            _ => return Self::default(),
+        };
+        Self {
+            setting: Some(setting),
+        }
+    }
+}
+
+impl v1::RegionDetails {
+    /// Returns the message for a region of this pool.
+    pub fn new(pool: &str, it: RegionDetails) -> Self {
+        Self {
+            pool: pool.into(),
+            name: it.name,
+            settings: it.settings.all().into_iter().map(Into::into).collect(),
+            guarantee: it.guarantee,
+            unlent: it.unlent,
+            desired: it.desired,
+            waits_for_rate: it.waits_for_rate,
+        }
+    }
+
+    /// Returns the settings that this release knows.
+    pub fn known_settings(&self) -> RegionSettings {
+        let mut all = RegionSettings::default();
+        for setting in self
+            .settings
+            .iter()
+            .cloned()
+            .filter_map(v1::RegionSetting::known)
+        {
+            all.set(setting);
+        }
+        all
+    }
+}
+
+impl v1::RegionEdited {
+    /// Returns the values of the audit record with this number.
+    pub fn new(number: u64, values: [RegionSetting; 2]) -> Self {
+        let [before, after] = values.map(|it| Some(it.into()));
+        Self {
+            number,
+            before,
+            after,
+        }
+    }
+}

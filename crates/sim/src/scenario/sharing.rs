@@ -1,0 +1,139 @@
+//! Who has which servers, and what regions lend. A [`Scenario`] is exhaustive, so these keys of
+//! its file have a type of their own.
+
+use std::fmt;
+
+use serde::de::value::{MapAccessDeserializer, StringDeserializer};
+use serde::de::{DeserializeSeed, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+
+use super::Scenario;
+use crate::clock::TimeOfDay;
+
+/// All that a scenario file says.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct ScenarioFile {
+    /// The morning. Its regions are already fitted to the `servers`.
+    pub scenario: Scenario,
+    /// The servers of every policy. Without it, `portal` binds only the policies that share
+    /// nothing, and `ceiling` only the policy `preau`.
+    pub servers: Option<Servers>,
+    /// What regions lend with the policy `preau`.
+    pub lending: Lending,
+}
+
+/// Whose the servers are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Servers {
+    /// Any server can carry any region. Fixed shares follow the population.
+    Shared,
+    /// A region's servers carry its `portal`, and no other region's users.
+    Own,
+}
+
+/// What each region lends. By default, all that it doesn't use.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Lending {
+    /// Its lending limit, as a share of its nominal.
+    pub limit: Option<f64>,
+    /// Start and end of the time for which it books its nominal, by its own clock; or empty.
+    #[serde(default)]
+    pub booked: Vec<TimeOfDay>,
+}
+
+impl ScenarioFile {
+    /// Checks the lending, and fits the regions to the servers.
+    pub(super) fn fitted(mut self) -> Result<Self, String> {
+        super::check::real("lending.limit", self.lending.limit.unwrap_or(1.0), 0.0, 1.0)?;
+        match self.lending.booked[..] {
+            [] => {}
+            [from, to] if from.seconds < to.seconds => {}
+            ref times => {
+                let given = Vec::from_iter(times.iter().map(TimeOfDay::to_string));
+                return Err(format!(
+                    "lending.booked: {given:?} given, expected a start and a later end, or []"
+                ));
+            }
+        }
+        let shares = self.scenario.by_population(self.scenario.capacity);
+        for (region, share) in self.scenario.region.iter_mut().zip(shares) {
+            match self.servers {
+                None => {}
+                Some(Servers::Shared) => {
+                    region.portal = share.min(region.ceiling.unwrap_or(share)).max(1)
+                }
+                Some(Servers::Own) => {
+                    region.portal = region.portal.min(region.ceiling.unwrap_or(u64::MAX)).max(1);
+                    region.ceiling = Some(region.portal);
+                    region.nominal = region.nominal.min(region.portal);
+                }
+            }
+        }
+        Ok(self)
+    }
+}
+
+// With `serde(flatten)`, errors would lose their lines, and unknown keys would pass.
+impl<'de> Deserialize<'de> for ScenarioFile {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(FileVisitor)
+    }
+}
+
+struct FileVisitor;
+
+impl<'de> Visitor<'de> for FileVisitor {
+    type Value = ScenarioFile;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a scenario")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<ScenarioFile, A::Error> {
+        let mut keys = Keys {
+            map,
+            servers: None,
+            lending: Lending::default(),
+        };
+        let scenario = Scenario::deserialize(MapAccessDeserializer::new(&mut keys))?;
+        Ok(ScenarioFile {
+            scenario,
+            servers: keys.servers,
+            lending: keys.lending,
+        })
+    }
+}
+
+/// Takes its own keys out of a map, and passes the others on.
+struct Keys<A> {
+    map: A,
+    servers: Option<Servers>,
+    lending: Lending,
+}
+
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for Keys<A> {
+    type Error = A::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, A::Error> {
+        while let Some(key) = self.map.next_key::<String>()? {
+            match key.as_str() {
+                "servers" => self.servers = self.map.next_value()?,
+                "lending" => self.lending = self.map.next_value()?,
+                _ => return seed.deserialize(StringDeserializer::new(key)).map(Some),
+            }
+        }
+        Ok(None)
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, A::Error> {
+        self.map.next_value_seed(seed)
+    }
+}

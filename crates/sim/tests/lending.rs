@@ -1,0 +1,93 @@
+//! No region is worse off for joining, with the lending of `deploy/france.toml`.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::path::Path;
+
+use sim::{Lending, Morning, PolicyKind, Results, ScenarioFile, Shape};
+
+fn load(name: &str, scale: f64) -> ScenarioFile {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/scenarios");
+    let mut file = ScenarioFile::load(&folder.join(name)).unwrap();
+    file.scenario = file.scenario.scaled(scale).unwrap();
+    file
+}
+
+fn replay(file: &ScenarioFile, seed: u64, policy: PolicyKind) -> Results {
+    Morning::of(file.clone(), seed).replay(policy, &mut |_, _| {})
+}
+
+/// Returns whether no region was harmed, and prints the worst figures.
+fn is_harmless(run: &Results) -> bool {
+    let (mut below_s, mut worse_s, mut still_s) = (0, f64::MIN, 0);
+    for it in run.regions() {
+        below_s = below_s.max(it.below_guarantee_s);
+        worse_s = worse_s.max(it.waits.wait_p90_s - it.alone.wait_p90_s);
+        still_s = still_s.max(it.longest_standstill_s);
+    }
+    println!(
+        "below {below_s} s, worse than alone {worse_s:.1} s, standstill {still_s} s, lost {}",
+        run.lost
+    );
+    below_s <= 30 && worse_s <= 10.0 && still_s <= 60 && run.lost == 0
+}
+
+#[test]
+#[ignore = "long: replays whole mornings"]
+fn bookings_keep_an_early_region_from_taking_the_country() {
+    let mut file = load("lessons-apart.toml", 0.02);
+    let (run, fixed) = (
+        replay(&file, 1, PolicyKind::Preau),
+        replay(&file, 1, PolicyKind::StaticFifo),
+    );
+    assert!(is_harmless(&run), "{:#?}", run.regions());
+    assert!(
+        run.wait_p90_s_by_class["teachers"] < 60.0 && run.wait_p90_s <= 0.9 * fixed.wait_p90_s,
+        "{run:?}"
+    );
+    assert!(run.estimates.unwrap().within_p90 >= 0.85, "{run:?}");
+    file.lending = Lending::default();
+    assert!(!is_harmless(&replay(&file, 1, PolicyKind::Preau)));
+}
+
+#[test]
+#[ignore = "long: thirty mornings"]
+fn no_region_is_harmed_on_generated_mornings() {
+    let harmed = (0..30).filter(|&seed| {
+        let (mut file, mut random) = (
+            load("lessons-apart.toml", 0.01),
+            fastrand::Rng::with_seed(seed),
+        );
+        let it = &mut file.scenario;
+        it.arrivals.shape = [Shape::Logistic, Shape::Normal, Shape::Uniform][random.usize(..3)];
+        let mut between = |least: f64, most: f64| least + (most - least) * random.f64();
+        it.users = (it.users as f64 * between(0.5, 1.2)) as u64;
+        (it.arrivals.stagger_s, it.arrivals.spread_s) = (between(0.0, 900.0), between(30.0, 200.0));
+        it.sessions.mean_s = between(300.0, 2_400.0);
+        it.sessions.shortest_s = it.sessions.mean_s * between(0.05, 0.5);
+        it.patience.mean_s = between(900.0, 3_600.0);
+        !is_harmless(&replay(&file, seed, PolicyKind::Preau))
+    });
+    assert_eq!(Vec::from_iter(harmed), [0; 0]);
+}
+
+#[test]
+fn own_servers_bind_the_policies_that_share() {
+    let file = load("own-servers.toml", 0.001);
+    for policy in [PolicyKind::Random, PolicyKind::Ideal] {
+        let samples = replay(&file, 1, policy).plots.samples;
+        let most = |at: usize| samples.iter().map(|it| it.used[at]).max().unwrap();
+        assert!(
+            file.scenario
+                .region
+                .iter()
+                .enumerate()
+                .all(|(at, it)| most(at) == it.portal)
+        );
+    }
+}
+
+#[test]
+fn file_with_regions_of_its_own_inherits_no_lending() {
+    assert_eq!(load("slow-portals.toml", 1.0).lending, Lending::default());
+    assert_eq!(load("capacity-cut.toml", 1.0).lending.booked.len(), 2);
+}

@@ -1,0 +1,130 @@
+//! The limit of new users per minute, counted at the portal.
+
+use quota::RegionSetting::NewUsersPerMinute;
+use quota::{Mode, NEWEST_VERSION, Rules, SessionRules};
+
+use crate::cluster::{POOL, START_MS};
+use crate::stories::FOR_EVER;
+use crate::world::Kind::{self, Block, Gate, Queue};
+use crate::world::{BRETAGNE, CORSE, World};
+
+const MIXES: [&[Kind]; 5] = [
+    &[Gate],
+    &[Gate, Gate, Gate],
+    &[Queue, Queue],
+    &[Block, Block],
+    &[Gate, Queue, Block],
+];
+
+fn region(kinds: &[Kind], users: u64) -> World {
+    let mut world = World::new(NEWEST_VERSION, 1, 5_000, &[100, 0]);
+    world.set(BRETAGNE, NewUsersPerMinute(Some(users)));
+    world.stay_ms = FOR_EVER;
+    kinds
+        .iter()
+        .for_each(|&kind| _ = world.add(BRETAGNE, kind, 0));
+    world.run(20);
+    world
+}
+
+/// Runs for a minute, in each second of which so many users come to each front-end.
+#[track_caller]
+fn check_minute(world: &mut World, arrivals: u64, users: u64, what: impl std::fmt::Debug) {
+    let mut entered = vec![world.count(BRETAGNE).entered];
+    for _ in 0..60 {
+        (0..world.front_ends.len()).for_each(|at| world.arrive(at, 0, arrivals));
+        world.run(1);
+        entered.push(world.count(BRETAGNE).entered);
+    }
+    let most = entered.windows(11).map(|it| it[10] - it[0]).max().unwrap();
+    let is_near = (users * 9 / 10..=users * 11 / 10).contains(&(entered[60] - entered[0]));
+    assert!(most <= users / 4 && is_near, "{what:?}: {entered:?}");
+}
+
+#[test]
+fn rate_holds_after_a_closure_and_after_a_pause() {
+    for kinds in MIXES {
+        for (mode, users) in [(Mode::Closed, 600), (Mode::Paused, 60)] {
+            let mut world = region(kinds, users);
+            world.set_mode(BRETAGNE, None, mode);
+            world.run(3);
+            (0..kinds.len()).for_each(|at| world.arrive(at, 0, users * 2));
+            world.run(10);
+            world.set_mode(BRETAGNE, None, Mode::Open);
+            check_minute(&mut world, 0, users, kinds);
+            assert!(world.net.links.state.region_details(POOL)[BRETAGNE].waits_for_rate);
+        }
+    }
+}
+
+#[test]
+fn rate_holds_for_users_who_walk_in_and_when_it_is_lowered() {
+    for kinds in MIXES {
+        for arrivals in [12, 60] {
+            let mut world = region(kinds, 600);
+            check_minute(&mut world, arrivals / kinds.len() as u64, 600, kinds);
+            world.set(BRETAGNE, NewUsersPerMinute(Some(120)));
+            world.run(3);
+            world.net.links.snapshot();
+            check_minute(&mut world, 3, 120, kinds);
+        }
+    }
+}
+
+#[test]
+fn users_below_the_rate_walk_in() {
+    let mut world = region(MIXES[1], 600);
+    for _ in 0..60 {
+        (0..3).for_each(|at| world.arrive(at, 0, 2));
+        world.run(1);
+    }
+    let it = world.count(BRETAGNE);
+    assert_eq!((it.entered, it.queued), (360, 0));
+}
+
+#[test]
+fn block_holder_that_renews_seldom_gets_the_whole_rate() {
+    let mut world = region(&[Block], 600);
+    world.slow_down(0, 60_000);
+    world.arrive(0, 0, 4_000);
+    world.run(185);
+    assert_eq!(world.count(BRETAGNE).entered / 100, 18);
+}
+
+#[test]
+fn wait_for_the_rate_is_foretold_ends_no_session_and_keeps_no_slots_from_others() {
+    let mut world = region(&[Gate], 600);
+    let session = SessionRules {
+        when_waiting_s: Some(10),
+        ..SessionRules::default()
+    };
+    world.set_rules(
+        60_000,
+        Rules {
+            session,
+            ..Rules::default()
+        },
+    );
+    world.arrive(0, 0, 1_500);
+    world.run(30);
+    let (it, now_s) = (
+        world.count(BRETAGNE),
+        ((START_MS + world.now_ms) / 1_000) as u32,
+    );
+    let wait = world
+        .net
+        .links
+        .state
+        .forecast(POOL)
+        .wait_now("bretagne", 0, now_s)
+        .unwrap();
+    assert!(
+        u64::from(wait.p50_s).abs_diff(it.waiting / 10) <= 6,
+        "{wait:?} for {it:?}"
+    );
+    assert_eq!(it.shortened, 0);
+    let other = world.add(CORSE, Queue, 0);
+    world.arrive(other, 0, 5_000);
+    world.run(4);
+    assert!(world.count(CORSE).sessions > 4_500);
+}
