@@ -31,7 +31,8 @@ pub fn send(site: &Site, users: usize, per_s: f64, stay_s: u64) -> Vec<Running> 
             rate: per_s / gates as f64,
             stay: stay..=stay,
             pages: 1,
-            assets: 0,
+            // A newcomer's first page has no seat yet.
+            assets: 1,
             speed_up: 1.0,
             patience: Duration::from_secs(600),
             ..crowd(site.gate(nth).port, (users + nth) / gates)
@@ -59,6 +60,7 @@ async fn opening_lets_users_in_at_the_rate() {
         .run(&["pool", "close", POOL, "--reason", "Test"]);
     sleep(Duration::from_secs(3)).await;
     let crowds = send(&site, 2_000, 100.0, 600);
+    sleep(Duration::from_secs(20)).await;
     until("the queue", async || {
         crowds.iter().map(|it| it.tally().waiting).sum::<u64>() == 2_000
     })

@@ -68,7 +68,8 @@ struct Set {
     #[command(flatten)]
     of: Name,
     /// Date and time at which it begins, if it is for one date.
-    #[arg(long, value_name = "TIME", required_unless_present = "days", conflicts_with_all = ["days", "time"])]
+    #[arg(long, value_name = "TIME", required_unless_present = "days")]
+    #[arg(conflicts_with_all = ["days", "time"])]
     at: Option<String>,
     /// Days of each week, such as mon-fri.
     #[arg(long, value_name = "DAYS", requires = "time")]

@@ -37,7 +37,7 @@ const NAMED = [
 const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEVELS[code]);
 
 // Returns the symptoms, and then all known causes.
-export function problemsOf({ reports, problems: found, limits, demo }) {
+export function problemsOf({ reports, problems: found, limits = [], demo }) {
   const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits) : it));
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: hasWords(it) ? it.code : kind }));
