@@ -195,7 +195,12 @@ impl State {
     fn decide_without_growth(&mut self, index: LeaseIndex, mode: Mode) -> Decision {
         let now = self.now;
         let (lease, pool) = self.lease_and_pool(index);
-        switch(&mut pool.regions[lease.region], Supply::None, now);
+        let region = &mut pool.regions[lease.region];
+        switch(region, Supply::None, now);
+        if mode != Mode::Frozen {
+            // The first users of an opening hear of it late, and so come in a burst anyway.
+            region.take_tokens(region.tokens(now, 0), now, 0);
+        }
         let (region, in_use) = (&pool.regions[lease.region], lease.expect_queue().in_use);
         let owed = pool.debt(region).max(pool.recalled(region));
         let free = lease
