@@ -105,7 +105,7 @@ impl Region {
             BURST
         }
         .as_secs();
-        self.leases.own() + self.leases.stock + users * seconds / MINUTE.as_secs() + 1
+        self.leases.own() + users * seconds / MINUTE.as_secs() + 1
     }
 
     /// Users who may enter now, at a holder whose last request was `pause_ms` ago.

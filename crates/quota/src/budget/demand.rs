@@ -63,13 +63,14 @@ impl Region {
     pub fn count_demand(&mut self, guarantee: u64, freed: u64) -> Demand {
         let (own, held, unlent) = (self.leases.own(), self.leases.held, self.unlent(guarantee));
         // The guarantee takes long to come back, so a region asks for it before its rate allows.
+        let reach = self.reach_by_rate().max(guarantee);
         let most = self
             .usable()
             .unwrap_or(u64::MAX)
-            .min(self.reach_by_rate().max(guarantee));
+            .min(reach.saturating_add(self.leases.stock));
         let (asked, uncapped) = (self.leases.demand + self.deferred, self.need());
         let wish = if self.admits { asked } else { own }.min(most);
-        let need = uncapped.max(unlent).min(wish);
+        let need = uncapped.max(unlent).min(wish).min(reach);
         let ready = unlent.saturating_sub(held);
         let due = need.min(guarantee).saturating_sub(own).max(ready);
         let kept = (self.kept.slots + freed).min(due).max(self.announced());

@@ -202,7 +202,13 @@ impl State {
             region.take_tokens(region.tokens(now, 0), now, 0);
         }
         let (region, in_use) = (&pool.regions[lease.region], lease.expect_queue().in_use);
-        let owed = pool.debt(region).max(pool.recalled(region));
+        let owed = match pool.recalled(region) {
+            0 => pool.debt(region),
+            // Until an idle slot is given back, it helps no owner.
+            _ => pool
+                .debt(region)
+                .max(region.leases.own() - pool.guarantee(region)),
+        };
         let free = lease
             .slots
             .saturating_sub(in_use + owed)

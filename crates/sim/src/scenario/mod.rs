@@ -337,8 +337,8 @@ impl Scenario {
         nominals.map(move |it| (it * all.min(capacity.into()) / all) as u64)
     }
 
-    /// Splits a number of users or front-ends between the regions by population. Remainders go to the largest
-    /// fraction first, then by name.
+    /// Splits a number of users or front-ends between the regions by population.
+    /// Remainders go to the largest fraction first, then by name.
     pub(crate) fn by_population(&self, users: u64) -> Vec<u64> {
         let claims: Vec<quota::RegionRequest<'_>> = self
             .region

@@ -195,3 +195,10 @@ fn promises_hold_for_many_seeds() {
         assert!(judged.of(subject) > 0, "no {}", subject.text());
     }
 }
+
+#[test]
+fn frozen_hoarder_and_low_rate_break_no_promise() {
+    for seed in [8_008, 8_192] {
+        assert_eq!(run(seed, false).judge(&mut Judged::default()), []);
+    }
+}
