@@ -55,6 +55,8 @@ impl<'a> Timeline<'a> {
             _ if now.queues == 0 => 0,
             arrived => arrived / 2 + 2 * now.queues,
         };
+        // `served` looks ahead, and a booking may end meanwhile.
+        let nominal = (at..=end).map(|at| self.of(region, at).nominal).min()?;
         let newcomers = now.arrived.saturating_sub(first.arrived);
         let stayed = (now.sessions + now.waiting).saturating_sub(newcomers);
         Some(Standing {
@@ -65,8 +67,8 @@ impl<'a> Timeline<'a> {
             unlent: around.map(|it| it.unlent).max()?,
             served: now.sessions + last.entered.saturating_sub(now.entered),
             wanted: up_to(now.ceiling.unwrap_or(u64::MAX)),
-            due: up_to(now.nominal),
-            steady: up_to(now.nominal).min(stayed),
+            due: up_to(nominal),
+            steady: up_to(nominal).min(stayed),
             most_users: first.sessions + first.waiting + last.arrived.saturating_sub(first.arrived),
         })
     }
