@@ -228,7 +228,12 @@ impl Pool {
         }
         let taken = now.held.saturating_sub(before.held);
         region.kept.slots = region.kept.slots.saturating_sub(taken);
-        self.count_demand(index, before.own().saturating_sub(now.own()));
+        // A reclaimed slot comes free with its expiry, and may be meant for its own region.
+        let freed = match now.count {
+            0 => before.held,
+            _ => before.own().saturating_sub(now.own()),
+        };
+        self.count_demand(index, freed);
     }
 
     fn count_demand(&mut self, index: RegionIndex, freed: u64) {

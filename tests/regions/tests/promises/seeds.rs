@@ -197,8 +197,8 @@ fn promises_hold_for_many_seeds() {
 }
 
 #[test]
-fn frozen_hoarder_and_low_rate_break_no_promise() {
-    for seed in [8_008, 8_192] {
+fn promises_hold_in_rare_cases() {
+    for seed in [8_008, 8_192, 9_248, 9_346] {
         assert_eq!(run(seed, false).judge(&mut Judged::default()), []);
     }
 }
