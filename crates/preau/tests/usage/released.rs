@@ -266,6 +266,11 @@ async fn nothing_released_has_disappeared() {
         .arg(keys);
     let _gate = Process::start(&mut gate, &cluster.file("gate.log")).unwrap();
     let mut users = [(); 2].map(|()| Browser::default());
+    // Until its cookie comes back, the first user only has a loan, which would go to the second.
+    until("one user has a session", async || {
+        users[0].visit(&address).await && users[0].visit(&address).await
+    })
+    .await;
     until("one user is in, and one waits", async || {
         for user in &mut users {
             user.visit(&address).await;
