@@ -31,9 +31,7 @@ impl Guarantee {
             .iter()
             .zip(state.region_details(&pool.name));
         Vec::from_iter(regions.map(|(region, it)| {
-            let kept = region
-                .nominal
-                .saturating_sub(it.settings.lending_limit.unwrap_or(u64::MAX));
+            let kept = it.settings.never_lent(region.nominal);
             let out_of_reach = usable.saturating_sub(ceilings - most(region.ceiling));
             let booked = at_s.map_or(0, |at_s| begun(region, at_s));
             let at_once = kept.max(out_of_reach).max(booked).min(it.guarantee);

@@ -43,7 +43,7 @@ impl Pool {
 
     /// Whether a region limits its new users, and has slots for more of them than that allows.
     pub fn has_slots_for_rate(&self, region: &Region) -> bool {
-        let users = region.leases.demand + region.deferred - region.leases.stock;
+        let users = region.users();
         let needed = |burst: u64| burst.min(users.saturating_sub(region.leases.own()));
         region
             .burst()

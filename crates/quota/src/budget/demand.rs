@@ -84,9 +84,7 @@ impl Region {
         let lasting = uncapped.min(own);
         let short = need.saturating_sub(own).max(ready).saturating_sub(kept);
         Demand {
-            users: (asked - self.leases.stock)
-                .min(need.max(lasting))
-                .max(unlent),
+            users: self.users().min(need.max(lasting)).max(unlent),
             aside: lasting.min(guarantee).max(unlent).saturating_sub(need),
             need,
             wish,
@@ -105,6 +103,11 @@ impl Region {
             true => self.leases.demand + self.deferred - self.unjustified_stock(),
             false => self.leases.own(),
         }
+    }
+
+    /// Sessions, waiting users and the wishes of block holders, without any limit.
+    pub fn users(&self) -> u64 {
+        self.leases.demand + self.deferred - self.leases.stock
     }
 
     /// Spare slots that the front-ends ask for or hold beyond what the arrivals justify.

@@ -28,8 +28,10 @@ impl Region {
 
     /// Slots that no other region may use, whatever this one's mode, demand and portal.
     pub fn unlent(&self, guarantee: u64) -> u64 {
-        let lent = self.settings.lending_limit.unwrap_or(u64::MAX);
-        let unlent = self.nominal.saturating_sub(lent).max(self.settings.booked);
+        let unlent = self
+            .settings
+            .never_lent(self.nominal)
+            .max(self.settings.booked);
         match mutation::on("lend-booked") {
             true => 0,
             false => unlent.min(guarantee).min(self.ceiling.unwrap_or(u64::MAX)),

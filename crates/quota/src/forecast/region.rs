@@ -137,9 +137,7 @@ impl RegionOutlook {
             ceiling: region.usable(),
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
-            unlent: region
-                .nominal
-                .saturating_sub(region.settings.lending_limit.unwrap_or(u64::MAX)),
+            unlent: region.settings.never_lent(region.nominal),
             booked: region.settings.booked,
             is_awaited: region.need() < region.settings.booked,
             rate: region

@@ -23,7 +23,7 @@ impl State {
         // A new lease has had no pause.
         let pause_ms = match lease.granted.ttl_ms {
             0 => 0,
-            _ => now.0.saturating_sub(lease.granted_at().0),
+            _ => lease.pause_ms(now),
         };
         let mut more = target.saturating_sub(kept);
         if more > 0 && !mutation::on("grow-past-capacity") {
@@ -84,7 +84,7 @@ impl State {
 /// Returns the next [`Lease::patience`]: more than twice the holder's last pause, so that a slow
 /// holder finds its slots. It falls by steps, because a holder may send two requests in a row.
 fn patience(lease: &Lease, now: ClusterTime) -> u8 {
-    let pause_ms = now.0.saturating_sub(lease.granted_at().0);
+    let pause_ms = lease.pause_ms(now);
     let patience = u8::try_from(pause_ms / (SILENT_MS / 2) + 1).unwrap_or(u8::MAX);
     patience.max(lease.patience.saturating_sub(1))
 }

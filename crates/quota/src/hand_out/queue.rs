@@ -107,11 +107,7 @@ impl State {
             .in_use
             .min(lease.granted.slots)
             .saturating_sub(known.in_use + users_of(&known.answer.admissions));
-        region.count_entered(
-            (began, filled),
-            now,
-            now.0.saturating_sub(lease.granted_at().0),
-        );
+        region.count_entered((began, filled), now, lease.pause_ms(now));
         let users = queue.in_use + users_who_count(&queue.waiting, region.queue.terms());
         let wanted = (users + region.lots() * spare).min(MAX_SLOTS);
         self.change_lease(index, |lease| {
@@ -123,7 +119,7 @@ impl State {
         let round = pool.count_answers(lease.region, lease.id, queue.portal, pool.unheld(), now);
         if let Some(round) = round {
             pool.change_region(lease.region, |region| {
-                let users = region.leases.demand + region.deferred - region.leases.stock;
+                let users = region.users();
                 let users = (region.queue.reporting() == region.leases.with_queue).then_some(users);
                 region
                     .recovery

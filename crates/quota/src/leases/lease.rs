@@ -226,6 +226,11 @@ impl Lease {
         ClusterTime(self.until.0.saturating_sub(self.granted.ttl_ms.into()))
     }
 
+    /// Time since that grant, in milliseconds.
+    pub fn pause_ms(&self, now: ClusterTime) -> u64 {
+        now.0.saturating_sub(self.granted_at().0)
+    }
+
     /// When the last request's waiting users and wishes stop counting; `None` if it has none left.
     pub fn stale_at(&self) -> Option<ClusterTime> {
         let Some(queue) = &self.queue else {

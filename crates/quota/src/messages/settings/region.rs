@@ -144,6 +144,11 @@ impl RegionSettings {
         }
     }
 
+    /// Returns the part of a nominal that is above the lending limit.
+    pub fn never_lent(&self, nominal: u64) -> u64 {
+        nominal.saturating_sub(self.lending_limit.unwrap_or(nominal))
+    }
+
     fn find(&self, name: &str) -> Result<usize, usize> {
         self.bookings
             .binary_search_by(|it| it.name.as_str().cmp(name))
