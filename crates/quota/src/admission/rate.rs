@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::limits::STALE_MS;
 use crate::messages::time::ClusterTime;
@@ -147,5 +148,33 @@ impl Region {
         let silent = Duration::from_millis(pause_ms.saturating_sub(STALE_MS));
         let own = u64::try_from(silent.as_nanos() / pace.as_nanos()).unwrap_or(u64::MAX);
         self.take_tokens(unexpected.saturating_sub(own), now, 0);
+    }
+}
+
+impl Pool {
+    /// Tokens for a block lease that is `lacks` slots below its target.
+    ///
+    /// It gets its part of the rate, by what the region's leases lack, and what the bucket needn't
+    /// save for the others. Otherwise a holder that renews just after another would find none.
+    pub fn tokens_for_block(
+        &self,
+        region: &Region,
+        lacks: u64,
+        now: ClusterTime,
+        pause_ms: u64,
+    ) -> u64 {
+        let tokens = region.tokens(now, pause_ms);
+        let Some((interval, burst)) = region.shared_interval().zip(region.burst()) else {
+            return tokens;
+        };
+        let all = region
+            .users()
+            .min(self.target(region))
+            .saturating_sub(region.leases.own());
+        let part = |of: u128| (of * u128::from(lacks)).div_ceil(all.max(lacks).into()) as u64;
+        let pause = Duration::from_millis(pause_ms).min(MINUTE);
+        let own = part(pause.as_nanos() / interval.as_nanos().max(1));
+        own.min(tokens)
+            .max(tokens.saturating_sub(burst - part(burst.into())))
     }
 }

@@ -30,7 +30,7 @@ impl State {
             let most = region.usable().unwrap_or(u64::MAX);
             more = more
                 .min(pool.may_take(region, 0).saturating_sub(region.announced()))
-                .min(region.tokens(now, pause_ms))
+                .min(pool.tokens_for_block(region, more, now, pause_ms))
                 .min(most.saturating_sub(region.leases.held));
             if region.leases.with_queue > 0 {
                 let part = region.parts(pool.target(region)).without_queue;

@@ -128,3 +128,15 @@ fn wait_for_the_rate_is_foretold_ends_no_session_and_keeps_no_slots_from_others(
     world.run(4);
     assert!(world.count(CORSE).sessions > 4_500);
 }
+
+#[test]
+fn block_holders_share_the_rate_whichever_renews_first() {
+    for (holders, users) in [(2, 600), (3, 600), (5, 3_000)] {
+        let mut world = region(&vec![Block; holders], users);
+        (0..holders).for_each(|at| world.arrive(at, 0, 1_000));
+        check_minute(&mut world, 0, users, holders);
+        let entered = Vec::from_iter(world.front_ends.iter().map(|it| it.portal.count.entered));
+        let least = entered.iter().min().unwrap();
+        assert!(least * holders as u64 >= users * 2 / 3, "{entered:?}");
+    }
+}
