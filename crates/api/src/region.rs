@@ -90,6 +90,10 @@ impl v1::RegionDetails {
             unlent: it.unlent,
             desired: it.desired,
             waits_for_rate: it.waits_for_rate,
+            rate_override: it.rate_override.map(|it| v1::RateOverride {
+                usual: it.usual,
+                until_unix_s: it.until_s,
+            }),
         }
     }
 

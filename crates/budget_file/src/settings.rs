@@ -30,6 +30,23 @@ impl Settings {
         all
     }
 
+    /// The same without overrides.
+    pub fn usual(regions: &[v1::RegionDetails]) -> Self {
+        let mut all = Self::of_cluster(regions);
+        for it in regions {
+            if let Some(rate) = it.rate_override {
+                all.set(EditRegion::rate(&it.pool, &it.name, rate.usual));
+            }
+        }
+        all
+    }
+
+    /// Changes one setting.
+    pub fn set(&mut self, edit: EditRegion) {
+        let regions = self.0.entry(edit.pool).or_default();
+        regions.entry(edit.region).or_default().set(edit.setting);
+    }
+
     /// Returns those of a region, or the defaults.
     pub fn of(&self, pool: &str, region: &str) -> RegionSettings {
         self.0

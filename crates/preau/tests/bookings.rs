@@ -128,3 +128,40 @@ fn plan_says_how_long_a_region_could_wait_for_its_guarantee() {
         "{refusal}"
     );
 }
+
+#[tokio::test]
+async fn rate_of_an_incident_is_an_override() {
+    let mut cluster = Cluster::start(1).await;
+    let file = BUDGET.replace("lending_limit = 25", "new_users_per_minute = 900");
+    cluster.preau_with(&words("apply -f -"), &file).ok();
+    let rate_after = |cluster: &Cluster, line: &str| {
+        cluster.run(&words(line));
+        limits(cluster)["new_users_per_minute"].as_u64()
+    };
+    assert_eq!(rate_after(&cluster, "pool open ent --everyone"), None);
+    assert_eq!(rate_after(&cluster, "pool reset ent"), Some(900));
+    let lower = "pool open ent --region corse --new-users-per-minute 60";
+    for line in [lower, "pool open ent --everyone", "pool reset ent"] {
+        assert_eq!(rate_after(&cluster, line), Some(60), "{line}");
+    }
+    assert!(cluster.run(&["status"]).contains("overrides the limits"));
+
+    let backup = cluster.file("backup");
+    cluster.run(&["backup", backup.to_str().unwrap()]);
+    cluster
+        .lose_data_and_restore(backup.to_str().unwrap())
+        .await;
+    assert_eq!(
+        cluster.json(&words("pool show ent"))["overrides"][0]["usual"],
+        "900"
+    );
+    assert_eq!(
+        rate_after(&cluster, "pool reset ent --region corse"),
+        Some(900)
+    );
+    cluster.run(&words(&format!("{lower} --until 2s")));
+    until("its end", async || {
+        limits(&cluster)["new_users_per_minute"] == 900
+    })
+    .await;
+}

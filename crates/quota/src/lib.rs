@@ -113,7 +113,7 @@ pub use state::State;
 pub use view::audit::AuditFilter;
 pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::leases::{LeasePhase, LeaseView};
-pub use view::overrides::OverrideView;
+pub use view::overrides::{OverrideView, RateOverride};
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};
 pub use view::queues::{ClassView, QueueView, ReportView};
 pub use view::regions::{RegionDetails, RegionTimetable, Timetable};

@@ -5,7 +5,6 @@ use std::time::Duration;
 use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
-use budget_file::settings::Settings;
 use quota::EditRegion;
 use serde::Serialize;
 use tonic::Request;
@@ -16,6 +15,8 @@ use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
 use crate::output::thousands;
+
+type Edits = (Vec<Change>, Vec<EditRegion>);
 
 /// A change is tried this many times if others change the budget between its read and its write.
 /// One of them wins each time, and all regions may act at once.
@@ -60,7 +61,7 @@ impl Cluster {
         self.edit(changes, &[], expected_revision).await
     }
 
-    /// Like [`Cluster::configure`], with edits that follow the changes.
+    /// Like [`Cluster::configure`], with the regions' details, and edits that follow the changes.
     pub async fn edit(
         &self,
         changes: Vec<Change>,
@@ -100,31 +101,32 @@ impl Cluster {
     pub async fn change_pool(
         &self,
         name: &str,
-        decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
+        mut decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
     ) -> Result<Changed, Failure> {
-        self.edit_pool(name, &[], decide).await
+        self.edit_pool(name, move |pool, _| Ok((decide(pool)?, Vec::new())))
+            .await
     }
 
     /// Like [`Cluster::change_pool`], with edits that follow the changes.
     pub async fn edit_pool(
         &self,
         name: &str,
-        edits: &[EditRegion],
-        mut decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
+        mut decide: impl FnMut(Option<&v1::Pool>, &[v1::RegionDetails]) -> Result<Edits, Failure>,
     ) -> Result<Changed, Failure> {
         let (mut tries, mut tried) = (1, Vec::new());
         loop {
-            let read = match self.pools(name, false).await {
-                Err(failure) if failure.is(Reason::NoSuchPool) => v1::ListPoolsResponse::default(),
-                read => read?,
+            let (read, regions) =
+                match tokio::try_join!(self.pools(name, false), self.regions(name, false)) {
+                    Err(failure) if failure.is(Reason::NoSuchPool) => Default::default(),
+                    read => read?,
+                };
+            let (changes, edits) = decide(read.pools.first(), &regions)?;
+            let is_set = |edit: &EditRegion| {
+                let mut usual = regions.iter().filter(|it| it.rate_override.is_none());
+                let own = usual.find(|it| it.name == edit.region);
+                own.is_some_and(|it| it.known_settings().set(edit.setting.clone()) == edit.setting)
             };
-            let changes = decide(read.pools.first())?;
-            let mut edits = edits.to_vec();
-            if !edits.is_empty() {
-                let now = Settings::of_cluster(&self.regions(name, false).await?);
-                edits.retain(|it| now.of(name, &it.region).set(it.setting.clone()) != it.setting);
-            }
-            if changes.is_empty() && edits.is_empty() {
+            if changes.is_empty() && edits.iter().all(is_set) {
                 return Ok(Changed {
                     changed: false,
                     revision: read.revision,

@@ -12,6 +12,8 @@ use tonic::{Code, Response};
 use super::connection::Cluster;
 use super::services::{budget, cluster, maintenance};
 use crate::failure::Failure;
+use crate::output::overrides::Override;
+use crate::output::pools::Pools;
 
 /// A read of several pages starts over this many times if the budget changes meanwhile.
 const MAX_READS: usize = 3;
@@ -160,6 +162,18 @@ impl Cluster {
             }
             filter.page_token = audit.next_page_token;
         }
+    }
+
+    /// Returns the [pools](Cluster::pools) for output, with their regions' overridden rates.
+    pub async fn budget(&self, pool: &str, stale: bool) -> Result<Pools, Failure> {
+        let (pools, regions) = tokio::join!(self.pools(pool, stale), self.regions(pool, stale));
+        let (mut budget, mut regions) = (Pools::from(pools?), regions?);
+        regions.retain(|it| it.rate_override.is_some());
+        for pool in &mut budget.pools {
+            let own = regions.iter().filter(|it| it.pool == pool.name);
+            pool.overrides.extend(own.filter_map(Override::of_rate));
+        }
+        Ok(budget)
     }
 
     /// Returns the details of a pool's regions, or of all if `pool` is empty. Nodes of release

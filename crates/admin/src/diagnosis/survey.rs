@@ -142,8 +142,8 @@ impl Survey {
         let budget = async {
             match cluster_id.is_empty() {
                 true => (None, false),
-                false => match self.cluster.pools("", false).await {
-                    Ok(budget) => (Some(budget.into()), false),
+                false => match self.cluster.budget("", false).await {
+                    Ok(budget) => (Some(budget), false),
                     Err(_) => (
                         self.cluster.pools("", true).await.ok().map(Pools::from),
                         true,

@@ -3,6 +3,7 @@
 //! A command on the whole pool leaves alone what a region has set for itself: its portal may still
 //! be down when the country's emergency is over.
 
+pub mod rates;
 #[cfg(test)]
 mod tests;
 
@@ -35,12 +36,16 @@ pub fn step(pool: &v1::Pool, region: &str, slots: u64, until_s: Option<i64>) -> 
             .find(|it| it.name == region)
             .map(|it| portal_slots(name, it, slots)),
     };
+    Vec::from_iter(reopen(pool, region, until_s).into_iter().chain(limit))
+}
+
+/// Returns the changes that let users back in, and make overrides of the limits that follow.
+pub fn reopen(pool: &v1::Pool, region: &str, until_s: Option<i64>) -> Vec<Change> {
     // When the limit ends, the pause before it must not come back.
-    let first = [
+    vec![
         Change::SetMode(after_step(pool, region)),
-        term(name, until_s),
-    ];
-    Vec::from_iter(first.into_iter().chain(limit))
+        term(name(pool), until_s),
+    ]
 }
 
 /// Returns the mode after a [`step`]: users come back only as far as the hours let them.

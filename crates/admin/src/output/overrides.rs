@@ -12,7 +12,7 @@ use super::time::zoned_text;
 /// A setting that an operator overrides until `preau pool reset`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Override {
-    /// `mode`, `capacity`, `ceiling`, `portal_slots` or `session`.
+    /// `mode`, `capacity`, `ceiling`, `portal_slots`, `session` or `new_users_per_minute`.
     pub setting: &'static str,
     /// Null for the whole pool.
     pub region: Option<String>,
@@ -25,6 +25,18 @@ pub struct Override {
 }
 
 impl Override {
+    /// Returns the override of a region's rate, if it has one.
+    pub fn of_rate(region: &v1::RegionDetails) -> Option<Self> {
+        let it = region.rate_override?;
+        Some(Self {
+            setting: "new_users_per_minute",
+            region: Some(region.name.clone()),
+            class: None,
+            usual: it.usual.map_or("unlimited".into(), thousands),
+            until_unix_s: it.until_unix_s,
+        })
+    }
+
     /// Converts an override, unless only a newer release knows its setting.
     pub fn of(message: &v1::Override) -> Option<Self> {
         let slots = |slots: Option<u64>, none: &str| slots.map_or(none.into(), thousands);

@@ -138,7 +138,12 @@ impl Order {
         }
         let (revision, pool, message) = self.read(cluster).await?;
         let changes = self.changes(&pool, &message);
-        if changes.is_empty() {
+        let rates = match self.action {
+            Action::Reset => cluster.regions(&self.pool, false).await?,
+            _ => Vec::new(),
+        };
+        let rates = emergency::rates::reset(&rates, self.region.as_deref());
+        if changes.is_empty() && rates.is_empty() {
             return Ok(Changed {
                 changed: false,
                 revision,
@@ -146,7 +151,7 @@ impl Order {
             });
         }
         let cluster = cluster.with_comment(&self.reason)?;
-        cluster.configure(changes, self.revision).await
+        cluster.edit(changes, &rates, self.revision).await
     }
 
     fn changes(&self, pool: &Pool, message: &v1::Pool) -> Vec<Change> {

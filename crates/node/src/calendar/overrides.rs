@@ -1,23 +1,27 @@
 //! Ends the overrides whose time is up.
 
 use quota::limits::MAX_CHANGES;
-use quota::{Configure, State};
+use quota::{Edit, EditBudget, EditRegion, State};
 
 /// Returns the request that ends the overrides that are due, and when the next one will be.
-pub(super) fn due_ends(state: &State, now_s: i64) -> (Option<Configure>, Option<i64>) {
-    let overrides = state.pools().flat_map(|pool| state.overrides(&pool.name));
-    let timed = overrides.filter_map(|it| Some((it.until_s?, it.usual)));
-    let (due, later): (Vec<_>, Vec<_>) = timed.partition(|(until_s, _)| *until_s <= now_s);
+pub(super) fn due_ends(state: &State, now_s: i64) -> (Option<EditBudget>, Option<i64>) {
+    let mut timed = Vec::new();
+    for pool in state.pools() {
+        let overrides = state.overrides(&pool.name).into_iter();
+        timed.extend(overrides.filter_map(|it| Some((it.until_s?, Edit::Change(it.usual)))));
+        timed.extend(state.rate_overrides(&pool.name).iter().filter_map(|it| {
+            let usual = EditRegion::rate(&pool.name, &it.region, it.usual);
+            Some((it.until_s?, Edit::Region(usual)))
+        }));
+    }
+    let (due, later): (Vec<_>, Vec<_>) = timed.into_iter().partition(|it| it.0 <= now_s);
     let revision = state.revision();
-    let request = (!due.is_empty()).then(|| Configure {
-        request_id: format!("end-of-overrides-{revision}-{now_s}"),
+    let request = (!due.is_empty()).then(|| {
+        let usual = due.into_iter().map(|it| it.1).take(MAX_CHANGES).collect();
+        let mut request = EditBudget::new(format!("end-of-overrides-{revision}-{now_s}"), usual);
         // An operator may prolong an override at this very moment.
-        expected_revision: Some(revision),
-        changes: due
-            .into_iter()
-            .map(|(_, usual)| usual)
-            .take(MAX_CHANGES)
-            .collect(),
+        request.expected_revision = Some(revision);
+        request
     });
     (request, later.into_iter().map(|(until_s, _)| until_s).min())
 }

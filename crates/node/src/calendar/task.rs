@@ -64,10 +64,9 @@ pub(crate) async fn apply_calendars(replica: Replica) {
         // After the entries, which may have changed the usual values.
         let (ends, next_end) = replica.with_state(|state| due_ends(state, now_s));
         let (booked, next_booking) = replica.with_state(|state| due_bookings(state, now_s));
-        let ends = ends.map(|it| (it.into(), "ended overrides whose time is up"));
+        let ends = ends.map(|it| (it, "ended overrides whose time is up"));
         let booked = booked.map(|it| (it, "began or ended bookings"));
-        // Both expect the same revision. The second follows with the next look.
-        if let Some((edit, what)) = ends.or(booked).filter(|_| done) {
+        for (edit, what) in [ends, booked].into_iter().flatten().filter(move |_| done) {
             let mut proposal = Proposal::from(Operation::EditBudget(edit));
             // Reports and the console select audit records by their time.
             proposal.origin = Some(Box::new(Origin {
@@ -75,7 +74,11 @@ pub(crate) async fn apply_calendars(replica: Replica) {
                 ..Origin::default()
             }));
             match replica.propose(proposal).await {
-                Ok(Ok(_)) => tracing::info!("{what}"),
+                Ok(Ok(_)) => {
+                    tracing::info!("{what}");
+                    // Both expect the same revision. The second follows with the next look.
+                    break;
+                }
                 Ok(Err(refusal)) => tracing::warn!(%refusal, "timed change refused"),
                 Err(_) => done = false,
             }

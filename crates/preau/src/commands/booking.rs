@@ -258,7 +258,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     );
     let edit = EditRegion::new(&pool.name, &region.name, RegionSetting::Booking(booking));
     let changed = cluster
-        .edit_pool(&pool.name, &[edit], |_| Ok(Vec::new()))
+        .edit_pool(&pool.name, |_, _| Ok((Vec::new(), vec![edit.clone()])))
         .await?;
     if changed.changed && listed.state != State::Coming {
         let minutes = return_s(&pool).div_ceil(60);

@@ -2,7 +2,6 @@
 
 use admin::cluster;
 use admin::failure::Failure;
-use admin::output::overrides::Override;
 use admin::output::{Output, note, warn};
 use api::v1;
 use budget_file::diff::Diff;
@@ -48,12 +47,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             "# Only an admin's export has all roles. This one may lack some.\n",
         );
     }
-    let is_limit = |it| Override::of(it).is_some_and(|it| it.setting != "mode");
-    let overridden = now
-        .pools
-        .iter()
-        .filter(|pool| pool.overrides.iter().any(is_limit));
-    for name in overridden.filter_map(|pool| Some(&pool.status.as_ref()?.name)) {
+    let pools = cluster.budget("", false).await?.pools.into_iter();
+    let overridden = pools.filter(|pool| pool.overrides.iter().any(|it| it.setting != "mode"));
+    for name in overridden.map(|pool| pool.name) {
         warn(&format!(
             "pool {name:?} has overrides, and the file has their limits instead of the usual ones; \
              export again after: preau pool reset {name}"

@@ -236,7 +236,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         }
         region.holders.extend(args.holder_reserve.iter().cloned());
         region.holders.retain(|_, slots| *slots > 0);
-        Ok(region.changes(&pool, found.as_ref()))
+        region.changes(&pool, found.as_ref())
     };
     let settings = [
         args.lending_limit
@@ -250,7 +250,9 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             .flatten()
             .map(|it| EditRegion::new(&pool, &name, it)),
     );
-    let changed = cluster.edit_pool(&pool, &edits, decide).await?;
+    let changed = cluster
+        .edit_pool(&pool, |now, _| Ok((decide(now), edits.clone())))
+        .await?;
     let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))
 }

@@ -11,8 +11,8 @@ use admin::output::{note, thousands};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::{Pool, Region};
+use quota::EditRegion;
 use quota::limits::MAX_SLOTS;
-use quota::{EditRegion, RegionSetting};
 
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
 const SESSION: v1::SessionRules = v1::SessionRules {
@@ -105,7 +105,7 @@ pub async fn set_rate(
     (pool, region): (&str, &str),
     users: Option<u64>,
 ) -> Result<(), Failure> {
-    let edit = EditRegion::new(pool, region, RegionSetting::NewUsersPerMinute(users));
+    let edit = EditRegion::rate(pool, region, users);
     cluster
         .with_comment("preau run")?
         .edit(Vec::new(), &[edit], 0)

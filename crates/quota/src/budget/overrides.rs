@@ -21,6 +21,10 @@ pub(crate) enum Key {
         region: String,
     },
     Sessions,
+    /// New users per minute.
+    Rate {
+        region: String,
+    },
 }
 
 /// The value of such a setting.
@@ -32,6 +36,15 @@ pub(crate) enum Value {
     Slots(Option<u64>),
     /// They go together, because shortening needs a limit.
     Sessions(SessionRules, Reclaim),
+}
+
+impl Value {
+    pub fn limit(&self) -> Option<u64> {
+        match self {
+            Self::Slots(limit) => *limit,
+            Self::Mode(..) | Self::Sessions(..) => None,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -171,7 +171,7 @@ impl Draft {
                 let draft = self.pool(state, pool)?;
                 if *term == Term::Usual {
                     // A calendar's capacity may be below the nominals that the request has set.
-                    draft.check_sums(pool)?;
+                    draft.check_sums(state, pool)?;
                     draft.has_new_sums = false;
                 }
                 draft.term = Some(*term);
@@ -210,10 +210,15 @@ impl Draft {
 
     /// Makes an edit, whose fields were checked. Returns what would undo it.
     pub fn edit(&mut self, state: &State, edit: &EditRegion) -> Result<RegionSetting, Refusal> {
-        let region = self
-            .pool(state, &edit.pool)?
-            .region(&edit.pool, &edit.region)?;
-        let before = region.settings.set(edit.setting.clone());
+        let pool = self.pool(state, &edit.pool)?;
+        let setting = match edit.setting.clone() {
+            RegionSetting::NewUsersPerMinute(rate) => {
+                RegionSetting::NewUsersPerMinute(pool.rate_for_term(&edit.region, rate))
+            }
+            other => other,
+        };
+        let region = pool.region(&edit.pool, &edit.region)?;
+        let before = region.settings.set(setting);
         if region.settings.bookings.len() > MAX_BOOKINGS {
             return Err(Refusal::TooMany {
                 what: format!("bookings of region {:?}", edit.region),
@@ -252,14 +257,14 @@ impl PoolDraft {
     }
 
     /// Refuses nominals and reserves that add up to more than the capacity.
-    pub fn check_sums(&self, name: &str) -> Result<(), Refusal> {
+    pub fn check_sums(&self, state: &State, name: &str) -> Result<(), Refusal> {
         let nominals: u64 = self.regions.values().map(|region| region.nominal).sum();
         let reserves = self
             .regions
             .values()
             .map(|region| region.reserves.configured());
         let reserves: u64 = reserves.fold(0, u64::saturating_add);
-        let (pool, capacity) = (name.to_owned(), self.capacity);
+        let (pool, capacity) = (name.to_owned(), self.capacity_for_sums(state));
         if !self.has_new_sums || nominals.saturating_add(reserves) <= capacity {
             return Ok(());
         }

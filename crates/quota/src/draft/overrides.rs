@@ -4,6 +4,7 @@ use crate::budget::overrides::{Key, Override, Value};
 use crate::draft::{Draft, PoolDraft};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, SetPool, Term};
+use crate::messages::settings::region::RegionSetting;
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
@@ -146,11 +147,67 @@ impl PoolDraft {
             Key::Ceiling { region } => self.regions.get(region)?.terms(pool, region),
             Key::PortalSlots { region } => self.regions.get(region)?.portal(pool, region),
             Key::Sessions => self.rules(pool),
+            // No released change sets it.
+            Key::Rate { .. } => return None,
         })
     }
 
     fn value(&self, key: &Key) -> Option<Value> {
-        target(&self.setting("", key)?).map(|(_, _, value)| value)
+        match key {
+            Key::Rate { region } => Some(Value::Slots(
+                self.regions.get(region)?.settings.new_users_per_minute,
+            )),
+            _ => target(&self.setting("", key)?).map(|(_, _, value)| value),
+        }
+    }
+
+    /// Sets a region's rate for the request's term, and returns the one that is in force then.
+    pub(super) fn rate_for_term(&mut self, region: &str, rate: Option<u64>) -> Option<u64> {
+        let (key, to) = (
+            Key::Rate {
+                region: region.into(),
+            },
+            Value::Slots(rate),
+        );
+        let from = self.value(&key)?;
+        let after = match (self.term, self.overrides.remove(&key)) {
+            (Some(Term::Override { until_s }), before) => Override {
+                own: to,
+                usual: before.map_or(from, |it| it.usual),
+                until_s,
+            },
+            (Some(Term::Usual), Some(before)) => Override {
+                usual: to,
+                ..before
+            },
+            _ => return rate,
+        };
+        let own = after.own.limit();
+        self.overrides.insert(key, after);
+        own
+    }
+
+    /// Whether a setting exists, and can have this value.
+    pub fn can_have(&self, pool: &str, key: &Key, value: &Value) -> bool {
+        match (key, value) {
+            (Key::Rate { region }, Value::Slots(rate)) => {
+                let checked = RegionSetting::NewUsersPerMinute(*rate).check(str::to_owned);
+                self.regions.contains_key(region) && checked.is_ok()
+            }
+            _ => self.change_to(pool, key, value).is_some(),
+        }
+    }
+
+    /// The capacity into which the nominals must fit. An emergency doesn't hold their change up.
+    pub(super) fn capacity_for_sums(&self, state: &State) -> u64 {
+        let overridden = self
+            .overrides
+            .get(&Key::Capacity)
+            .filter(|_| state.version() >= 5);
+        overridden
+            .and_then(|it| it.usual.limit())
+            .unwrap_or(0)
+            .max(self.capacity)
     }
 
     /// Returns the change that gives a setting this value. `None` if it can't have it.

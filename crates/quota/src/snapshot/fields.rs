@@ -210,8 +210,8 @@ impl State {
             Field::Overrides { pool, overrides } => {
                 let (index, draft) = (self.pool_index(pool).ok()?, drafted(self, pool)?);
                 for (key, it) in overrides {
-                    draft.change_to(pool, key, &it.own)?;
-                    draft.change_to(pool, key, &it.usual)?;
+                    let fits = |value| draft.can_have(pool, key, value);
+                    (fits(&it.own) && fits(&it.usual)).then_some(())?;
                 }
                 self.pools[index].overrides = overrides.iter().cloned().collect();
             }

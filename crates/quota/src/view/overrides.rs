@@ -1,5 +1,6 @@
 //! View of a pool's overrides.
 
+use crate::budget::overrides::Key;
 use crate::draft::drafted;
 use crate::messages::settings::change::Change;
 use crate::state::State;
@@ -13,7 +14,35 @@ pub struct OverrideView {
     pub until_s: Option<i64>,
 }
 
+/// A region's limit of new users per minute, which an operator overrides.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RateOverride {
+    /// The region's name.
+    pub region: String,
+    /// The limit that comes back. Setting it ends the override.
+    pub usual: Option<u64>,
+    /// When the leader sets it, in seconds since 1970 (UTC).
+    pub until_s: Option<i64>,
+}
+
 impl State {
+    /// The overridden rates of a pool, by region. [`State::overrides`] can't express them.
+    pub fn rate_overrides(&self, pool: &str) -> Vec<RateOverride> {
+        let all = self
+            .find_pool(pool)
+            .into_iter()
+            .flat_map(|it| &it.overrides);
+        Vec::from_iter(all.filter_map(|(key, it)| match key {
+            Key::Rate { region } => Some(RateOverride {
+                region: region.clone(),
+                usual: it.usual.limit(),
+                until_s: it.until_s,
+            }),
+            _ => None,
+        }))
+    }
+
     /// The overrides of a pool. Empty if it does not exist.
     pub fn overrides(&self, pool: &str) -> Vec<OverrideView> {
         let found = self.find_pool(pool).filter(|it| !it.overrides.is_empty());

@@ -5,6 +5,7 @@ use crate::draft::{Draft, PoolDraft, drafted};
 use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::region::RegionSettings;
 use crate::state::State;
+use crate::view::overrides::RateOverride;
 
 /// What a [`RegionView`](crate::RegionView) lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct RegionDetails {
     pub waits_for_rate: bool,
     /// Users whom its rate lets in now.
     pub may_admit: u64,
+    /// Set while an operator overrides its rate.
+    pub rate_override: Option<RateOverride>,
 }
 
 /// A pool's bookings, with what decides when they begin and whether they fit.
@@ -69,6 +72,7 @@ impl State {
             ceiling: region.ceiling,
             weight: region.weight,
         }));
+        let mut overrides = self.rate_overrides(&pool.name).into_iter().peekable();
         let regions = pool.regions_by_name().zip(share(pool.usable(), &requests));
         Vec::from_iter(regions.map(|(region, share)| {
             let leases = &region.leases;
@@ -79,6 +83,7 @@ impl State {
                 settings: region.settings.clone(),
                 guarantee: pool.guarantee(region),
                 unlent: region.unlent(pool.guarantee(region)),
+                rate_override: overrides.next_if(|it| it.region == region.name),
                 may_admit: region.tokens(self.now, 0),
                 desired: share.min(region.need().max(region.settings.booked)),
                 waits_for_rate: waiting > region.tokens(self.now, 0)

@@ -1,10 +1,11 @@
 //! The limits that `preau pool open` sets or lifts until `preau pool reset`.
 
 use admin::emergency::usual_capacity;
+use admin::flag_values::whole;
 use admin::output::counted;
 use api::v1;
 use budget_file::portal;
-use quota::limits::MAX_SLOTS;
+use quota::limits::{MAX_SLOTS, NEW_USERS_PER_MINUTE};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
@@ -12,9 +13,13 @@ pub struct Limits {
     /// For a region, `all` ignores a slow portal.
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots, conflicts_with = "class")]
     pub slots: Option<u64>,
-    /// Let everyone in: no capacity, ceiling, closing hours or longest session. A region's own
-    /// pause and --slots stay.
-    #[arg(long, conflicts_with_all = ["slots", "region", "class"])]
+    /// Most users who enter the region in a minute.
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
+    #[arg(requires = "region", conflicts_with = "class")]
+    pub new_users_per_minute: Option<u64>,
+    /// Let everyone in: no capacity, ceiling, rate, closing hours or longest session. A region's
+    /// own pause and emergency limits stay.
+    #[arg(long, conflicts_with_all = ["slots", "new_users_per_minute", "region", "class"])]
     pub everyone: bool,
 }
 
@@ -31,13 +36,18 @@ fn parse_slots(text: &str) -> Result<u64, String> {
 impl Limits {
     /// Whether a flag was given.
     pub fn is_any(&self) -> bool {
-        self.everyone || self.slots.is_some()
+        self.everyone || self.is_step()
+    }
+
+    /// Whether users come back under a limit.
+    pub fn is_step(&self) -> bool {
+        self.slots.or(self.new_users_per_minute).is_some()
     }
 
     /// Returns the end of the sentence that says that the pool is open.
     pub fn text(&self, pool: &v1::Pool, region: &str) -> String {
         let most = usual_capacity(pool);
-        match self.slots {
+        let slots = match self.slots {
             Some(slots) if region.is_empty() && slots >= most => {
                 format!(" with its usual capacity of {}", counted(most, "slot"))
             }
@@ -45,6 +55,8 @@ impl Limits {
             None => String::new(),
             Some(MAX_SLOTS) => " with all its slots".into(),
             Some(slots) => format!(" with at most {}", counted(slots, "slot")),
-        }
+        };
+        let rate = self.new_users_per_minute.map(|it| counted(it, "new user"));
+        slots + &rate.map_or(String::new(), |it| format!(" to {it} per minute"))
     }
 }

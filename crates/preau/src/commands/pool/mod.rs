@@ -160,7 +160,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Returns the pool with this name.
 pub async fn read_pool(cluster: &Cluster, name: &str, stale: bool) -> Result<Pool, Failure> {
-    let pool = Pools::from(cluster.pools(name, stale).await?).pools.pop();
+    let pool = cluster.budget(name, stale).await?.pools.pop();
     pool.ok_or_else(|| {
         Failure::operation(format!(
             "pool {name:?} does not exist; list the pools with: preau pool list"

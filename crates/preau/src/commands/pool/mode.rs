@@ -2,13 +2,14 @@
 
 use admin::cluster::{self, Names};
 use admin::diagnosis::Outcome;
-use admin::emergency;
+use admin::emergency::{self, rates};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
 use admin::output::modes::{mode_name, mode_of, modes, place_text};
 use admin::output::time::zoned_text;
 use admin::output::{Output, warn};
 use api::v1;
+use quota::EditRegion;
 use quota::limits::MAX_REASON_BYTES;
 
 use super::limits::Limits;
@@ -54,7 +55,7 @@ pub async fn run(
     let class = args.class.as_deref().unwrap_or_default();
     let until_s = args.until.as_ref().map(TypedTime::unix_s);
     let (mut still_limited, mut limit, mut reached) = (String::new(), String::new(), mode);
-    let decide = |pool: Option<&v1::Pool>| {
+    let decide = |pool: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
         still_limited = pool.map_or(String::new(), |pool| args.still_limited(pool));
         let is_set = pool.is_some_and(|pool| args.is_set(pool, mode));
         let set = v1::SetMode {
@@ -65,24 +66,31 @@ pub async fn run(
             reason: args.reason.clone(),
         };
         limit = pool.map_or(String::new(), |pool| limits.text(pool, region));
-        Ok(match (pool, limits.slots) {
-            (Some(pool), Some(slots)) => {
+        let rate = |users| EditRegion::rate(&args.name, region, Some(users));
+        let mut edits = Vec::from_iter(limits.new_users_per_minute.map(rate));
+        let changes = match pool {
+            Some(pool) if limits.is_step() => {
                 reached = emergency::after_step(pool, region).mode();
-                emergency::step(pool, region, slots, until_s)
+                match limits.slots {
+                    Some(slots) => emergency::step(pool, region, slots, until_s),
+                    None => emergency::reopen(pool, region, until_s),
+                }
             }
-            (Some(pool), _) if limits.everyone => {
-                still_limited = remaining_text(pool, &args.name);
+            Some(pool) if limits.everyone => {
+                still_limited = remaining_text(pool, regions, &args.name);
+                edits = rates::everyone(regions);
                 emergency::everyone(pool, until_s)
             }
             _ if is_set && until_s.is_none() => Vec::new(),
             _ => emergency::set_mode(set, until_s),
-        })
+        };
+        Ok((changes, edits))
     };
-    let changed = cluster.change_pool(&args.name, decide).await?;
+    let changed = cluster.edit_pool(&args.name, decide).await?;
     if let Some(until) = &args.until {
         until.print_reading("--until");
     }
-    if mode != v1::Mode::Open || limits.slots.is_some() {
+    if mode != v1::Mode::Open || limits.is_step() {
         warn_of_observers(&cluster, &args.name, region).await;
     }
     let item = place_text(&args.name, region, class);

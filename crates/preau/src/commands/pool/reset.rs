@@ -1,5 +1,6 @@
 //! `preau pool reset`: back to the usual values after an emergency.
 
+use admin::emergency::rates;
 use admin::failure::Failure;
 use admin::output::Output;
 use admin::output::modes::{mode_name, mode_of, place_text};
@@ -7,7 +8,7 @@ use admin::output::overrides::Override;
 use admin::{cluster, emergency};
 use api::v1;
 
-/// Put back what pause, drain, freeze, --until, --slots and --everyone have changed.
+/// Put back what pause, drain, freeze, --until and the limits of `pool open` have changed.
 ///
 /// Modes and the capacity become what the calendar has made of them in the meantime. A region's
 /// own pause or limit stays, unless you name that region or pass --all.
@@ -35,7 +36,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let name = names.pool(&args.name);
     let region = args.region.as_ref().map(|it| names.region(&name, it));
     let mut remaining = String::new();
-    let decide = |pool: Option<&v1::Pool>| {
+    let decide = |pool: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
         let place = region.as_deref().unwrap_or_default();
         let Some(pool) = pool.filter(|pool| mode_of(pool, place, "").is_some()) else {
             return Err(Failure::usage(format!(
@@ -45,18 +46,23 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         };
         let mut all = pool.overrides.iter();
         if args.all {
-            return Ok(all.filter_map(|it| it.change().cloned()).collect());
+            let changes = all.filter_map(|it| it.change().cloned()).collect();
+            return Ok((changes, regions.iter().filter_map(rates::usual).collect()));
         }
         remaining = match &region {
-            None => remaining_text(pool, &name),
+            None => remaining_text(pool, regions, &name),
             Some(_) if all.any(|it| Override::of(it).is_some_and(|it| it.region.is_none())) => {
                 format!("\nthe whole pool still has overrides: preau pool show {name}")
             }
             Some(_) => String::new(),
         };
-        Ok(emergency::reset(pool, region.as_deref()))
+        let region = region.as_deref();
+        Ok((
+            emergency::reset(pool, region),
+            rates::reset(regions, region),
+        ))
     };
-    let changed = cluster.change_pool(&name, decide).await?;
+    let changed = cluster.edit_pool(&name, decide).await?;
     let item = place_text(&name, region.as_deref().unwrap_or_default(), "");
     output.show(&changed, |changed| {
         changed.text(&format!("{item} is as usual")) + &remaining
@@ -64,15 +70,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Returns a line for each override that outlasts a command on the whole pool.
-pub fn remaining_text(pool: &v1::Pool, name: &str) -> String {
+pub fn remaining_text(pool: &v1::Pool, regions: &[v1::RegionDetails], name: &str) -> String {
     let line = |it: Override| {
         let (region, class) = (it.region.unwrap_or_default(), it.class.unwrap_or_default());
         let state = match mode_of(pool, &region, &class).filter(|_| it.setting == "mode") {
             Some((mode, _)) => format!("is still {}", mode_name(mode)),
-            None => "still has its own --slots".into(),
+            None if it.setting == "portal_slots" => "still has its own --slots".into(),
+            None => "still has its own --new-users-per-minute".into(),
         };
         let place = place_text(name, &region, &class);
         format!("\n{place} {state}; to end that: preau pool reset {name} --region {region}")
     };
-    emergency::of_regions(pool).into_iter().map(line).collect()
+    let rates = regions.iter().filter(|it| rates::is_of_region(it));
+    emergency::of_regions(pool)
+        .into_iter()
+        .chain(rates.filter_map(Override::of_rate))
+        .map(line)
+        .collect()
 }

@@ -113,7 +113,7 @@ impl State {
                         most: MAX_REGIONS_PER_POOL as u64,
                     });
                 }
-                to.check_sums(name)?;
+                to.check_sums(self, name)?;
                 self.check_classes(name, to)?;
             }
             self.check_unused(name, to.as_ref())?;

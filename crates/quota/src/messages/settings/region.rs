@@ -98,6 +98,11 @@ impl EditRegion {
         }
     }
 
+    /// Makes the edit that sets a region's new users per minute.
+    pub fn rate(pool: &str, region: &str, users: Option<u64>) -> Self {
+        Self::new(pool, region, RegionSetting::NewUsersPerMinute(users))
+    }
+
     pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
         check::name(&field("pool"), &self.pool)?;
         check::name(&field("region"), &self.region)?;
