@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use api::v1;
+use budget_file::settings::Settings;
 use calendar::{DEFAULT_ZONE, Rule, zone};
 use jiff::{Timestamp, ToSpan};
-use quota::{Action, CalendarEntry};
+use quota::{Action, Booking, CalendarEntry};
 use serde::Serialize;
 
 use crate::output::thousands;
@@ -41,7 +42,7 @@ pub struct Change {
     pub unix_s: i64,
     /// Local time, as in `08:45`.
     pub time: String,
-    /// The name that it has in a budget file.
+    /// The name that it has in a budget file. A booking begins with `book`, and ends with `lend`.
     pub action: &'static str,
     /// Null for all users.
     pub class: Option<String>,
@@ -54,6 +55,17 @@ impl Week {
         pool: &str,
         regions: impl Iterator<Item = (&'a str, &'a str)>,
         calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
+        from_s: i64,
+    ) -> Self {
+        Self::with_bookings(pool, regions, calendar, &Settings::default(), from_s)
+    }
+
+    /// The same, with the start and the end of each booking.
+    pub fn with_bookings<'a>(
+        pool: &str,
+        regions: impl Iterator<Item = (&'a str, &'a str)>,
+        calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
+        settings: &Settings,
         from_s: i64,
     ) -> Self {
         let entries = calendar
@@ -69,8 +81,9 @@ impl Week {
             let own = entries
                 .iter()
                 .find_map(|it| it.region.as_deref().filter(|it| *it == region));
-            let days = known.entry((own, zone));
-            let days = days.or_insert_with(|| days_of(&entries, region, zone, from_s));
+            let bookings = settings.of(pool, region).bookings;
+            let days = known.entry((own.or(bookings.first().map(|_| region)), zone));
+            let days = days.or_insert_with(|| days_of(&entries, &bookings, region, zone, from_s));
             let days = days.clone().unwrap_or_default();
             match weeks
                 .iter_mut()
@@ -111,6 +124,7 @@ impl Week {
 
 fn days_of(
     entries: &[CalendarEntry],
+    bookings: &[Booking],
     region: &str,
     zone_name: &str,
     from_s: i64,
@@ -130,21 +144,36 @@ fn days_of(
         changes: Vec::new(),
     };
     let mut days: Vec<Day> = dates.map(day).collect();
+    let mut rules: Vec<(Rule, i64, Change)> = Vec::new();
     for entry in entries
         .iter()
         .filter(|it| it.region.as_ref().is_none_or(|it| it == region))
     {
-        let Some(rule) = Rule::of(&entry.when, entry.region.as_ref().map(|_| zone_name)) else {
-            continue;
-        };
-        for unix_s in rule.after(start_s - 1) {
+        let rule = Rule::of(&entry.when, entry.region.as_ref().map(|_| zone_name));
+        rules.extend(rule.map(|rule| (rule, 0, Change::of(entry))));
+    }
+    for it in bookings {
+        for (later_s, action, slots) in [(0, "book", it.slots), (it.duration_s, "lend", None)] {
+            let rule = Rule::of(&it.when, Some(zone_name));
+            rules.extend(rule.map(|rule| (rule, later_s.into(), Change::new(action, None, slots))));
+        }
+    }
+    for (rule, later_s, change) in rules {
+        for unix_s in rule
+            .after(start_s - 1 - later_s)
+            .map(|it| it.saturating_add(later_s))
+        {
             let at = local(unix_s)?;
             let date = at.date().to_string();
             let Some(day) = days.iter_mut().find(|day| day.date == date) else {
                 break;
             };
-            day.changes
-                .push(Change::new(entry, unix_s, at.strftime("%H:%M").to_string()));
+            let time = at.strftime("%H:%M").to_string();
+            day.changes.push(Change {
+                unix_s,
+                time,
+                ..change.clone()
+            });
         }
     }
     days.iter_mut()
@@ -153,7 +182,7 @@ fn days_of(
 }
 
 impl Change {
-    fn new(entry: &CalendarEntry, unix_s: i64, time: String) -> Self {
+    fn of(entry: &CalendarEntry) -> Self {
         let (action, capacity) = match entry.action {
             Action::SetCapacity(slots) => ("capacity", Some(slots)),
             Action::Open => ("open", None),
@@ -161,11 +190,15 @@ impl Change {
             Action::Pause { .. } => ("pause", None),
             Action::Resume => ("resume", None),
         };
+        Self::new(action, entry.class.clone(), capacity)
+    }
+
+    fn new(action: &'static str, class: Option<String>, capacity: Option<u64>) -> Self {
         Self {
-            unix_s,
-            time,
+            unix_s: 0,
+            time: String::new(),
             action,
-            class: entry.class.clone(),
+            class,
             capacity,
         }
     }

@@ -25,14 +25,7 @@ pub fn text(pools: &[v1::Pool], access: &[v1::AccessEntry]) -> String {
 pub fn text_with(pools: &[v1::Pool], settings: &Settings, access: &[v1::AccessEntry]) -> String {
     let mut file = File::default();
     for pool in pools {
-        let regions = pool.regions.iter().map(Region::from).collect();
-        file.pool(
-            &Pool {
-                regions,
-                ..pool.into()
-            },
-            settings,
-        );
+        file.pool(&Pool::with_regions(pool), settings);
     }
     for entry in access {
         file.table("access", &entry.name);

@@ -16,6 +16,7 @@ mod dates;
 pub mod diff;
 pub mod export;
 pub mod holidays;
+pub mod live;
 mod names;
 mod planned;
 mod pool;

@@ -68,7 +68,11 @@ impl Budget {
     pub fn check_bookings(&self) -> Result<(), String> {
         // In a lowered pool, not even the nominals fit.
         let pools = self.pools.iter().filter(|it| it.lowering().is_none());
-        for pool in pools.filter(|it| self.settings.0.contains_key(&it.name)) {
+        let has_bookings = |pool: &&Pool| {
+            let mut regions = self.settings.0.get(&pool.name).into_iter().flatten();
+            regions.any(|(_, it)| !it.bookings.is_empty())
+        };
+        for pool in pools.filter(has_bookings) {
             let mut alone = Self::of(pool.clone());
             alone.settings.clone_from(&self.settings);
             // The cluster says what else is wrong with a pool.

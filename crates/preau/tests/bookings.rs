@@ -86,6 +86,13 @@ async fn booking_that_does_not_fit_is_refused_and_a_backup_keeps_the_others() {
     );
     assert!(book("15:00").failed(2).contains("expected a later time"));
     book("12:01").ok();
+    let said = cluster
+        .preau(&words("region set ent corse --ceiling 40"))
+        .to_string();
+    assert!(
+        said.contains("no longer fits") && said.contains("at most 40"),
+        "{said}"
+    );
     let rate = words("region set ent corse --new-users-per-minute 90 --lending-limit unlimited");
     cluster.run(&rate);
     assert!(cluster.run(&rate).starts_with("nothing to change"));
@@ -122,6 +129,12 @@ fn plan_says_how_long_a_region_could_wait_for_its_guarantee() {
     };
     assert_eq!(plan("05:00"), [95, 30, 5, 3]);
     assert_eq!(plan("06:00"), [55, 45, 45, 0]);
+    let week = preau_with(&words("plan -f - --week"), &file).ok();
+    assert_eq!(
+        week.matches("08:00 book 45, 12:00 lend").count(),
+        7,
+        "{week}"
+    );
     let refusal = preau_with(&words("plan -f -"), &file.replace("45", "51")).failed(2);
     assert!(
         refusal.contains(r#""exam" of region "corse": slots: 51 given, expected at most 50"#),

@@ -7,6 +7,8 @@ use std::time::Duration;
 use api::status::Reason;
 use api::v1;
 use api::v1::gate_question::Kind;
+use budget_file::settings::Settings;
+use budget_file::{Budget, live};
 use tonic::{Code, Response};
 
 use super::connection::Cluster;
@@ -174,6 +176,13 @@ impl Cluster {
             pool.overrides.extend(own.filter_map(Override::of_rate));
         }
         Ok(budget)
+    }
+
+    /// Returns the budget of one pool, or of all, without what operators override.
+    pub async fn usual_budget(&self, pool: &str) -> Result<Budget, Failure> {
+        let (now, regions) = tokio::try_join!(self.pools(pool, false), self.regions(pool, false))?;
+        let pools = Vec::from_iter(now.pools.iter().map(live::usual));
+        Ok(Budget::of_cluster(&pools, Settings::usual(&regions)))
     }
 
     /// Returns the details of a pool's regions, or of all if `pool` is empty. Nodes of release

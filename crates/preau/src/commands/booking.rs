@@ -168,6 +168,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
+/// Warns if a change of nominals, ceilings or the capacity has left too few slots for a booking.
+pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
+    if let Ok(Err(why)) = cluster
+        .usual_budget(pool)
+        .await
+        .map(|it| it.check_bookings())
+    {
+        warn(&format!(
+            "a booking no longer fits, and gets fewer slots: {why}"
+        ));
+    }
+}
+
 async fn list(args: &List, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let name = cluster
@@ -182,6 +195,7 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
             bookings.extend(own.iter().map(|it| Listed::new(&pool, &region, it)));
         }
     }
+    warn_of_misfit(&cluster, &name).await;
     output.show(&Bookings { bookings }, |all| {
         let mut rows = table(&[
             "POOL", "REGION", "NAME", ">SLOTS", "BEGINS", "ENDS", "STATE",

@@ -17,6 +17,7 @@ use quota::{EditRegion, RegionSetting};
 use serde::Serialize;
 
 use super::pool::read_pool;
+use crate::commands::booking::warn_of_misfit;
 
 /// List, show, set and remove the regions of a pool.
 #[derive(Debug, clap::Args)]
@@ -253,6 +254,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     let changed = cluster
         .edit_pool(&pool, |now, _| Ok((decide(now), edits.clone())))
         .await?;
+    warn_of_misfit(&cluster, &pool).await;
     let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))
 }

@@ -72,7 +72,7 @@ pub struct Args {
     /// Slots that a region asks for. REGION/CLASS says how many of them are for one class: they don't count while it is closed.
     #[arg(long, value_name = "REGION[/CLASS]=SLOTS", value_parser = parse_demands)]
     demand: Vec<DemandList>,
-    /// Show what the calendar does in each region instead, for seven days from today or from --at.
+    /// Show each region's calendar and bookings instead, for seven days from today or from --at.
     #[arg(long, conflicts_with = "demand")]
     week: bool,
 }
@@ -154,7 +154,7 @@ fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failu
         .iter()
         .find(|it| args.week && it.name == pool.name)
     {
-        Some(pool) => show_week(pool, at_s, output),
+        Some(pool) => show_week(budget, pool, at_s, output),
         None => output.show(&plan, Plan::table),
     }
 }
@@ -217,14 +217,25 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
 }
 
 /// Shows the seven days from `--at` or from now.
-fn show_week(pool: &Pool, at_s: Option<i64>, output: Output) -> Result<(), Failure> {
+fn show_week(
+    budget: &Budget,
+    pool: &Pool,
+    at_s: Option<i64>,
+    output: Output,
+) -> Result<(), Failure> {
     let regions = pool
         .regions
         .iter()
         .map(|it| (it.name.as_str(), it.zone.as_str()));
     let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
     output.show(
-        &Week::new(&pool.name, regions, &pool.calendar, from_s),
+        &Week::with_bookings(
+            &pool.name,
+            regions,
+            &pool.calendar,
+            &budget.settings,
+            from_s,
+        ),
         Week::text,
     )
 }

@@ -8,6 +8,8 @@ use api::v1::change::Change;
 use input::number;
 use quota::limits::MAX_SLOTS;
 
+use crate::commands::booking::warn_of_misfit;
+
 /// Change how many slots a pool or one of its regions may hold at once.
 ///
 /// Slots above the new capacity come back as sessions end. No session is cut before the pool's
@@ -72,6 +74,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         }
     };
     let changed = cluster.change_pool(&args.name, decide).await?;
+    warn_of_misfit(&cluster, &args.name).await;
     let item = match &args.region {
         Some(region) => format!("region {region:?} of pool {:?}", args.name),
         None => format!("pool {:?}", args.name),

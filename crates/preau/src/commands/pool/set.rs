@@ -13,6 +13,8 @@ use budget_file::rules::{
 use clap::ValueEnum;
 use quota::limits::{DRIFT_PPM, MAX_CLASSES, MAX_SLOTS, TTL_MS};
 
+use crate::commands::booking::warn_of_misfit;
+
 /// Create a pool, or change one. Flags that you leave out change nothing.
 ///
 /// If you lower the capacity, slots above it come back as sessions end. No session is cut before
@@ -136,6 +138,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Ok(pool.changes(found.as_ref()))
     };
     let changed = cluster.change_pool(&name, decide).await?;
+    warn_of_misfit(&cluster, &name).await;
     output.show(&changed, |c| c.text(&format!("pool {name:?} set")))
 }
 
