@@ -6,7 +6,7 @@ use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use api::v1::change::Change;
 use jiff::Timestamp;
-use quota::{Mode, State, Term};
+use quota::{Mode, RunCalendarEntry, State, Term};
 use terminal::modes::{mode_name, mode_of, place_text};
 
 use super::budget::Budget;
@@ -48,10 +48,10 @@ impl CatchUp {
             old.iter().filter(weekly),
             file.calendar.iter().filter(weekly),
         );
-        old.clone().chain(new.clone()).next()?;
+        old.clone().chain(&file.calendar).next()?;
         // The cluster says what is wrong with a pool.
         let planned = Budget::of(file.clone())
-            .state_at(Some(Timestamp::now().as_second()))
+            .state_after(Some(Timestamp::now().as_second()), past_modes(now, file))
             .ok()?;
         let mut found = Self {
             pool: file.name.clone(),
@@ -143,6 +143,20 @@ impl CatchUp {
                 .push(Change::SetCapacity(v1::SetCapacity { pool, capacity }));
         }
     }
+}
+
+/// Returns the file's openings and closures for one date that the cluster has run.
+fn past_modes(now: &v1::Pool, file: &Pool) -> Vec<RunCalendarEntry> {
+    Vec::from_iter(now.calendar.iter().filter_map(|it| {
+        let (entry, occurrence_s) = (it.entry.as_ref()?, it.last_unix_s?);
+        let is_mode = !matches!(entry.action, Some(Action::SetCapacity(_)));
+        let counts = is_mode && entry.when == Some(When::AtUnixS(occurrence_s));
+        (counts && file.calendar.contains(entry)).then(|| RunCalendarEntry {
+            pool: file.name.clone(),
+            entry: entry.name.clone(),
+            occurrence_s,
+        })
+    }))
 }
 
 fn place(entry: &v1::CalendarEntry) -> Place<'_> {

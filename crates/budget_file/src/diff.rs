@@ -56,6 +56,9 @@ struct Step {
     fields: Vec<Field>,
     #[serde(skip)]
     changes: Vec<Change>,
+    /// Whether another step undoes it.
+    #[serde(skip)]
+    is_void: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -180,6 +183,7 @@ impl Diff {
                 match self.changes.iter_mut().find(|step| step.item == item) {
                     Some(step) => step.fields.extend(fields),
                     None => self.changes.push(Step {
+                        is_void: false,
                         action: Action::Change,
                         item,
                         fields,
@@ -236,6 +240,7 @@ impl Diff {
             fields.retain(|field| field.to.is_some());
         }
         self.changes.push(Step {
+            is_void: false,
             action: if new { Action::Add } else { Action::Change },
             item,
             fields,
@@ -270,6 +275,7 @@ impl Diff {
             Item::Access { access: name } => Change::RemoveAccess(v1::RemoveAccess { name }),
         };
         self.changes.push(Step {
+            is_void: false,
             action: Action::Remove,
             item,
             fields: Vec::new(),
@@ -319,11 +325,21 @@ impl Diff {
             self.changes.retain(|step| !is_of_pool(step));
         } else if !late.changes.is_empty() {
             self.changes.push(Step {
+                is_void: false,
                 action: Action::Change,
-                item,
+                item: item.clone(),
                 fields: differences(late.before, late.after),
                 changes: Vec::new(),
             });
+            for step in self
+                .changes
+                .iter_mut()
+                .filter(|it| late.has_capacity && it.item == item)
+            {
+                // The two changes cancel out.
+                step.fields.retain(|it| !it.field.starts_with("capacity"));
+                step.is_void = step.fields.is_empty();
+            }
             self.late.extend(late.changes);
         }
     }
@@ -341,7 +357,12 @@ impl Diff {
 
     /// Returns the difference for people: `+` marks what is added, `~` what changes and `-` what is removed.
     pub fn text(&self) -> String {
-        let mut lines: Vec<String> = self.changes.iter().map(Step::text).collect();
+        let mut lines: Vec<String> = self
+            .changes
+            .iter()
+            .filter(|it| !it.is_void)
+            .map(Step::text)
+            .collect();
         if !self.left_alone.is_empty() {
             let left: Vec<_> = self.left_alone.iter().map(Item::to_string).collect();
             lines.push(format!(

@@ -5,7 +5,10 @@ use api::v1::change::Change;
 use calendar::bookings;
 use jiff::Timestamp;
 use quota::limits::MAX_CHANGES;
-use quota::{Batch, Command, Configure, Edit, EditBudget, EditRegion, LogEntry, Operation, State};
+use quota::{
+    Batch, Command, Configure, Edit, EditBudget, EditRegion, LogEntry, Operation, RunCalendarEntry,
+    State,
+};
 
 use super::budget::Budget;
 use super::pool::Pool;
@@ -17,6 +20,15 @@ impl Budget {
     /// # Errors
     /// If a cluster would refuse the budget.
     pub fn state_at(&self, at_s: Option<i64>) -> Result<State, String> {
+        self.state_after(at_s, Vec::new())
+    }
+
+    /// The same, with entries for past dates that a cluster has run.
+    pub(crate) fn state_after(
+        &self,
+        at_s: Option<i64>,
+        past: Vec<RunCalendarEntry>,
+    ) -> Result<State, String> {
         let mut state = State::newest();
         let apply = |state: &mut State, commands| {
             let outcomes = state.apply(&Batch::new(0, commands));
@@ -54,7 +66,8 @@ impl Budget {
         }
         if let Some(at_s) = at_s {
             let now_s = Timestamp::now().as_second();
-            let entries = calendar::planned_entries(&state, now_s, at_s);
+            let mut entries = [past, calendar::planned_entries(&state, now_s, at_s)].concat();
+            entries.sort_by_key(|it| it.occurrence_s);
             let entries = entries.into_iter().map(Command::RunCalendarEntry);
             apply(&mut state, entries.collect())?;
         }

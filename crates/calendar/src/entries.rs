@@ -25,7 +25,7 @@ pub fn due_entries(state: &State, now_s: i64) -> (Vec<RunCalendarEntry>, Option<
 }
 
 /// Returns what a calendar that is set at `now_s` does until `until_s`, in the order of the times. Weekly entries begin a week
-/// before, and have led to the usual modes by then.
+/// before, and have led to the usual modes by then. A capacity of a past date still counts.
 pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalendarEntry> {
     let mut planned = Vec::new();
     for entry in state.calendars() {
@@ -34,6 +34,9 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
         };
         let week_before_s = now_s.min(until_s) - SETTLED_S;
         let after_s = match rule {
+            Rule::At(at_s) if matches!(entry.scheduled.entry.action, Action::SetCapacity(_)) => {
+                at_s.saturating_sub(1)
+            }
             Rule::At(_) => now_s,
             // During the holidays, the last school day decides. An entry that is over doesn't.
             Rule::Dated { .. } if rule.next(week_before_s).is_some() => {
@@ -266,8 +269,8 @@ mod tests {
                 .collect()
         };
         let (hour, day) = (3_600, 86_400);
-        assert_eq!(planned(NOW).len(), 8);
-        let later = planned(NOW + day + hour).split_off(8);
+        assert_eq!(planned(NOW)[8..], [("over".to_owned(), -30)]);
+        let later = planned(NOW + day + hour).split_off(9);
         let expected = [("pause", 30), ("open", hour), ("open", day + hour)];
         assert_eq!(later, expected.map(|(name, at)| (name.to_owned(), at)));
         let past = planned(NOW - 2 * day);

@@ -68,8 +68,25 @@ impl Cluster {
         edits: &[EditRegion],
         expected_revision: u64,
     ) -> Result<Changed, Failure> {
+        self.edit_before(changes, edits, &[], expected_revision)
+            .await
+    }
+
+    /// The same, with `late` changes whose terms must not apply to the edits.
+    pub async fn edit_before(
+        &self,
+        changes: Vec<Change>,
+        edits: &[EditRegion],
+        late: &[Change],
+        expected_revision: u64,
+    ) -> Result<Changed, Failure> {
+        let at = changes.len();
         let request = v1::ConfigureRequest {
-            changes: changes.into_iter().map(Into::into).collect(),
+            changes: changes
+                .into_iter()
+                .chain(late.iter().cloned())
+                .map(Into::into)
+                .collect(),
             expected_revision,
             request_id: request_id(),
         };
@@ -83,7 +100,7 @@ impl Cluster {
                     let mut request = v1::EditBudgetRequest::from(request);
                     request
                         .changes
-                        .extend(edits.iter().cloned().map(Into::into));
+                        .splice(at..at, edits.iter().cloned().map(Into::into));
                     let answer = budget(channel).edit_budget(request).await?;
                     Ok(answer.map(|it| it.configured.unwrap_or_default()))
                 }

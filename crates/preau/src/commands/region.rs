@@ -17,6 +17,7 @@ use quota::{EditRegion, RegionSetting};
 use serde::Serialize;
 
 use super::pool::read_pool;
+use crate::commands::apply::warn_of_removal;
 use crate::commands::booking::warn_of_misfit;
 
 /// List, show, set and remove the regions of a pool.
@@ -202,8 +203,24 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                 .region_name((&args.pool, &args.region), false)
                 .await?;
             let done = format!("region {name:?} of pool {pool:?} removed");
-            let change = Change::RemoveRegion(v1::RemoveRegion { pool, name });
+            let before = cluster
+                .pools(&pool, false)
+                .await?
+                .pools
+                .pop()
+                .unwrap_or_default();
+            let connected = before
+                .regions
+                .iter()
+                .find(|it| it.name == name && it.leases > 0);
+            let change = Change::RemoveRegion(v1::RemoveRegion {
+                pool: pool.clone(),
+                name,
+            });
             let changed = cluster.configure(vec![change], 0).await?;
+            if let Some(it) = connected {
+                warn_of_removal(&pool, &it.name, it.leases);
+            }
             output.show(&changed, |c| c.text(&done))
         }
     }

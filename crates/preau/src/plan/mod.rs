@@ -30,8 +30,8 @@ const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
 /// its target, and the sessions of closed classes have ended.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Times are in the time zone of this machine; TZ sets another one. As with `preau apply`, calendar
-entries for a single date count only if they are still to come.
+Times are in the time zone of this machine; TZ sets another one. As with `preau apply`, a capacity
+for a past date counts, but an opening or closure for a past date doesn't.
 
 Columns:
   DEMAND    slots that the region asks for; max: all that it can get

@@ -1,15 +1,16 @@
 //! `preau apply`: change pools, regions and roles to match a file.
 
-use admin::cluster::{self, Changed, Cluster, Names};
+mod overrides;
+mod update;
+mod warnings;
+
+use admin::cluster::{self, Names};
 use admin::failure::Failure;
-use admin::output::pool_tables::over_capacity_text;
-use admin::output::pools::OverCapacity;
-use admin::output::{Output, note, print_line, thousands, warn};
-use budget_file::diff::Diff;
-use budget_file::settings::Settings;
-use budget_file::{Budget, CatchUp, Pool};
-use quota::limits::MAX_SLOTS;
-use serde::Serialize;
+use admin::output::{Output, note};
+use budget_file::Budget;
+
+pub use update::{RECOVERS, Update};
+pub use warnings::warn_of_removal;
 
 /// Change pools, regions and roles to match a file.
 ///
@@ -83,7 +84,7 @@ Budget file:
 
 Examples:
   preau apply -f deploy/france.toml --dry-run
-  preau apply -f deploy/france.toml
+  preau apply -f deploy/france.toml --keep-overrides
   preau apply -f deploy/france.toml --prune
   preau apply -f deploy/france.toml --recover")]
 pub struct Args {
@@ -93,6 +94,10 @@ pub struct Args {
     /// Print the difference without changing anything.
     #[arg(long)]
     dry_run: bool,
+    /// Leave the limits of an emergency in force. The file then sets the usual values, to which
+    /// `preau pool reset` goes back.
+    #[arg(long)]
+    keep_overrides: bool,
     /// Remove pools and regions that are not in the file. If it has [[access]] tables, remove all other roles too.
     #[arg(long)]
     prune: bool,
@@ -105,21 +110,6 @@ pub struct Args {
     recover: bool,
     #[command(flatten)]
     cluster: cluster::Args,
-}
-
-/// Advice after a cluster has taken over from one whose data is lost.
-pub const RECOVERS: &str = "
-Front-ends keep the slots that they use. The others belong to the holder lost-cluster until its leases expire.
-Once every front-end is back or has stopped, you can free them: preau holder remove lost-cluster --stopped";
-
-#[derive(Debug, Serialize)]
-struct Applied<'a> {
-    applied: bool,
-    /// The budget's revision now.
-    revision: u64,
-    #[serde(flatten)]
-    diff: &'a Diff,
-    over_capacity: Vec<OverCapacity>,
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -153,96 +143,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     let names = Names(now.pools);
     budget.respell(&names).iter().for_each(|text| note(text));
-    let access = match budget.access.is_empty() {
-        true => Vec::new(),
-        false => cluster.access().await?,
+    let update = Update {
+        dry_run: args.dry_run,
+        prune: args.prune,
+        recover: args.recover,
+        keep_overrides: args.keep_overrides,
     };
-    let mut diff = Diff::between(&names.0, &access, &budget, args.prune)?;
-    diff.add_settings(
-        &Settings::of_cluster(&cluster.regions("", false).await?),
-        &budget,
-    );
-    if args.recover {
-        diff.recover()?;
-    }
-    for late in CatchUp::all(&names.0, &budget) {
-        diff.catch_up(late);
-    }
-    for pool in &budget.pools {
-        let before = names
-            .0
-            .iter()
-            .map(Pool::from)
-            .find(|it| it.name == pool.name);
-        if pool.capacity == MAX_SLOTS && before.as_ref().is_some_and(|it| it.capacity < MAX_SLOTS) {
-            warn(&format!(
-                "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \
-                 back. Was it exported during --everyone?",
-                pool.name
-            ));
-        }
-        if before.is_some_and(|it| sessions_end(&it)) && !sessions_end(pool) {
-            warn(&format!(
-                "the sessions of pool {:?} no longer end with this file, so silent users \
-                 can hold all slots. Set idle_s under [pool.session]; `preau export` writes a file \
-                 that keeps all settings.",
-                pool.name
-            ));
-        }
-    }
-    let text = diff.text();
-    if output == Output::Table && !text.is_empty() {
-        print_line(&text)?;
-    }
-    let mut applied = Applied {
-        applied: false,
-        revision: now.revision,
-        diff: &diff,
-        over_capacity: Vec::new(),
-    };
-    if !args.dry_run && !diff.is_empty() {
-        let changed = configure(&cluster, &diff, now.revision).await?;
-        applied.applied = true;
-        applied.revision = changed.revision;
-        applied.over_capacity = changed.over_capacity;
-    }
-    output.show(&applied, |applied| {
-        let revision = thousands(applied.revision);
-        let result = match (applied.applied, diff.is_empty()) {
-            (true, _) => "applied",
-            (false, true) => "nothing to change",
-            (false, false) => "dry run, nothing was changed",
-        };
-        let over_capacity = over_capacity_text(&applied.over_capacity);
-        let recovers = match args.recover && applied.applied {
-            true => RECOVERS,
-            false => "",
-        };
-        format!("{result}; the budget is at revision {revision}{over_capacity}{recovers}")
-    })
-}
-
-fn sessions_end(pool: &Pool) -> bool {
-    let session = pool.rules.session.unwrap_or_default();
-    session
-        .idle_s
-        .or(session.max_s)
-        .or(session.when_waiting_s)
-        .is_some()
-}
-
-/// Makes the changes. During an upgrade, the cluster can't yet catch up with a calendar.
-async fn configure(cluster: &Cluster, diff: &Diff, revision: u64) -> Result<Changed, Failure> {
-    let all = [diff.changes(), diff.late.clone()].concat();
-    match cluster.edit(all, &diff.edits, revision).await {
-        Err(failure)
-            if !diff.late.is_empty()
-                && diff.edits.is_empty()
-                && failure.to_string().contains("cluster_version") =>
-        {
-            note("until all nodes are upgraded, calendar entries begin with their next occurrence");
-            cluster.configure(diff.changes(), revision).await
-        }
-        changed => changed,
-    }
+    update
+        .run(&cluster, (&names.0, now.revision), &budget, output)
+        .await
 }

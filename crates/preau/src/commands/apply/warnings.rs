@@ -1,0 +1,92 @@
+//! Warns of changes whose harm the difference doesn't show.
+
+use admin::output::time::zoned_text;
+use admin::output::{counted, note, thousands, warn};
+use api::v1;
+use api::v1::calendar_entry::{Action, When};
+use budget_file::{Budget, Pool};
+use jiff::Timestamp;
+use quota::limits::MAX_SLOTS;
+
+pub fn print(now: &[v1::Pool], budget: &Budget, prune: bool) {
+    for pool in now.iter().filter(|_| prune) {
+        warn_of_front_ends(pool, budget);
+    }
+    budget
+        .pools
+        .iter()
+        .filter_map(dated_capacity)
+        .for_each(|it| note(&it));
+    for pool in &budget.pools {
+        let before = now.iter().map(Pool::from).find(|it| it.name == pool.name);
+        if pool.capacity == MAX_SLOTS && before.as_ref().is_some_and(|it| it.capacity < MAX_SLOTS) {
+            warn(&format!(
+                "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \
+                 back. Was it exported during --everyone?",
+                pool.name
+            ));
+        }
+        if before.is_some_and(|it| sessions_end(&it)) && !sessions_end(pool) {
+            warn(&format!(
+                "the sessions of pool {:?} no longer end with this file, so silent users \
+                 can hold all slots. Set idle_s under [pool.session]; `preau export` writes a file \
+                 that keeps all settings.",
+                pool.name
+            ));
+        }
+    }
+}
+
+/// A region without sessions can be removed, although its front-ends run.
+fn warn_of_front_ends(pool: &v1::Pool, budget: &Budget) {
+    let name = pool.status.as_ref().map_or("", |it| &it.name);
+    let named = budget
+        .pools
+        .iter()
+        .filter(|it| it.name == name)
+        .flat_map(|it| &it.regions);
+    for region in pool.regions.iter().filter(|it| it.leases > 0) {
+        if !named.clone().any(|it| it.name == region.name) {
+            warn_of_removal(name, &region.name, region.leases);
+        }
+    }
+}
+
+/// Warns that the front-ends of a region lose it.
+pub fn warn_of_removal(pool: &str, region: &str, leases: u64) {
+    warn(&format!(
+        "region {region:?} of pool {pool:?} has {} connected. Without the region, its gates refuse \
+         every user: restart them with another `region`, or stop them",
+        counted(leases, "front-end")
+    ));
+}
+
+/// Says that an entry of a past date has replaced the pool's `capacity`.
+fn dated_capacity(pool: &Pool) -> Option<String> {
+    let dated = pool
+        .calendar
+        .iter()
+        .filter_map(|it| match (&it.when, &it.action) {
+            (Some(When::AtUnixS(at_s)), Some(Action::SetCapacity(slots))) => {
+                Some((*at_s, *slots, &it.name))
+            }
+            _ => None,
+        });
+    let (at_s, slots, name) = dated
+        .filter(|it| it.0 <= Timestamp::now().as_second())
+        .max()?;
+    (slots != pool.capacity).then(|| format!(
+        "pool {:?}: entry {name:?} sets the capacity to {} from {}; remove it if the pool's own \
+         `capacity` should count again",
+        pool.name, thousands(slots), zoned_text(at_s)
+    ))
+}
+
+fn sessions_end(pool: &Pool) -> bool {
+    let session = pool.rules.session.unwrap_or_default();
+    session
+        .idle_s
+        .or(session.max_s)
+        .or(session.when_waiting_s)
+        .is_some()
+}
