@@ -2,6 +2,8 @@
 
 use api::v1;
 use api::v1::change::Change;
+use api::v1::edit::Edit;
+use quota::EditRegion;
 
 use super::budget::Budget;
 use super::pool::Pool;
@@ -37,8 +39,34 @@ pub fn usual(pool: &v1::Pool) -> v1::Pool {
     usual
 }
 
+/// Takes pools and their settings back by one revision.
+pub fn go_back(pools: &mut Vec<v1::Pool>, settings: &mut Settings, to: &v1::Revision) {
+    for edit in to.pools.iter().filter_map(|it| it.edit.clone()) {
+        match edit {
+            Edit::Change(v1::Change {
+                change: Some(change),
+            }) => {
+                if let Change::SetPool(set) = &change {
+                    pools.retain(|it| it.status.as_ref().is_some_and(|it| it.name != set.name));
+                    pools.push(v1::Pool::default());
+                    settings.0.remove(&set.name);
+                }
+                if let Some(pool) = pools.last_mut() {
+                    patch(pool, change);
+                }
+            }
+            Edit::Region(it) => {
+                if let Some(setting) = it.setting.and_then(v1::RegionSetting::known) {
+                    settings.set(EditRegion::new(&it.pool, &it.region, setting));
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
 /// Gives a pool what a change sets, if a file can set that.
-pub fn patch(pool: &mut v1::Pool, change: Change) {
+fn patch(pool: &mut v1::Pool, change: Change) {
     let status = pool.status.get_or_insert_default();
     match change {
         Change::SetPool(it) => {
@@ -74,7 +102,7 @@ pub fn patch(pool: &mut v1::Pool, change: Change) {
             slots,
             ..
         }) => {
-            region(pool, name).reserves.push(v1::ReserveStatus {
+            region(pool, name).reserves.push(v1::Reserve {
                 holder,
                 slots,
                 ..Default::default()

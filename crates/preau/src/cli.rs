@@ -7,8 +7,8 @@ use admin::output::Output;
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    access, apply, audit, backup, booking, cert, console, doctor, export, holder, init, key,
-    leader, lease, member, pass, pool, region, report, restore, status, ticket, watch,
+    access, apply, audit, backup, booking, budget, cert, console, doctor, export, holder, init,
+    key, leader, lease, member, pass, pool, region, report, restore, status, ticket, watch,
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
@@ -66,6 +66,7 @@ enum Command {
     Watch(watch::Args),
     Console(console::Args),
     Apply(apply::Args),
+    Budget(budget::Args),
     Export(export::Args),
     Backup(backup::Args),
     Restore(restore::Args),
@@ -107,6 +108,7 @@ impl Cli {
             Command::Watch(args) => block_on(watch::run(args, output)),
             Command::Console(args) => block_on(console::run(args, output)),
             Command::Apply(args) => block_on(apply::run(args, output)),
+            Command::Budget(args) => block_on(budget::run(args, output)),
             Command::Export(args) => block_on(export::run(args, output)),
             Command::Backup(args) => block_on(backup::run(args, output)),
             Command::Restore(args) => block_on(restore::run(args, output)),

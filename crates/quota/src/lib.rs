@@ -110,6 +110,7 @@ pub use messages::settings::region::{Booking, EditRegion, RegionSetting, RegionS
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};
 pub use messages::version::{FIRST_VERSION, NEWEST_VERSION};
 pub use state::State;
+pub use state::revisions::Revision;
 pub use view::audit::AuditFilter;
 pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::leases::{LeasePhase, LeaseView};

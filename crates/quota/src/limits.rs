@@ -69,6 +69,10 @@ pub const MAX_ADDRESS_BYTES: usize = 64;
 pub const MAX_COMMENT_BYTES: usize = 256;
 /// Most bytes in the host:port of a node.
 pub const MAX_NODE_ADDRESS_BYTES: usize = 260;
+/// Most earlier revisions of the budget that a cluster keeps.
+pub const MAX_REVISIONS: usize = 20;
+/// Most bytes of them. They are part of each snapshot.
+pub const MAX_REVISION_BYTES: usize = 4 << 20;
 /// Most bytes of one record in the audit trail.
 pub const MAX_AUDIT_RECORD_BYTES: usize = 4 << 10;
 /// Most bytes of the audit trail. They are part of each snapshot. The oldest records make room for new ones.

@@ -185,6 +185,13 @@ impl Cluster {
         Ok(Budget::of_cluster(&pools, Settings::usual(&regions)))
     }
 
+    /// Returns the budget's earlier revisions, oldest first.
+    pub async fn revisions(&self) -> Result<Vec<v1::Revision>, Failure> {
+        let request = v1::ListRevisionsRequest::default();
+        let list = |channel| async move { if_known(budget(channel).list_revisions(request).await) };
+        Ok(self.call(list).await?.unwrap_or_default().revisions)
+    }
+
     /// Returns the details of a pool's regions, or of all if `pool` is empty. Nodes of release
     /// 0.4.0 or earlier have none.
     pub async fn regions(

@@ -356,6 +356,21 @@ impl v1::SetTerm {
     }
 }
 
+impl From<&quota::Revision> for v1::Revision {
+    fn from(it: &quota::Revision) -> Self {
+        let edits = it.pools.iter().cloned().filter_map(|edit| match edit {
+            Edit::Change(it) => Some(v1::edit::Edit::Change(it.into()).into()),
+            Edit::Region(it) => Some(it.into()),
+            _ => None,
+        });
+        Self {
+            revision: it.revision,
+            replaced_unix_ms: it.replaced_ms,
+            pools: edits.collect(),
+        }
+    }
+}
+
 impl From<OverrideView> for v1::Override {
     fn from(view: OverrideView) -> Self {
         Self {

@@ -147,6 +147,27 @@ impl BudgetService for Budget {
         answer.await
     }
 
+    async fn list_revisions(
+        &self,
+        request: Request<v1::ListRevisionsRequest>,
+    ) -> Result<Response<v1::ListRevisionsResponse>, Status> {
+        let answer = self.0.answer_read(
+            request,
+            false,
+            |context, state, caller, _| {
+                context.operator(state, caller, "read earlier budgets")?;
+                let mut answer = v1::ListRevisionsResponse::default();
+                answer.revisions = state.revisions().map(Into::into).collect();
+                Ok(answer)
+            },
+            |channel, request| async {
+                let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
+                client.list_revisions(request).await
+            },
+        );
+        answer.await
+    }
+
     async fn list_history(
         &self,
         request: Request<v1::ListHistoryRequest>,

@@ -5,6 +5,7 @@ pub mod apply;
 pub mod audit;
 pub mod backup;
 pub mod booking;
+pub mod budget;
 pub mod cert;
 pub mod console;
 pub mod doctor;

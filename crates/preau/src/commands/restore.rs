@@ -5,12 +5,15 @@ use std::path::PathBuf;
 use admin::cluster::{self, Cluster, budget, request_id};
 use admin::failure::Failure;
 use admin::output::time::local_text;
-use admin::output::{Output, counted, thousands};
+use admin::output::{Output, counted, thousands, warn};
 use api::v1;
 use quota::limits::MAX_RESTORE_PART_BYTES;
 
 use super::apply::RECOVERS;
 use super::backup::{self, Content};
+
+const UNDO: &str = "A restore sets all free slots aside for a lease lifetime. To go back to an \
+    earlier budget, use `preau budget undo` instead.";
 
 /// Restore a backup on a new cluster, after the loss of all nodes' data.
 ///
@@ -24,7 +27,8 @@ Examples:
 pub struct Args {
     /// A file that `preau backup` wrote.
     file: PathBuf,
-    /// Replace the budget and the roles that the cluster has.
+    /// Replace the budget and the roles that the cluster has. This blocks its free slots: to take a
+    /// change back, use `preau budget undo`.
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
@@ -48,6 +52,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         ))
         .hint("If the new nodes' clocks are right, wait until the time of the backup, or load the budget: preau apply -f budget.toml --recover"));
     }
+    if !now.pools.is_empty() {
+        warn(UNDO);
+    }
     send(&cluster, &backup, args.replace).await?;
     output.show(&content, |content| {
         format!("restored: {}{RECOVERS}", content.text())
@@ -68,7 +75,7 @@ fn would_lose(pools: &[v1::Pool], content: &Content) -> Failure {
         lost.join(", ")
     ))
     .hint(&format!(
-        "To put the backup with {} in their place, pass --replace.",
+        "{UNDO} To put the backup with {} in their place, pass --replace.",
         content.text()
     ))
 }

@@ -74,6 +74,7 @@ impl State {
         }
         // No lease outlives a restore.
         access.access.commit(&mut self.access, &BTreeSet::new());
+        self.earlier = Default::default();
         let in_use = self.slots_in_use();
         self.take_over(author, backup);
         if self.version() >= 2 {

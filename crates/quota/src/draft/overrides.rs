@@ -4,7 +4,8 @@ use crate::budget::overrides::{Key, Override, Value};
 use crate::draft::{Draft, PoolDraft};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, SetPool, Term};
-use crate::messages::settings::region::RegionSetting;
+use crate::messages::settings::edit::Edit;
+use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
@@ -218,6 +219,44 @@ impl PoolDraft {
             _ => target(&change)?.2 == *value,
         };
         (fits && change.check(str::to_owned).is_ok()).then_some(change)
+    }
+
+    /// Returns the edits that create the pool as a budget file has it: with its usual values.
+    pub fn budget(&self, name: &str) -> Vec<Edit> {
+        let usual = |key: &Key| self.overrides.get(key).map(|it| it.usual.clone());
+        let changes = self
+            .all(name)
+            .into_iter()
+            .filter(|it| !matches!(it, Change::SetRules { .. } | Change::SetPortal { .. }));
+        // These are left out while they have their defaults, which may be overrides.
+        let portals = self
+            .regions
+            .iter()
+            .map(|(region, it)| it.portal(name, region));
+        let changes = changes.chain([self.rules(name)]).chain(portals);
+        let mut all =
+            Vec::from_iter(changes.map(
+                |change| match target(&change).and_then(|it| usual(&it.1)) {
+                    Some(value) => Edit::Change(with_value(change, value)),
+                    None => Edit::Change(change),
+                },
+            ));
+        for (region, it) in &self.regions {
+            let mut settings = it.settings.clone();
+            if let Some(rate) = usual(&Key::Rate {
+                region: region.clone(),
+            }) {
+                settings.new_users_per_minute = rate.limit();
+            }
+            all.extend(
+                settings
+                    .all()
+                    .into_iter()
+                    .map(|it| Edit::Region(EditRegion::new(name, region, it))),
+            );
+        }
+        all.retain(Edit::is_of_budget);
+        all
     }
 
     /// Forgets the overrides of regions and classes that were removed.

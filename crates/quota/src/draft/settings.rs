@@ -164,7 +164,7 @@ impl PoolDraft {
     }
 
     /// The whole pool, without what a new one has anyway.
-    fn all(&self, name: &str) -> Vec<Change> {
+    pub(super) fn all(&self, name: &str) -> Vec<Change> {
         let others = |pool: &Self| {
             let mode = mode(name, None, None, &pool.modes);
             [pool.rules(name), mode, pool.calendar(name)]

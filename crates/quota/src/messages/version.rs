@@ -15,6 +15,7 @@
 //! | | slots kept for overtaken users stall no other such users, and end with a pause |
 //! | 5 | one allocator, which serves guarantees first; limits of passes and leases by region |
 //! | | lending limits, bookings and the trickle; new users per minute; recovery from outages |
+//! | | earlier revisions of the budget; the audit trail in backups |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;

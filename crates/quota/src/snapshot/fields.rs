@@ -22,6 +22,7 @@ use crate::messages::time::ClusterTime;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
 use crate::state::audit::Values;
+use crate::state::revisions::Revision;
 
 /// One field. The position of a variant is its tag, so a new one goes to the end.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -75,6 +76,7 @@ pub(super) enum Field {
         region: String,
         pace: (Rate, Trickle, Recovery),
     },
+    Revision(Revision),
 }
 
 impl State {
@@ -154,6 +156,7 @@ impl State {
                 }
             }
         }
+        fields.extend(self.revisions().cloned().map(Field::Revision));
         let wishing = self.leases.iter().filter(|lease| lease.patience > 0);
         let wishing = Vec::from_iter(wishing.map(|lease| (lease.id, lease.patience)));
         if !wishing.is_empty() {
@@ -263,6 +266,7 @@ impl State {
                     (region.rate, region.trickle, region.recovery) = *pace;
                 });
             }
+            Field::Revision(revision) => self.earlier.push(revision.clone()),
             Field::Stock { lease, slots } => {
                 let index = self.leases.find(*lease).ok()?;
                 self.leases[index].queue.as_ref()?.complete_before_s?;

@@ -5,6 +5,7 @@ pub(crate) mod audit;
 pub(crate) mod queues;
 pub(crate) mod requests;
 pub(crate) mod restore_parts;
+pub(crate) mod revisions;
 pub(crate) mod room;
 pub(crate) mod timers;
 
@@ -25,6 +26,7 @@ use crate::state::access::AccessList;
 use crate::state::audit::AuditTrail;
 use crate::state::requests::Requests;
 use crate::state::restore_parts::RestoreParts;
+use crate::state::revisions::Revisions;
 
 /// The whole replicated state: pools with their regions, leases, the access list, the audit trail, and cluster
 /// time.
@@ -34,6 +36,7 @@ pub struct State {
     pub(crate) now: ClusterTime,
     /// How many times the budget was configured.
     pub(crate) revision: u64,
+    pub(crate) earlier: Revisions,
     pub(crate) access: AccessList,
     pub(crate) audit: AuditTrail,
     pub(crate) pool_names: BTreeMap<SmolStr, PoolIndex>,

@@ -2,6 +2,7 @@
 //! whole.
 
 mod members;
+mod revisions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,6 +65,7 @@ impl State {
         self.check(&pools)?;
         access.check(&self.access)?;
 
+        self.keep_revision(author, changes, &pools);
         for event in events {
             self.record(author, event);
         }

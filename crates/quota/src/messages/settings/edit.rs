@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::messages::extended::{self, Extended, Variant};
 use crate::messages::settings::change::{Change, Configure};
-use crate::messages::settings::region::EditRegion;
+use crate::messages::settings::region::{EditRegion, RegionSetting};
 
 const REGION: u32 = 18;
 
@@ -31,6 +31,24 @@ pub enum Edit {
     Change(Change),
     /// A setting of a region.
     Region(EditRegion),
+}
+
+impl Edit {
+    /// Whether this changes what a budget file says of a pool.
+    pub(crate) fn is_of_budget(&self) -> bool {
+        match self {
+            Self::Region(it) => !matches!(it.setting, RegionSetting::Booked(_)),
+            Self::Change(it) => !matches!(
+                it,
+                Change::SetMode { .. }
+                    | Change::SetTerm { .. }
+                    | Change::SetPass { .. }
+                    | Change::RemovePass { .. }
+                    | Change::SetAccess(_)
+                    | Change::RemoveAccess { .. }
+            ),
+        }
+    }
 }
 
 impl EditBudget {

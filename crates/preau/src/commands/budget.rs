@@ -1,0 +1,170 @@
+//! `preau budget`: the last changes of the budget, and the way back.
+
+use admin::cluster::{self, Cluster};
+use admin::failure::Failure;
+use admin::flag_values::whole;
+use admin::output::time::local_text;
+use admin::output::{Output, note};
+use api::v1;
+use budget_file::diff::Diff;
+use budget_file::settings::Settings;
+use budget_file::{Budget, live};
+use clap::Subcommand;
+use serde::Serialize;
+
+use super::apply::Update;
+
+const NONE: &str = "the cluster has no earlier budget; it keeps them from cluster version 5 on";
+
+/// List the last changes of the budget, and undo them.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    History(History),
+    Undo(Undo),
+}
+
+/// List up to 20 earlier revisions, each with the change that replaced it.
+///
+/// `preau audit` says who made a change. Successive changes of only portals or rates count as one.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Example:
+  preau budget history")]
+struct History {
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+/// Go back to the budget before the last change, or to an earlier revision.
+///
+/// It prints the difference, as `preau apply` does. Leases, modes, overrides, passes, roles and new
+/// pools stay. An undo is a change too, so a second one takes it back.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  preau budget undo --dry-run
+  preau budget undo
+  preau budget undo --to-revision 12")]
+struct Undo {
+    /// A revision that `preau budget history` lists [default: the last one].
+    #[arg(long, value_name = "N", value_parser = whole::<u64>(1..=u64::MAX))]
+    to_revision: Option<u64>,
+    /// Print the difference without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+#[derive(Serialize)]
+struct Revisions {
+    /// The budget's revision now.
+    revision: u64,
+    /// Oldest first.
+    revisions: Vec<Replaced>,
+}
+
+#[derive(Serialize)]
+struct Replaced {
+    revision: u64,
+    replaced_unix_ms: u64,
+    #[serde(flatten)]
+    by: Option<Diff>,
+}
+
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    match &args.command {
+        Command::History(args) => history(&args.cluster.cluster()?, output).await,
+        Command::Undo(args) => undo(args, output).await,
+    }
+}
+
+/// Returns the cluster's pools, and their usual values.
+async fn read(
+    cluster: &Cluster,
+) -> Result<(v1::ListPoolsResponse, Vec<v1::Pool>, Settings), Failure> {
+    let now = cluster.pools("", false).await?;
+    let usual = now.pools.iter().map(live::usual).collect();
+    Ok((
+        now,
+        usual,
+        Settings::usual(&cluster.regions("", false).await?),
+    ))
+}
+
+async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
+    let (now, mut pools, mut settings) = read(cluster).await?;
+    let mut revisions = Vec::new();
+    for it in cluster.revisions().await?.iter().rev() {
+        let after = Budget::of_cluster(&pools, settings.clone());
+        live::go_back(&mut pools, &mut settings, it);
+        let mut by = Diff::between(&pools, &[], &after, true).ok();
+        by.iter_mut()
+            .for_each(|it| it.add_settings(&settings, &after));
+        revisions.insert(
+            0,
+            Replaced {
+                revision: it.revision,
+                replaced_unix_ms: it.replaced_unix_ms,
+                by,
+            },
+        );
+    }
+    if revisions.is_empty() {
+        note(NONE);
+    }
+    output.show(
+        &Revisions {
+            revision: now.revision,
+            revisions,
+        },
+        |all| {
+            let earlier = all.revisions.iter().map(|it| {
+                let (revision, time) = (it.revision, local_text(it.replaced_unix_ms));
+                let change = it.by.as_ref().map_or("too much to list".into(), Diff::text);
+                format!("revision {revision}, until this change at {time}:\n{change}\n\n")
+            });
+            String::from_iter(earlier) + &format!("the budget is at revision {}", all.revision)
+        },
+    )
+}
+
+async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
+    let cluster = match args.dry_run {
+        true => args.cluster.cluster()?,
+        false => args.cluster.cluster_to_change().await?,
+    };
+    let (now, mut pools, mut settings) = read(&cluster).await?;
+    let revisions = cluster.revisions().await?;
+    let last = revisions.last().ok_or_else(|| Failure::operation(NONE))?;
+    let wanted = args.to_revision.unwrap_or(last.revision);
+    let Some(at) = revisions.iter().position(|it| it.revision == wanted) else {
+        let known = Vec::from_iter(revisions.iter().map(|it| it.revision.to_string())).join(", ");
+        let why = format!("--to-revision: {wanted} given, expected one of {known}");
+        return Err(Failure::usage(why).hint("See what they were with: preau budget history"));
+    };
+    for it in revisions[at..].iter().rev() {
+        live::go_back(&mut pools, &mut settings, it);
+    }
+    note(&format!(
+        "back to revision {wanted}, in force until {}; change your file too, or the next \
+         `preau apply` undoes this",
+        local_text(revisions[at].replaced_unix_ms)
+    ));
+    let update = Update {
+        dry_run: args.dry_run,
+        prune: true,
+        recover: false,
+        keep_overrides: true,
+    };
+    let budget = Budget::of_cluster(&pools, settings);
+    update
+        .run(&cluster, (&now.pools, now.revision), &budget, output)
+        .await
+}

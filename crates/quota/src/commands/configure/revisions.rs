@@ -1,0 +1,56 @@
+//! Keeps what a request replaces, as a [`Revision`].
+
+use std::collections::BTreeMap;
+
+use crate::draft::{PoolDraft, drafted};
+use crate::messages::settings::change::Change;
+use crate::messages::settings::edit::Edit;
+use crate::messages::settings::region::RegionSetting;
+use crate::state::State;
+use crate::state::audit::Author;
+use crate::state::revisions::Revision;
+
+impl State {
+    /// Call this before the drafts take effect.
+    pub(super) fn keep_revision(
+        &mut self,
+        author: Author<'_>,
+        edits: &[Edit],
+        drafts: &BTreeMap<String, Option<PoolDraft>>,
+    ) {
+        let mut edits = edits.iter().filter(|it| it.is_of_budget()).peekable();
+        if self.version() < 5 || edits.peek().is_none() {
+            return;
+        }
+        let is_local = edits.all(|it| match it {
+            Edit::Change(it) => matches!(it, Change::SetPortal { .. }),
+            Edit::Region(it) => matches!(it.setting, RegionSetting::NewUsersPerMinute(_)),
+        });
+        let mut pools = Vec::new();
+        for (name, to) in drafts {
+            if is_local && self.has_local_revision(name) {
+                continue;
+            }
+            let before = drafted(self, name).map(|it| it.budget(name));
+            if before != to.as_ref().map(|it| it.budget(name)) {
+                pools.extend(before.into_iter().flatten());
+            }
+        }
+        if !pools.is_empty() {
+            let replaced_ms = author.origin.map_or(self.now.0, |it| it.unix_ms);
+            self.earlier.push(Revision {
+                revision: self.revision,
+                replaced_ms,
+                pools,
+                is_local,
+            });
+        }
+    }
+
+    /// A series of local changes counts once. Otherwise an autoscaler would push all others out.
+    fn has_local_revision(&self, pool: &str) -> bool {
+        let series = self.revisions().rev().take_while(|it| it.is_local);
+        let mut edits = series.flat_map(|it| &it.pools);
+        edits.any(|it| matches!(it, Edit::Change(Change::SetPool(it)) if it.name == pool))
+    }
+}
