@@ -14,7 +14,7 @@ use quota::limits::MAX_BACKUP_BYTES;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-/// Write a backup of the budget and the access list to a file.
+/// Write a backup of the budget, the access list and the audit trail to a file.
 ///
 /// `preau restore` brings it back after the loss of all nodes' data: pools and regions with their rules, modes, calendars and
 /// reserves, all roles, and which tickets have changed gate. Slots in use are not in it, because gates know them.

@@ -69,6 +69,9 @@ impl State {
             events.extend(access.make(self, &change)?);
         }
         access.access.check(&self.access)?;
+        if backup.version() >= 5 {
+            self.audit.continue_from(&backup.audit);
+        }
         for event in events {
             self.record(author, event);
         }

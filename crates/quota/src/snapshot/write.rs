@@ -25,21 +25,27 @@ impl State {
         self.encode(&self.v1(), &self.fields())
     }
 
-    /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot) without leases, audit
-    /// trail and remembered requests. [`Restore`](crate::Restore) brings it back.
+    /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot) without leases
+    /// and remembered requests. [`Restore`](crate::Restore) brings it back.
     pub fn backup(&self) -> Vec<u8> {
         let mut state = self.v1();
-        (state.last_audit, state.audit, state.requests) = (0, Vec::new(), Vec::new());
+        if self.version() < 5 {
+            (state.last_audit, state.audit) = (0, Vec::new());
+        }
+        state.requests = Vec::new();
         state.restore_parts = Cow::default();
         for pool in &mut state.pools {
             pool.holders = Vec::new();
         }
         let mut fields = self.fields();
-        // All other fields are about leases and their waiting users.
+        // All other fields are about leases, their waiting users, or earlier budgets.
         fields.retain(|field| {
             matches!(
                 field,
-                Field::RegionOption { .. } | Field::Overrides { .. } | Field::Setting(_)
+                Field::RegionOption { .. }
+                    | Field::Overrides { .. }
+                    | Field::Setting(_)
+                    | Field::AuditValues(..)
             )
         });
         self.encode(&state, &fields)

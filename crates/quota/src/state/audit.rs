@@ -183,6 +183,28 @@ impl AuditTrail {
         }
     }
 
+    /// Adds a backup's records from before this trail began. The own ones get the next numbers.
+    pub fn continue_from(&mut self, backup: &Self) {
+        let own = std::mem::take(self);
+        let (mut earlier, records) = (backup.records(), own.records());
+        earlier.retain(|it| records.first().is_none_or(|first| it.at < first.at));
+        let skipped = records.first().map_or(own.last, |it| it.record.number - 1);
+        let shift = earlier
+            .last()
+            .map_or(0, |it| it.record.number)
+            .saturating_sub(skipped);
+        // Only a forged backup can use up the numbers.
+        let Some(last) = own.last.checked_add(shift).filter(|&it| it < u64::MAX / 2) else {
+            return *self = own;
+        };
+        self.last = last;
+        earlier.into_iter().for_each(|it| self.push(it.clone()));
+        for mut it in records.into_iter().cloned() {
+            it.record.number += shift;
+            self.push(it);
+        }
+    }
+
     /// Number of the newest record; 0 if there was none yet.
     pub fn last(&self) -> u64 {
         self.last
