@@ -19,6 +19,8 @@ pub const PLACES_LOST: &str = "places_lost";
 pub const PORTAL_FAILS: &str = "portal_fails";
 /// Many browsers that are sent to the queue get neither a place nor a seat.
 pub const NEWCOMERS_LOST: &str = "newcomers_lost";
+/// Users wait for guaranteed slots that other regions have borrowed.
+pub const BELOW_GUARANTEE: &str = "below_guarantee";
 
 /// The ways in which a region's users can be harmed, whatever the cause.
 pub const SYMPTOMS: &[&str] = &[
@@ -28,6 +30,7 @@ pub const SYMPTOMS: &[&str] = &[
     PLACES_LOST,
     PORTAL_FAILS,
     NEWCOMERS_LOST,
+    BELOW_GUARANTEE,
 ];
 
 /// The gates of a region differ in a setting that they must share.

@@ -89,7 +89,14 @@ impl v1::RegionDetails {
             guarantee: it.guarantee,
             unlent: it.unlent,
             desired: it.desired,
-            waits_for_rate: it.waits_for_rate,
+            shortage: it.shortage.map(|it| v1::Shortage {
+                reason: it.reason.name().into(),
+                slots: it.slots,
+                owed: it.owed,
+                guaranteed: it.guaranteed,
+                owed_by: it.owed_by,
+                owed_within_ms: it.owed_within_ms,
+            }),
             rate_override: it.rate_override.map(|it| v1::RateOverride {
                 usual: it.usual,
                 until_unix_s: it.until_s,

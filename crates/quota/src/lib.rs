@@ -74,6 +74,7 @@ pub use admission::queue::UserTotals;
 pub use admission::rate::TokenBucket;
 pub use budget::calendar::Scheduled;
 pub use budget::sharing::{RegionRequest, share};
+pub use budget::shortage::{LimitedBy, Shortage};
 pub use codec::DecodeError;
 pub use forecast::{Forecast, Outlook, PastDays};
 pub use index::{CallerId, LeaseId};

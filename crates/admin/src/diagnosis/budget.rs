@@ -10,7 +10,7 @@ use crate::output::pools::{Pool, Region};
 
 /// Slots reach a region within this time, in seconds. Until then, users who wait don't mean that it
 /// is full; the console's `map.js` says the same.
-const SHORT_WAIT_S: u64 = 2;
+pub(super) const SHORT_WAIT_S: u64 = 2;
 
 fn pools(status: &Status) -> impl Iterator<Item = &Pool> {
     status.budget.iter().flat_map(|budget| &budget.pools)

@@ -26,7 +26,7 @@ pub use problem::Problem;
 pub use releases::{GateRelease, Holdback};
 pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};
 pub use survey::Survey;
-pub use waiting::{why_limited, why_waiting};
+pub use waiting::{shortages, why_limited, why_waiting};
 
 /// Returns what is wrong in a cluster whose nodes answer, the most urgent first.
 pub fn diagnose(status: &Status) -> Vec<Problem> {

@@ -1,8 +1,8 @@
 //! Whether users get in: the regions' symptoms, and the problems that gates report.
 
 use api::health::{
-    ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NEWCOMERS_LOST, NO_ADMISSION,
-    NO_ANSWER, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED,
+    ABOVE_TARGET, BELOW_GUARANTEE, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NEWCOMERS_LOST,
+    NO_ADMISSION, NO_ANSWER, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED,
 };
 use api::v1;
 use serde::Serialize;
@@ -11,6 +11,7 @@ use super::findings::{Finding, Severity, word};
 use super::observer::Observer;
 use super::problem::Problem;
 use super::releases::GateRelease;
+use super::waiting::find;
 use crate::cluster::{Cluster, maintenance};
 use crate::output::limits::RegionLimits;
 
@@ -111,9 +112,24 @@ impl Outcome {
         let request = v1::DiagnoseRequest::default();
         let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
         let (diagnosed, regions) = tokio::join!(cluster.call(diagnose), cluster.regions("", false));
-        Self {
+        let mut this = Self {
             limits: regions.into_iter().flatten().map(Into::into).collect(),
             ..diagnosed.map(Self::from).unwrap_or_default()
+        };
+        this.name_debtors();
+        this
+    }
+
+    /// A region that waits for a borrower has nothing to find in its gates' logs.
+    fn name_debtors(&mut self) {
+        for it in &mut self.reports {
+            let shortage =
+                find(&self.limits, &it.pool, &it.region).and_then(|it| it.shortage.as_ref());
+            if it.code == BELOW_GUARANTEE {
+                it.cause = shortage
+                    .and_then(|it| it.debt_text())
+                    .map(|it| format!("It {it}"));
+            }
         }
     }
 
@@ -171,6 +187,20 @@ impl Outcome {
 }
 
 impl Report {
+    fn guarantee_advice(&self) -> String {
+        let (pool, region) = (word(&self.pool), word(&self.region));
+        format!(
+            "{}.\n  If the servers can carry more: preau pool capacity {pool} SLOTS\n  \
+             To shorten sessions, also the borrowers': preau pool set {pool} --reclaim shorten \
+             --session-when-waiting-s 600\n  \
+             For next time: preau booking set {pool} {region} morning --days mon-fri --time 8:00 \
+             --ends 9:30",
+            self.cause
+                .as_deref()
+                .unwrap_or("Other regions have borrowed them")
+        )
+    }
+
     fn finding(&self) -> Finding {
         const CAUSES: &str = "If no other finding names the cause, read the logs of its gates.";
         const VISIT: &str = "Find the step that fails: preau doctor --url https://YOUR-PORTAL";
@@ -227,6 +257,7 @@ impl Report {
                 "Check its network and its timeouts. All its sessions end when its lease expires."
                     .into(),
             ),
+            BELOW_GUARANTEE => symptom("users wait for guaranteed slots", &self.guarantee_advice()),
             NO_ADMISSION => symptom("users wait, and none is admitted", &cause),
             IDLE_SLOTS => symptom("slots are free or held while users wait", &cause),
             SEATED_REFUSED => symptom("seated users are refused", CAUSES),

@@ -1,7 +1,10 @@
-//! Says why users wait, from the budget's figures.
+//! Puts into words why a region's users wait.
 
+use quota::LimitedBy;
+
+use super::budget::SHORT_WAIT_S;
 use crate::output::counted;
-use crate::output::limits::RegionLimits;
+use crate::output::limits::{RegionLimits, Shortage};
 use crate::output::pools::{Pool, Region};
 
 /// Returns what keeps a region's users out: those of a class, or of any that is open.
@@ -9,13 +12,97 @@ pub fn why_waiting(pool: &Pool, region: &Region, class: Option<&str>) -> String 
     why_limited(pool, region, class, &[])
 }
 
-/// The same, if the regions' lending limits, bookings and rates are known.
+/// Returns a sentence for each region that lacks slots. `limits` are sorted by pool and region.
+pub fn shortages(pools: &[Pool], limits: &[RegionLimits]) -> Vec<String> {
+    let regions = pools
+        .iter()
+        .flat_map(|pool| pool.regions.iter().map(move |it| (pool, it)));
+    Vec::from_iter(regions.filter_map(|(pool, region)| {
+        let (what, count) = match region.longest_wait_s() >= SHORT_WAIT_S {
+            true => ("Waiting", counted(region.queued(), "user")),
+            false => (
+                "Short",
+                counted(
+                    find(limits, &pool.name, &region.name)?
+                        .shortage
+                        .as_ref()?
+                        .slots,
+                    "slot",
+                ),
+            ),
+        };
+        let why = why_limited(pool, region, None, limits);
+        Some(format!(
+            "{what} in {} ({}): {count}, because {why}.",
+            region.name, pool.name
+        ))
+    }))
+}
+
+pub(super) fn find<'a>(
+    limits: &'a [RegionLimits],
+    pool: &str,
+    region: &str,
+) -> Option<&'a RegionLimits> {
+    let at = limits.binary_search_by_key(&(pool, region), |it| (&it.pool, &it.region));
+    limits.get(at.ok()?)
+}
+
+/// Like [`why_waiting`], with the reason that the allocator has given in `limits`.
 pub fn why_limited(
     pool: &Pool,
     region: &Region,
     class: Option<&str>,
     limits: &[RegionLimits],
 ) -> String {
+    if let Some(text) = mode_text(pool, region, class) {
+        return text;
+    }
+    let own = find(limits, &pool.name, &region.name);
+    let Some(shortage) = own
+        .and_then(|it| it.shortage.clone())
+        .or_else(|| guess(pool, region))
+    else {
+        return "slots are on their way to the region".into();
+    };
+    let slots = |count: Option<u64>| counted(count.unwrap_or(region.target), "slot");
+    match LimitedBy::named(&shortage.reason) {
+        Some(LimitedBy::Mode) if pool.mode_in(region) == "frozen" => {
+            format!(
+                "the sharing is frozen, and the region has {}",
+                slots(Some(region.held))
+            )
+        }
+        Some(LimitedBy::Mode) => {
+            let mut shut = region.queues.iter().filter(|it| it.waiting > 0);
+            shut.find_map(|it| mode_text(pool, region, Some(&it.class)))
+                .unwrap_or("it is not open".into())
+        }
+        Some(LimitedBy::Ceiling) => format!(
+            "the region has reached its ceiling of {}",
+            slots(region.ceiling)
+        ),
+        Some(LimitedBy::Portal) => match region.portal.slots {
+            None => format!(
+                "the portal was slow, and is limited to {}",
+                slots(region.portal.limit)
+            ),
+            fixed => format!("an operator has limited the portal to {}", slots(fixed)),
+        },
+        Some(LimitedBy::Rate) => {
+            let users = own.and_then(|it| it.new_users_per_minute).unwrap_or(0);
+            format!(
+                "the region admits at most {} per minute",
+                counted(users, "new user")
+            )
+        }
+        Some(LimitedBy::Owed) => format!("the region {}", shortage.debt_text().unwrap_or_default()),
+        Some(LimitedBy::Pool) => full_text(pool, region, limits),
+        _ => format!("of the limit {:?}", shortage.reason),
+    }
+}
+
+fn mode_text(pool: &Pool, region: &Region, class: Option<&str>) -> Option<String> {
     let classes = pool.class_modes.iter().chain(&region.class_modes);
     let classes = classes.filter(|it| Some(&*it.class) == class);
     let classes = classes.map(|it| (format!("class {:?}", it.class), it.mode, &it.reason));
@@ -24,66 +111,62 @@ pub fn why_limited(
         ("the region".to_owned(), region.mode, &region.reason),
     ];
     let mut modes = places.into_iter().chain(classes);
-    if let Some((what, mode, reason)) = modes.find(|it| !["open", "frozen"].contains(&it.1)) {
-        let reason = Some(reason).filter(|it| !it.is_empty());
-        return format!(
-            "{what} is {mode}{}",
-            reason.map_or(String::new(), |it| format!(": {it:?}"))
-        );
-    }
-    let slots = |count| counted(count, "slot");
-    let is_reached = |limit: &u64| region.target >= *limit;
-    let (portal, capacity) = (&region.portal, slots(pool.capacity));
-    let mut limits = limits.iter().filter(|it| it.pool == pool.name);
-    // Both lists are sorted by name.
+    let (what, mode, reason) = modes.find(|it| !["open", "frozen"].contains(&it.1))?;
+    Some(match reason.is_empty() {
+        true => format!("{what} is {mode}"),
+        false => format!("{what} is {mode}: {reason:?}"),
+    })
+}
+
+fn full_text(pool: &Pool, region: &Region, limits: &[RegionLimits]) -> String {
     let others = limits
-        .clone()
-        .zip(&pool.regions)
-        .filter(|(_, it)| it.name != region.name);
-    let unlent: u64 = others
-        .map(|(limits, it)| limits.unlent.saturating_sub(it.held))
-        .sum();
-    if let Some(rate) = limits
-        .find(|it| it.region == region.name)
-        .and_then(RegionLimits::rate_text)
-    {
-        rate
-    } else if let Some(limit) = portal.slots.filter(is_reached) {
-        format!("an operator has limited the portal to {}", slots(limit))
-    } else if let Some(limit) = portal.limit.filter(is_reached) {
-        format!("the portal was slow, and is limited to {}", slots(limit))
-    } else if pool.mode == "frozen" || region.mode == "frozen" {
-        format!(
-            "the sharing is frozen, and the region has {}",
-            slots(region.held)
-        )
-    } else if let Some(ceiling) = region.ceiling.filter(is_reached) {
-        format!("the region has reached its ceiling of {}", slots(ceiling))
-    } else if let Some((owed, first)) = owed(pool, region) {
-        format!(
-            "the region is owed {}, which come free as sessions end in {first}",
-            slots(owed)
-        )
-    } else if region.target >= region.wanted {
-        "slots are on their way to the region".into()
-    } else if unlent > 0 {
-        format!(
-            "the pool is full but for {}, which other regions have booked or don't lend",
-            slots(unlent)
-        )
-    } else if pool.regions.len() == 1 {
-        format!("the portal is full, with a capacity of {capacity}")
-    } else {
-        format!(
+        .iter()
+        .filter(|it| it.unlent > 0 && it.pool == pool.name && it.region != region.name);
+    let unlent = others.filter_map(|other| {
+        let at = pool
+            .regions
+            .binary_search_by_key(&&other.region, |it| &it.name)
+            .ok()?;
+        other.unlent.checked_sub(pool.regions[at].held)
+    });
+    let capacity = counted(pool.capacity, "slot");
+    match (unlent.sum(), pool.regions.len()) {
+        (0, 1) => format!("the portal is full, with a capacity of {capacity}"),
+        (0, _) if region.held > region.target => format!(
+            "the pool is full, and the region is above its share of {}",
+            region.target
+        ),
+        (0, _) => format!(
             "the pool is full, and the region has {} of its {capacity}",
             region.target
-        )
+        ),
+        (unlent, _) => format!(
+            "the pool is full but for {}, which other regions have booked or don't lend",
+            counted(unlent, "slot")
+        ),
     }
 }
 
-/// Returns the slots that a region lacks, and the region that holds the most above its share.
-fn owed<'a>(pool: &'a Pool, region: &Region) -> Option<(u64, &'a str)> {
+/// Infers the reason from the figures, because a cluster below version 5 gives none.
+fn guess(pool: &Pool, region: &Region) -> Option<Shortage> {
+    let is_reached = |limit: Option<u64>| limit.is_some_and(|it| region.target >= it);
     let above = pool.regions.iter().filter(|it| it.held > it.target);
-    let first = above.max_by_key(|it| it.held - it.target)?;
-    (region.held < region.target).then(|| (region.target - region.held, &*first.name))
+    let debtor = above.max_by_key(|it| it.held - it.target);
+    let owed = region.target.saturating_sub(region.held);
+    let reasons = [
+        (
+            is_reached(region.portal.slots.or(region.portal.limit)),
+            LimitedBy::Portal,
+        ),
+        (pool.mode_in(region) == "frozen", LimitedBy::Mode),
+        (is_reached(region.ceiling), LimitedBy::Ceiling),
+        (owed > 0 && debtor.is_some(), LimitedBy::Owed),
+        (region.target < region.wanted, LimitedBy::Pool),
+    ];
+    Some(Shortage {
+        reason: reasons.into_iter().find(|it| it.0)?.1.name().into(),
+        owed,
+        owed_by: debtor.map(|it| it.name.clone()),
+        ..Shortage::default()
+    })
 }

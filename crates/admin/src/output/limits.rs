@@ -1,8 +1,10 @@
 //! The lending limits, bookings and rates of regions. The field names are those of the JSON output.
 
 use api::v1;
+use jiff::Timestamp;
 use serde::Serialize;
 
+use super::time::zoned_text;
 use super::{counted, table, thousands};
 
 /// `RegionDetails` in `admin.proto` explains the fields.
@@ -18,7 +20,50 @@ pub struct RegionLimits {
     pub guarantee: u64,
     pub unlent: u64,
     pub desired: u64,
-    pub waits_for_rate: bool,
+    pub shortage: Option<Shortage>,
+}
+
+/// `Shortage` in `admin.proto` explains the fields.
+#[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
+pub struct Shortage {
+    pub reason: String,
+    pub slots: u64,
+    pub owed: u64,
+    pub guaranteed: u64,
+    pub owed_by: Option<String>,
+    pub owed_until_unix_s: Option<i64>,
+}
+
+impl From<v1::Shortage> for Shortage {
+    fn from(it: v1::Shortage) -> Self {
+        let until_s = Timestamp::now()
+            .as_second()
+            .saturating_add_unsigned(it.owed_within_ms.div_ceil(1_000));
+        Self {
+            reason: it.reason,
+            slots: it.slots,
+            owed: it.owed,
+            guaranteed: it.guaranteed,
+            owed_by: (it.owed > 0).then_some(it.owed_by),
+            owed_until_unix_s: (it.owed > 0).then_some(until_s),
+        }
+    }
+}
+
+impl Shortage {
+    /// Says who owes the slots, and until when.
+    pub fn debt_text(&self) -> Option<String> {
+        let until = self
+            .owed_until_unix_s
+            .map(|it| format!(", by {} at the latest", zoned_text(it)));
+        Some(format!(
+            "is owed {}, which come free as sessions end in {}{}",
+            counted(self.owed, "slot"),
+            self.owed_by.as_ref()?,
+            until.unwrap_or_default()
+        ))
+    }
 }
 
 impl From<v1::RegionDetails> for RegionLimits {
@@ -33,23 +78,12 @@ impl From<v1::RegionDetails> for RegionLimits {
             guarantee: it.guarantee,
             unlent: it.unlent,
             desired: it.desired,
-            waits_for_rate: it.waits_for_rate,
+            shortage: it.shortage.map(Into::into),
         }
     }
 }
 
-impl RegionLimits {
-    /// Returns the rate as the reason for a wait, if it is that.
-    pub fn rate_text(&self) -> Option<String> {
-        let users = counted(
-            self.new_users_per_minute.filter(|_| self.waits_for_rate)?,
-            "new user",
-        );
-        Some(format!("the region admits at most {users} per minute"))
-    }
-}
-
-/// Returns paragraphs on the regions that have such a limit, to follow other text.
+/// Returns a table of the regions that have such a limit, to follow other text.
 pub fn limits_text(regions: &[RegionLimits]) -> String {
     let mut rows = table(&[
         "POOL",
@@ -59,7 +93,6 @@ pub fn limits_text(regions: &[RegionLimits]) -> String {
         ">UNLENT",
         ">NEW USERS/MIN",
     ]);
-    let mut reasons = String::new();
     let has_limit = |it: &&RegionLimits| {
         it.lending_limit.or(it.new_users_per_minute).is_some() || it.booked > 0
     };
@@ -76,15 +109,9 @@ pub fn limits_text(regions: &[RegionLimits]) -> String {
                 .into_iter()
                 .chain(figures),
         );
-        reasons.extend(it.rate_text().map(|why| {
-            format!(
-                "\n\nUsers wait in {} ({}), because {why}.",
-                it.region, it.pool
-            )
-        }));
     }
     match regions.iter().find(has_limit) {
-        Some(_) => format!("\n\n{}{reasons}", rows.trim_fmt()),
+        Some(_) => format!("\n\n{}", rows.trim_fmt()),
         None => String::new(),
     }
 }

@@ -16,7 +16,7 @@ pub const POOL_COLUMNS: &str = "\
 Columns:
   HELD      slots that front-ends hold
   WANTED    slots that front-ends ask for
-  SHORT     slots that they ask for but do not hold
+  SHORT     slots that they ask for but do not hold, without the gates' spare slots
   QUEUED    users who wait
   OVER BY   slots held above the capacity; they come back as sessions end
   RESERVED  slots set aside for front-ends that are cut off from the cluster
@@ -34,7 +34,7 @@ Columns:
   BORROWED  slots it holds above its nominal
   LENT      slots of its nominal that other regions hold
   WANTED    slots that its front-ends ask for
-  SHORT     slots that they ask for but do not hold
+  SHORT     slots that they ask for but do not hold, without the gates' spare slots
   QUEUED    users who wait";
 
 /// Returns a table of pools.

@@ -4,6 +4,7 @@
 
 mod causes;
 mod flow;
+mod guarantees;
 mod holders;
 mod questions;
 #[cfg(test)]
@@ -23,6 +24,7 @@ use flow::{Flow, Sample};
 use holders::Holders;
 use questions::Questions;
 
+pub(crate) use guarantees::below_guarantee;
 pub(crate) use holders::silent_holders;
 
 /// Shortest time between two samples.
@@ -214,13 +216,16 @@ impl Diagnosis {
 fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
     let (mut samples, now_s) = (BTreeMap::new(), (state.now_ms() / 1_000) as u32);
     for pool in state.pools() {
+        let queues = state.queues(&pool.name, &Forecast::default());
+        if queues.iter().all(|it| it.waiting == 0) {
+            continue;
+        }
         let regions = state.regions(&pool.name).into_iter();
         let regions = Vec::from_iter(regions.zip(state.region_details(&pool.name)));
         let unlent = regions
             .iter()
             .map(|(region, it)| it.unlent.saturating_sub(region.held));
         let taken = pool.held + pool.reserved + unlent.sum::<u64>();
-        let queues = state.queues(&pool.name, &Forecast::default());
         for ((region, details), queue) in regions.into_iter().zip(queues) {
             if queue.mode == Mode::Open && queue.waiting > 0 {
                 let own = details.unlent.saturating_sub(region.held);

@@ -7,10 +7,11 @@ use api::health::{MAX_PROBLEMS, SYMPTOMS};
 use api::v1::RegionFinding;
 use monitoring::Metrics;
 use quota::{
-    ClassView, Mode, PoolView, QueueView, RegionDetails, RegionHealth, RegionView, State,
-    UserTotals,
+    ClassView, LimitedBy, Mode, PoolView, QueueView, RegionDetails, RegionHealth, RegionView,
+    State, UserTotals,
 };
 
+use crate::diagnosis::below_guarantee;
 use crate::forecasts::Forecasts;
 
 /// Most regions with metrics, of all pools together. A region with 16 classes has 70 series, and Prometheus keeps each
@@ -88,6 +89,11 @@ impl Budget {
             }
             this.pools.push(pool);
         }
+        let below = this
+            .regions
+            .iter()
+            .filter_map(|it| below_guarantee(&it.labels[0], &it.details));
+        this.findings.extend(below);
         this
     }
 
@@ -95,8 +101,32 @@ impl Budget {
     pub fn add_to(&self, to: &mut Metrics) {
         self.add_pools(to);
         self.add_regions(to);
+        self.add_shortages(to);
         self.add_queues(to);
         self.add_findings(to);
+    }
+
+    fn add_shortages(&self, to: &mut Metrics) {
+        let values = self.regions.iter().flat_map(|it| {
+            LimitedBy::ALL.iter().map(|&reason| {
+                let [pool, region] = it.labels.clone();
+                let short = it
+                    .details
+                    .shortage
+                    .as_ref()
+                    .filter(|it| it.reason == reason);
+                (
+                    [pool, region, reason.name().into()],
+                    short.map_or(0.0, |it| it.slots as f64),
+                )
+            })
+        });
+        to.gauges(
+            "region_short_slots",
+            ["pool", "region", "reason"],
+            "Slots that the region's users lack. It is 0 for all reasons but the one that limits it",
+            values,
+        );
     }
 
     fn add_findings(&self, to: &mut Metrics) {
@@ -172,9 +202,9 @@ impl Budget {
             |region| region.details.unlent,
         );
         add(
-            "region_waits_for_rate",
-            "1 while the region's users wait for its `new_users_per_minute`, else 0",
-            |region| region.details.waits_for_rate.into(),
+            "region_demand_slots",
+            "Sessions, waiting users of open classes, and the wishes of block holders",
+            |region| region.details.demand,
         );
         add(
             "region_target_slots",

@@ -12,7 +12,7 @@ use tonic::{Request, Response, Status};
 use super::context::{Context, refuse};
 use crate::config::MAX_MEMBERS;
 use crate::connections::Places;
-use crate::diagnosis::silent_holders;
+use crate::diagnosis::{below_guarantee, silent_holders};
 use crate::raft::MemberError;
 
 /// An entry that is younger than this proves that the cluster commits, in milliseconds. It also
@@ -57,6 +57,13 @@ impl MaintenanceService for Maintenance {
             let (replica, holders) = (&context.replica, &context.diagnosis.holders);
             response.findings = context.diagnosis.findings();
             replica.with_state(|state| {
+                for pool in state.pools() {
+                    let regions = state.region_details(&pool.name);
+                    let below = regions
+                        .iter()
+                        .filter_map(|it| below_guarantee(&pool.name, it));
+                    response.findings.splice(..0, below);
+                }
                 let silent = health.iter().flat_map(|it| silent_holders(state, it));
                 response.findings.extend(holders.findings(state));
                 response.findings.extend(silent.take(MAX_LISTED));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use admin::cluster;
 use admin::diagnosis::{
     Finding, GateRelease, Holdback, NO_CLUSTER, Node, Observer, Report, Status, Survey, diagnose,
+    shortages,
 };
 use admin::failure::Failure;
 use admin::output::limits::{RegionLimits, limits_text};
@@ -191,6 +192,10 @@ fn text(all: &Diagnosed) -> String {
             }
         }
         text += &format!("\n\n{pools}\n\n{regions}{}", limits_text(&all.limits));
+        let short = shortages(&budget.pools, &all.limits);
+        if !short.is_empty() && !status.stale {
+            text += &format!("\n\n{}", short.join("\n"));
+        }
         for pool in &budget.pools {
             let mut timed = pool.overrides.clone();
             timed.retain(|it| it.until_unix_s.is_some());

@@ -14,3 +14,4 @@ pub(crate) mod pool;
 pub(crate) mod region;
 pub(crate) mod reserves;
 pub(crate) mod sharing;
+pub(crate) mod shortage;

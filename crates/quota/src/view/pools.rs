@@ -185,11 +185,12 @@ impl State {
         views.collect()
     }
 
-    /// Slots that the holders of a region want and don't have. Closing leases serve none of them.
+    /// Slots that the holders of a region want and don't have, without a queue's spare slots.
+    /// Closing leases serve none of them.
     pub fn short(&self, pool: &str, region: &str) -> u64 {
         self.find_named_region(pool, region).map_or(0, |region| {
             let live = region.leases.plain_held + region.leases.queue_held;
-            region.wanted().saturating_sub(live)
+            region.wanted().saturating_sub(live + region.leases.stock)
         })
     }
 

@@ -1,6 +1,7 @@
-//! What regions set aside, what they could use, and their bookings.
+//! Views of the regions' guarantees, shortages and bookings.
 
 use crate::budget::sharing::{RegionRequest, share};
+use crate::budget::shortage::Shortage;
 use crate::draft::{Draft, PoolDraft, drafted};
 use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::region::RegionSettings;
@@ -21,8 +22,10 @@ pub struct RegionDetails {
     pub unlent: u64,
     /// Slots that it would be given if no portal had a limit, and at least the booked ones.
     pub desired: u64,
-    /// Whether its users wait for its rate, and not for slots.
-    pub waits_for_rate: bool,
+    /// Its sessions, the waiting users of open classes, and the wishes of block holders.
+    pub demand: u64,
+    /// Set while it lacks slots, from cluster version 5 on.
+    pub shortage: Option<Shortage>,
     /// Users whom its rate lets in now.
     pub may_admit: u64,
     /// Set while an operator overrides its rate.
@@ -72,12 +75,11 @@ impl State {
             ceiling: region.ceiling,
             weight: region.weight,
         }));
+        // Earlier versions have no allocator to ask.
+        let debtor = (self.version() >= 5).then(|| pool.debtor(self.now));
         let mut overrides = self.rate_overrides(&pool.name).into_iter().peekable();
         let regions = pool.regions_by_name().zip(share(pool.usable(), &requests));
         Vec::from_iter(regions.map(|(region, share)| {
-            let leases = &region.leases;
-            let refused = region.demands.sum().saturating_sub(leases.plain_held);
-            let waiting = region.queue.users_who_count() + region.deferred + refused;
             RegionDetails {
                 name: region.name.to_string(),
                 settings: region.settings.clone(),
@@ -86,8 +88,10 @@ impl State {
                 rate_override: overrides.next_if(|it| it.region == region.name),
                 may_admit: region.tokens(self.now, 0),
                 desired: share.min(region.need().max(region.settings.booked)),
-                waits_for_rate: waiting > region.tokens(self.now, 0)
-                    && pool.has_slots_for_rate(region),
+                demand: region.users(),
+                shortage: debtor
+                    .as_ref()
+                    .and_then(|it| pool.shortage(region, it.as_ref(), self.now)),
             }
         }))
     }

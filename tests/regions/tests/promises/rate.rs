@@ -1,7 +1,7 @@
 //! The limit of new users per minute, counted at the portal.
 
 use quota::RegionSetting::NewUsersPerMinute;
-use quota::{Mode, NEWEST_VERSION, Rules, SessionRules};
+use quota::{LimitedBy, Mode, NEWEST_VERSION, Rules, SessionRules};
 
 use crate::cluster::{POOL, START_MS};
 use crate::stories::FOR_EVER;
@@ -52,7 +52,8 @@ fn rate_holds_after_a_closure_and_after_a_pause() {
             world.run(10);
             world.set_mode(BRETAGNE, None, Mode::Open);
             check_minute(&mut world, 0, users, kinds);
-            assert!(world.net.links.state.region_details(POOL)[BRETAGNE].waits_for_rate);
+            let region = world.net.links.state.region_details(POOL).remove(BRETAGNE);
+            assert_eq!(region.shortage.unwrap().reason, LimitedBy::Rate);
         }
     }
 }

@@ -1,7 +1,7 @@
 // The problems in words, the most urgent first, and the health of each node.
 import { create, each, get, inOrder, say, set } from './dom.js';
-import { named } from './map.js';
-import { t } from './texts/index.js';
+import { named, waiting } from './map.js';
+import { isOnePortal, t } from './texts/index.js';
 
 // How urgent each kind of problem is. Its colour, its sign and the words all say so.
 export const LEVELS = {
@@ -13,7 +13,7 @@ export const LEVELS = {
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
-  newcomers_lost: 'bad', paced: 'busy',
+  newcomers_lost: 'bad', paced: 'busy', short: 'busy', below_guarantee: 'bad',
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
@@ -37,8 +37,9 @@ const NAMED = [
 const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEVELS[code]);
 
 // Returns the symptoms, and then all known causes.
-export function problemsOf({ reports, problems: found, limits = [], demo }) {
+export function problemsOf({ reports, problems: found, limits = [], demo }, pools) {
   const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits) : it));
+  problems.push(...pools.flatMap((pool) => shortages(pool, limits, problems)));
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: hasWords(it) ? it.code : kind }));
   const all = [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
@@ -47,7 +48,7 @@ export function problemsOf({ reports, problems: found, limits = [], demo }) {
 
 // A region whose users wait for its rate is not full.
 function byReason({ pool, regions, ...full }, limits) {
-  const paced = limits.filter((it) => it.pool === pool && it.waits_for_rate);
+  const paced = limits.filter((it) => it.pool === pool && it.shortage?.reason === 'rate');
   const rateOf = ({ region }) => paced.find((it) => it.region === region)?.new_users_per_minute;
   const others = regions.filter((it) => !rateOf(it));
   const slowed = regions.filter(rateOf).map((it) => ({ ...it, pool, rate: rateOf(it) }));
@@ -55,6 +56,22 @@ function byReason({ pool, regions, ...full }, limits) {
     ...(others.length ? [{ ...full, pool, regions: others }] : []),
     ...slowed.map((it) => ({ ...it, kind: 'paced' })),
   ];
+}
+
+// Returns a problem for each reason that "full" or a mode doesn't tell. Block holders have no
+// queue, and so are never "full".
+function shortages(pool, limits, problems) {
+  const full = problems.find((it) => it.kind === 'full' && it.pool === pool.name)?.regions ?? [];
+  const queues = new Set(pool.regions.filter(waiting).map((it) => it.name));
+  const isUntold = ({ region, shortage: { reason } }) => (queues.has(region)
+    ? !isOnePortal && reason !== 'pool' && full.some((it) => it.region === region)
+    : reason !== 'mode');
+  const short = limits.filter((it) => it.pool === pool.name && it.shortage && isUntold(it));
+  return [...new Set(short.map((it) => it.shortage.reason))].sort().map((reason) => {
+    const regions = short.filter((it) => it.shortage.reason === reason);
+    const slots = regions.reduce((sum, it) => sum + it.shortage.slots, 0);
+    return { kind: 'short', pool: pool.name, regions, slots };
+  });
 }
 
 function atDemoPortal(problem, { speed }) {

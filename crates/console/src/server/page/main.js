@@ -59,7 +59,7 @@ function show() {
   say(get('demo'), demo ? t.demo(demo.speed, demo.scale) : '');
   const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
-  const problems = problemsOf(picture);
+  const problems = problemsOf(picture, pools());
   // A lone observer makes a pause or a limit meaningless, so it comes first but for a fault.
   const observing = picture.observers.map((it) => ({ ...it, kind: 'observing' }));
   const observer = isOnePortal && picture.gates.every((it) => it.silent) ? observing[0] : undefined;
@@ -92,7 +92,8 @@ function show() {
   setSpeed(poolClock.speed);
   if (isOnePortal) showPortal(pool, observer, problems.some((it) => it.kind === 'portal_fails'));
   const region = pool.regions.find(({ name }) => name === shown.region);
-  showMap(pool, region?.name ?? null, (name) => select(pool.name, name));
+  const short = picture.limits.filter((it) => it.pool === pool.name && it.shortage);
+  showMap(pool, short, region?.name ?? null, (name) => select(pool.name, name));
   showPlace(pool, region, poolClock);
   showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
 }
@@ -145,6 +146,7 @@ function limitsOf(pool, region) {
   const own = all.find((it) => it.region === region?.name);
   const booked = (own ? [own] : all).reduce((sum, it) => sum + Math.min(it.booked, it.unlent), 0);
   return [
+    !isOnePortal && own?.shortage && t.shortText(own.shortage, named),
     booked && t.bookedText(booked),
     own?.unlent > booked && t.unlentText(own.unlent),
     own?.new_users_per_minute && t.rateText(own.new_users_per_minute),

@@ -59,7 +59,7 @@ export const wholeName = (pool) => t.portalName
   ?? (pool.regions.some(({ name }) => PLACES.has(name)) ? t.country : t.wholePool(pool.name));
 
 // Shows the regions of a pool. `choose` gets the name of a region, or null for the whole pool.
-export function showMap(pool, chosen, choose) {
+export function showMap(pool, short, chosen, choose) {
   const known = pool.regions.filter((region) => PLACES.has(region.name));
   known.sort((a, b) => ORDER.indexOf(a.name) - ORDER.indexOf(b.name));
   const others = pool.regions.filter((region) => !PLACES.has(region.name));
@@ -70,7 +70,9 @@ export function showMap(pool, chosen, choose) {
 
   say(get('legend-used'), t.inUse);
   say(get('legend-lent'), t.lent);
-  const tiles = [wholePool(pool), ...[...known, ...others].map((region) => tile(pool, region, part))];
+  const lacks = new Map(short.map((it) => [it.region, it.shortage.slots]));
+  const ofRegion = (region) => tile(pool, region, part, lacks.get(region.name));
+  const tiles = [wholePool(pool), ...[...known, ...others].map(ofRegion)];
   const make = ({ region }) => {
     const parts = ['name', 'figure', 'note'].map((part) => create('span', { class: part }));
     const levels = ['lent', 'level'].map((part) => create('span', { class: part, 'aria-hidden': 'true' }));
@@ -108,7 +110,7 @@ function wholePool(pool) {
   };
 }
 
-function tile(pool, region, part) {
+function tile(pool, region, part, lacks) {
   const people = waiting(region);
   const mode = modeOf(pool, region);
   // A region that borrows has more room than it is guaranteed.
@@ -124,6 +126,7 @@ function tile(pool, region, part) {
     note: moved,
   };
   if (mode !== 'open') return { ...shown, state: 'stopped', figure: t.mode(mode), note: people ? t.waiting(people) : '' };
+  if (!people && lacks) return { ...shown, state: 'full', figure: t.lacks(lacks) };
   if (!people || longestWait(region) < SHORT_WAIT_S) return shown;
   // The wide space separates them where they share a line.
   const note = [t.since(longestWait(region)), moved].filter(Boolean).join('\u2003\n');

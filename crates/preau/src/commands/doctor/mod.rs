@@ -18,6 +18,7 @@ use admin::cluster;
 use admin::diagnosis::{Finding, Severity};
 use admin::failure::Failure;
 use admin::output::Output;
+use admin::output::limits::RegionLimits;
 use admin::toml_file;
 use axum::http::Uri;
 use serde::Serialize;
@@ -75,6 +76,9 @@ struct Report {
     /// Why users wait in regions that work as they should.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waiting: Vec<String>,
+    /// The same for programs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    limits: Vec<RegionLimits>,
     /// The link to a trial visit.
     #[serde(skip_serializing_if = "Option::is_none")]
     link: Option<String>,

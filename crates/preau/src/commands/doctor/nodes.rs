@@ -3,15 +3,12 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Status, Survey, diagnose, why_limited};
+use admin::diagnosis::{Status, Survey, diagnose, shortages};
 use admin::output::counted;
 use admin::output::pools::Pool;
 use api::status::Reason;
 
 use super::Report;
-
-/// Slots reach a region within less, in seconds.
-const LONG_WAIT_S: u64 = 2;
 
 /// Checks every node that one of them knows. Returns what they say, if one answers.
 pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
@@ -32,23 +29,16 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
     let outcome = survey.outcome(&status).await;
     report.findings.extend(outcome.findings(diagnose(&status)));
     let pools = status.budget.iter().flat_map(|budget| &budget.pools);
-    report.not_checked.extend(unwatched_portals(pools.clone()));
-    for pool in pools.filter(|_| !status.stale) {
-        for region in pool
-            .regions
-            .iter()
-            .filter(|it| it.longest_wait_s() >= LONG_WAIT_S)
-        {
-            let (name, why) = (
-                &region.name,
-                why_limited(pool, region, None, &outcome.limits),
-            );
-            let users = counted(region.queued(), "user");
-            report.waiting.push(format!(
-                "Waiting in {name} ({}): {users}, because {why}.",
-                pool.name
-            ));
-        }
+    report.not_checked.extend(unwatched_portals(pools));
+    if let Some(budget) = status.budget.as_ref().filter(|_| !status.stale) {
+        report.waiting = shortages(&budget.pools, &outcome.limits);
+        report.limits.extend(
+            outcome
+                .limits
+                .iter()
+                .filter(|it| it.shortage.is_some())
+                .cloned(),
+        );
     }
     for node in status
         .nodes

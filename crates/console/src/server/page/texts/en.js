@@ -21,6 +21,16 @@ export const texts = (f) => {
   const ofGates = (what) => ({ region, gates, text }, named) => [
     `${named(region)}: ${what} at ${some(gates)}`, `The gate says: “${text}”`,
   ];
+  const reasons = {
+    mode: 'Admissions are closed, paused or frozen.',
+    ceiling: 'The ceiling is reached.',
+    portal: 'The portal’s limit is reached.',
+    rate: 'The limit of new users per minute is reached.',
+    pool: 'The pool is full.',
+  };
+  const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
+    ? `${named(by)} has to give slots back, by ${f.time(until * 1000)} at the latest.`
+    : reasons[reason] ?? reason);
   return {
     f,
     languages: 'Language',
@@ -67,6 +77,13 @@ export const texts = (f) => {
       `${named(region)}: ${wait(waiting)}, and the portal fills gradually`,
       `There is room, but the limit is ${people(rate)} a minute.`,
     ],
+    short: ({ regions: short, slots: count }, named) => [
+      `${some(short.map((it) => named(it.region)))}: short of ${slots(count)}`,
+      why(short[0].shortage, named),
+    ],
+    below_guarantee: symptom(
+      'people wait for guaranteed slots', 'Others have borrowed them. preau doctor says what to do.',
+    ),
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
         ? `The portal of ${named(slow[0].region)} is slow: ${slow[0].usable_percent} % of its slots are usable`
@@ -190,6 +207,8 @@ export const texts = (f) => {
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,
     bookedText: (n) => `${f.count(n, 'slot is', 'slots are')} booked.`,
     unlentText: (n) => `Never lends ${slots(n)}.`,
+    lacks: (n) => `${f.compact(n)} short`,
+    shortText: (it, named) => `Short of ${slots(it.slots)}. ${why(it, named)}`,
     rateText: (n) => `Lets in at most ${people(n)} a minute.`,
     lendsText: (n) => `Lends ${slots(n)} to other regions.`,
     classMode: (users, where, mode, early) =>

@@ -30,6 +30,16 @@ export const texts = (f) => {
     `${named(region)} : ${what} sur ${some(gates)}`,
     `Message de la salle d’attente, en anglais : « ${text} »`,
   ];
+  const reasons = {
+    mode: 'Les entrées sont fermées, en pause ou figées.',
+    ceiling: 'Le plafond est atteint.',
+    portal: 'La limite du portail est atteinte.',
+    rate: 'La limite d’entrées par minute est atteinte.',
+    pool: 'Le pool est complet.',
+  };
+  const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
+    ? `${named(by)} doit rendre des places, au plus tard à ${f.time(until * 1000)}.`
+    : reasons[reason] ?? reason);
   return {
     f,
     languages: 'Langue',
@@ -91,6 +101,14 @@ export const texts = (f) => {
       `${named(region)} : ${wait(waiting)}, le portail se remplit peu à peu`,
       `Il reste des places, mais la limite est de ${people(rate)} par minute.`,
     ],
+    short: ({ regions: short, slots: count }, named) => [
+      `${some(short.map((it) => named(it.region)))} : il manque ${slots(count)}`,
+      why(short[0].shortage, named),
+    ],
+    below_guarantee: symptom(
+      'des personnes attendent des places garanties',
+      'D’autres régions les ont empruntées. preau doctor indique quoi faire.',
+    ),
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
         ? `${named(slow[0].region)} : le portail est lent, ${
@@ -240,6 +258,8 @@ export const texts = (f) => {
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
     bookedText: (n) => `${f.count(n, 'place est réservée', 'places sont réservées')}.`,
     unlentText: (n) => `Garde toujours ${slots(n)}.`,
+    lacks: (n) => `il manque ${f.compact(n)}`,
+    shortText: (it, named) => `Il manque ${slots(it.slots)}. ${why(it, named)}`,
     rateText: (n) => `Fait entrer au plus ${people(n)} par minute.`,
     lendsText: (n) => `Prête ${slots(n)} aux autres régions.`,
     classMode: (users, where, mode, early) =>

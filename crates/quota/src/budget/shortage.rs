@@ -1,0 +1,152 @@
+//! Why the [allocator](super::allocator) gives a region fewer slots than it has users.
+
+use crate::budget::pool::Pool;
+use crate::budget::region::Region;
+use crate::messages::time::ClusterTime;
+
+/// The limit that keeps a region's next user out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum LimitedBy {
+    /// The pool, the region or the user's class is not open.
+    Mode,
+    /// The region's ceiling.
+    Ceiling,
+    /// The limit of its portal: an operator's, or that of a slow one.
+    Portal,
+    /// Its new users per minute.
+    Rate,
+    /// Other regions have yet to give its slots back.
+    Owed,
+    /// It has its share of a full pool.
+    Pool,
+}
+
+impl LimitedBy {
+    /// All limits.
+    pub const ALL: &[Self] = &[
+        Self::Mode,
+        Self::Ceiling,
+        Self::Portal,
+        Self::Rate,
+        Self::Owed,
+        Self::Pool,
+    ];
+
+    /// Returns the name that the protocol, JSON and the metrics have.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Mode => "mode",
+            Self::Ceiling => "ceiling",
+            Self::Portal => "portal",
+            Self::Rate => "rate",
+            Self::Owed => "owed",
+            Self::Pool => "pool",
+        }
+    }
+
+    /// Returns the limit of this name, unless only a newer release knows it.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|it| it.name() == name)
+    }
+}
+
+/// The slots that a region's users lack. Spare slots don't count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shortage {
+    /// The limit that they wait for.
+    pub reason: LimitedBy,
+    /// One for each waiting user, and the slots that block holders wish for.
+    pub slots: u64,
+    /// The part of them that other regions owe.
+    pub owed: u64,
+    /// The owed slots that are within the guarantee.
+    pub guaranteed: u64,
+    /// Time for which the region has asked for those, in seconds.
+    pub asked_s: u32,
+    /// The region that owes the most. Empty unless slots are owed.
+    pub owed_by: String,
+    /// Time within which all borrowers have given them back, in milliseconds.
+    pub owed_within_ms: u64,
+}
+
+/// A region that holds more slots than it may keep.
+pub(crate) struct Debtor<'a> {
+    name: &'a str,
+    /// When the last debtor's slots are back.
+    back_at: ClusterTime,
+}
+
+impl Region {
+    /// Waiting users whom a mode keeps out. They ask for no slots.
+    pub fn shut_users(&self) -> u64 {
+        let classes = (0..).zip(&self.queue.classes);
+        classes
+            .filter(|(class, _)| self.queue.is_shut(*class))
+            .map(|(_, it)| it.users)
+            .sum()
+    }
+}
+
+impl Pool {
+    /// Returns the region that owes the most.
+    pub fn debtor(&self, now: ClusterTime) -> Option<Debtor<'_>> {
+        let debt = |it: &Region| it.leases.held.saturating_sub(self.lasting_target(it));
+        let debtors = self.regions_by_name().filter(|it| debt(it) > 0);
+        let due = debtors.clone().filter_map(|it| self.debt_due(it)).max();
+        let back_at = due.map(|it| it.plus_ms(self.ttl_ms)).filter(|&it| it > now);
+        Some(Debtor {
+            name: &debtors.max_by_key(|it| debt(it))?.name,
+            // Slots that were reclaimed since then expire within a lease lifetime.
+            back_at: back_at.unwrap_or(now.plus_ms(self.ttl_ms)),
+        })
+    }
+
+    /// Returns `None` if the region has slots for all its users, or may take them now.
+    pub fn shortage(
+        &self,
+        region: &Region,
+        debtor: Option<&Debtor<'_>>,
+        now: ClusterTime,
+    ) -> Option<Shortage> {
+        let (users, own) = (region.users(), region.leases.own());
+        let (lacks, reach) = (users.saturating_sub(own), own + self.may_take(region, 0));
+        let owed = users.min(self.target(region)).saturating_sub(reach);
+        let debtor = debtor.filter(|it| owed > 0 && it.name != region.name);
+        let is_reached = |limit: Option<u64>| limit.is_some_and(|it| reach >= it);
+        let reason = if !region.admits {
+            LimitedBy::Mode
+        } else if lacks > region.tokens(now, 0) && self.has_slots_for_rate(region) {
+            LimitedBy::Rate
+        } else if reach >= users {
+            (region.shut_users() > 0).then_some(LimitedBy::Mode)?
+        } else if is_reached(region.usable()) && region.usable() == region.ceiling {
+            LimitedBy::Ceiling
+        } else if is_reached(region.usable()) {
+            LimitedBy::Portal
+        } else if debtor.is_some() {
+            LimitedBy::Owed
+        } else {
+            LimitedBy::Pool
+        };
+        let debtor = debtor.filter(|_| reason == LimitedBy::Owed);
+        let owed = debtor.map_or(0, |_| owed);
+        let asked = region.requests.0.front();
+        let shortage = Shortage {
+            reason,
+            slots: lacks
+                + if reason == LimitedBy::Mode {
+                    region.shut_users()
+                } else {
+                    0
+                },
+            owed,
+            guaranteed: owed.min(self.guarantee(region).saturating_sub(reach)),
+            asked_s: asked.map_or(0, |it| now.second().saturating_sub(it.0)),
+            owed_by: debtor.map_or("", |it| it.name).into(),
+            owed_within_ms: debtor.map_or(0, |it| it.back_at.0 - now.0),
+        };
+        (shortage.slots > 0).then_some(shortage)
+    }
+}
