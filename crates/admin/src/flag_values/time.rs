@@ -2,13 +2,14 @@
 
 use input::date::{self, in_words};
 use input::time::{duration_s, of_day};
+use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp};
+use jiff::{SignedDuration, Timestamp, ToSpan as _};
 
 use crate::output::note;
 
-const EXPECTED: &str =
-    "expected an age such as 90s, 15m, 1h or 2d, or a time such as 8:00 or \"2027-04-06 08:00\"";
+const EXPECTED: &str = "expected an age such as 90s, 15m, 1h or 2d, or a time such as 8:00, \
+     \"yesterday 9:00\" or \"2027-04-06 08:00\"";
 const MOMENT_EXPECTED: &str = "expected a time such as 9:00 or \"2027-04-06 09:00\"";
 const END_EXPECTED: &str =
     "expected a duration such as 2h or 3d, or a time to come such as 18:00 or \"2027-04-09 18:00\"";
@@ -107,12 +108,36 @@ fn parse(
             let at = zone.to_ambiguous_timestamp(today).compatible();
             (at, could_be_duration.then_some(remark))
         }
-        (None, None) => (Ok(date::moment(text, zone)?), None),
+        (None, None) => (
+            Ok(near_day(text, now, zone).map_or_else(|| date::moment(text, zone), Ok)?),
+            None,
+        ),
     };
     let at = at.map_err(|_| date::Cure::default())?;
     let (words, remark) = (in_words(at, zone), remark.unwrap_or_default());
     let reading = format!("{text} is {words}{remark}");
     Ok(TypedTime { at, reading })
+}
+
+/// Reads "yesterday 9:00" or "hier à 9h". Without a time, a day that has begun means its start.
+fn near_day(text: &str, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+    let plain = input::name::plain(text).replace(',', " ");
+    let mut words = plain
+        .split_whitespace()
+        .filter(|it| !["a", "at"].contains(it));
+    let days: i64 = match &*words.next()?.replace(|it: char| !it.is_alphabetic(), "") {
+        "avanthier" => -2,
+        "yesterday" | "hier" => -1,
+        "today" | "aujourdhui" => 0,
+        "tomorrow" | "demain" => 1,
+        _ => return None,
+    };
+    let time = match &*Vec::from_iter(words).join(" ") {
+        "" if days <= 0 => Time::midnight(),
+        time => of_day(time)?,
+    };
+    let day = zone.to_datetime(now).date().checked_add(days.days()).ok()?;
+    zone.to_timestamp(day.to_datetime(time)).ok()
 }
 
 #[cfg(test)]
@@ -161,6 +186,11 @@ mod tests {
             ("06/04/2027 8h", "2027-04-06T06:00:00Z"),
             ("8:00", "2027-04-06T06:00:00Z"),
             ("8h00", "2027-04-06T06:00:00Z"),
+            ("yesterday 9:00", "2027-04-05T07:00:00Z"),
+            ("Hier à 9 h", "2027-04-05T07:00:00Z"),
+            ("hier", "2027-04-04T22:00:00Z"),
+            ("avant-hier 9h30", "2027-04-04T07:30:00Z"),
+            ("aujourd’hui 9h", "2027-04-06T07:00:00Z"),
             ("23:59", "2027-04-06T21:59:00Z"),
             ("2027-04-06", "2027-04-05T22:00:00Z"),
             ("2027-04-06T08:00:00Z", "2027-04-06T08:00:00Z"),
@@ -171,7 +201,7 @@ mod tests {
                 "{text}"
             );
         }
-        for wrong in "|h|1|-1h|1w|yesterday|é|24:00|8:0|+8:00|4000000000d".split('|') {
+        for wrong in "|h|1|-1h|1w|hier 25h|é|24:00|8:0|+8:00|4000000000d".split('|') {
             assert!(at(wrong, Durations::Ago).is_err(), "{wrong}");
         }
         assert_eq!(at("9h", Durations::Refused), at("9:00", Durations::Ago));
