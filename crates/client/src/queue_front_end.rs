@@ -309,6 +309,12 @@ impl FrontEnd {
         self.queue.lock().gate.queue.unused(clock::now())
     }
 
+    /// Returns how many users have come back after they counted as having given up, by class.
+    #[doc(hidden)]
+    pub fn returned(&self) -> Vec<u64> {
+        self.queue.lock().gate.queue.returned().to_vec()
+    }
+
     /// Remembers a seat on which this person has just been let in.
     #[doc(hidden)]
     pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {

@@ -74,6 +74,7 @@ impl Health {
                 .into();
             let unused = self.front_end().map(FrontEnd::unused).unwrap_or_default();
             (report.held, report.silent) = (unused.held, unused.called + unused.endless);
+            report.returned = self.front_end().map(FrontEnd::returned).unwrap_or_default();
             let observer = self.secrets.room.admission.observer.as_ref();
             report.observation = observer.map(|it| it.observation());
             report.newcomers = Some(room.newcomers.report());

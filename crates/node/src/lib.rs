@@ -22,6 +22,8 @@ mod wall_clock;
 
 use node_config as config;
 
+#[doc(hidden)]
+pub use history::frame as history_frame;
 pub use metrics::descriptions as metric_descriptions;
 pub use node::{Machine, Node, StartError, check, warning};
 pub use node_config::{

@@ -232,7 +232,11 @@ impl Node {
         // Forecasts and history aren't worth a node: the same input would stop the others too.
         background.spawn(make_forecasts(replica.clone(), history.clone()));
         if let Some(history) = history {
-            background.spawn(history::record(replica.clone(), history));
+            background.spawn(history::record(
+                replica.clone(),
+                history,
+                Arc::clone(&context.diagnosis),
+            ));
             background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));
         }
         let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));

@@ -1,13 +1,105 @@
 //! Reads the minutes that the nodes have recorded.
 
-use std::collections::BTreeMap;
-
 use api::v1;
+use prost::Message as _;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::connection::Cluster;
+use super::reads::if_known;
 use super::services::budget;
 use crate::failure::Failure;
+
+type Page = Result<Vec<v1::RecordedMinute>, Failure>;
+
+/// The minutes of a period, one after the other. A month of a large pool fits into no memory.
+pub struct Minutes {
+    nodes: Vec<Reader>,
+    /// Those of one time, the next one last.
+    ready: Vec<(v1::PoolMinute, v1::SharingMinute)>,
+    _reads: JoinSet<()>,
+}
+
+/// The minutes of one node.
+struct Reader {
+    pages: mpsc::Receiver<Page>,
+    page: std::vec::IntoIter<v1::RecordedMinute>,
+    failure: Option<Failure>,
+}
+
+impl Reader {
+    async fn next_time(&mut self) -> Option<i64> {
+        while self.page.len() == 0 {
+            match self.pages.recv().await? {
+                Ok(page) => self.page = page.into_iter(),
+                Err(failure) => self.failure = Some(failure),
+            }
+        }
+        Some(self.page.as_slice()[0].unix_s)
+    }
+
+    /// Returns the records of all pools at a time. They are on one page.
+    fn take(&mut self, unix_s: i64) -> Vec<v1::RecordedMinute> {
+        let count = self
+            .page
+            .as_slice()
+            .iter()
+            .take_while(|it| it.unix_s == unix_s)
+            .count();
+        self.page.by_ref().take(count).collect()
+    }
+}
+
+impl Minutes {
+    /// Returns the next minute, with one share for each of its regions.
+    pub async fn next(&mut self) -> Result<Option<(v1::PoolMinute, v1::SharingMinute)>, Failure> {
+        if self.ready.is_empty() {
+            let mut first = None;
+            for node in &mut self.nodes {
+                first = node.next_time().await.into_iter().chain(first).min();
+            }
+            match first {
+                Some(unix_s) => self.merge(unix_s)?,
+                None if self.nodes.iter().any(|it| it.failure.is_none()) => {}
+                None => {
+                    return self
+                        .nodes
+                        .pop()
+                        .and_then(|it| it.failure)
+                        .map_or(Ok(None), Err);
+                }
+            }
+        }
+        Ok(self.ready.pop())
+    }
+
+    fn merge(&mut self, unix_s: i64) -> Result<(), Failure> {
+        let mut all = Vec::from_iter(self.nodes.iter_mut().map(|it| it.take(unix_s)));
+        all.sort_by_key(|it| it.first().map(|it| it.applied_index));
+        for (at, best) in all.pop().unwrap_or_default().into_iter().enumerate().rev() {
+            let figures = v1::PoolMinute::decode(best.figures)
+                .map_err(|why| Failure::operation(format!("a node's history is damaged: {why}")))?;
+            let mut sharing = best.sharing.unwrap_or_default();
+            let others = all
+                .iter_mut()
+                .filter_map(|it| it.get_mut(at)?.sharing.take());
+            sharing.returned.extend(others.flat_map(|it| it.returned));
+            if sharing.regions.len() != figures.regions.len() {
+                sharing.regions = figures.regions.iter().map(estimate).collect();
+            }
+            self.ready.push((figures, sharing));
+        }
+        Ok(())
+    }
+}
+
+/// Returns a region's share in a minute from before cluster version 5. It has no reason.
+fn estimate(region: &v1::RegionMinute) -> v1::RegionShare {
+    let mut it = v1::RegionShare::default();
+    it.short = region.classes.iter().map(|it| it.waiting).sum();
+    (it.demand, it.guarantee) = (region.in_use + it.short, region.nominal);
+    it
+}
 
 impl Cluster {
     /// Returns the recorded minutes of one pool, or of every pool if `pool` is empty, by time. `until_s` is the last
@@ -21,61 +113,73 @@ impl Cluster {
         from_s: i64,
         until_s: i64,
     ) -> Result<Vec<v1::PoolMinute>, Failure> {
+        let (mut minutes, mut all) = (self.minutes(pool, from_s, until_s).await?, Vec::new());
+        while let Some((figures, _)) = minutes.next().await? {
+            all.push(figures);
+        }
+        Ok(all)
+    }
+
+    /// Begins to read one pool's [history](Cluster::history), with its sharing.
+    pub async fn minutes(&self, pool: &str, from_s: i64, until_s: i64) -> Result<Minutes, Failure> {
         let request = v1::ListHistoryRequest {
             pool: pool.into(),
             from_unix_s: from_s,
             until_unix_s: until_s,
             page_token: String::new(),
         };
-        let members = self.status().await?.members;
-        let mut reads = JoinSet::new();
-        for member in &members {
-            let node = self.with_nodes([&member.address])?;
-            let request = request.clone();
-            reads.spawn(async move { node.minutes(request).await });
+        let (mut reads, mut nodes) = (JoinSet::new(), Vec::new());
+        for member in self.status().await?.members {
+            let (sender, pages) = mpsc::channel(2);
+            reads.spawn(
+                self.with_nodes([&member.address])?
+                    .send_pages(request.clone(), sender),
+            );
+            nodes.push(Reader {
+                pages,
+                page: Default::default(),
+                failure: None,
+            });
         }
-        let mut minutes: BTreeMap<_, v1::PoolMinute> = BTreeMap::new();
-        let mut failure = None;
-        let answers = reads.join_all().await;
-        let all_failed = answers.iter().all(Result::is_err);
-        for answer in answers {
-            match answer {
-                Ok(recorded) => {
-                    for minute in recorded {
-                        let known = minutes.entry((minute.unix_s, minute.pool.clone()));
-                        let known = known.or_default();
-                        if minute.applied_index >= known.applied_index {
-                            *known = minute;
-                        }
-                    }
-                }
-                Err(error) => failure = Some(error),
+        Ok(Minutes {
+            nodes,
+            ready: Vec::new(),
+            _reads: reads,
+        })
+    }
+
+    async fn send_pages(self, mut range: v1::ListHistoryRequest, to: mpsc::Sender<Page>) {
+        loop {
+            let page = self.page(&range).await;
+            range.page_token = page
+                .as_ref()
+                .map_or(String::new(), |it| it.next_page_token.clone());
+            if to.send(page.map(|it| it.minutes)).await.is_err() || range.page_token.is_empty() {
+                return;
             }
-        }
-        match failure {
-            Some(failure) if all_failed => Err(failure),
-            _ => Ok(minutes.into_values().collect()),
         }
     }
 
-    /// Returns all pages of one node.
-    async fn minutes(
+    async fn page(
         &self,
-        mut request: v1::ListHistoryRequest,
-    ) -> Result<Vec<v1::PoolMinute>, Failure> {
-        let mut minutes = Vec::new();
-        loop {
-            let page = self
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { budget(channel).list_history(request).await }
-                })
-                .await?;
-            minutes.extend(page.minutes);
-            if page.next_page_token.is_empty() {
-                return Ok(minutes);
-            }
-            request.page_token = page.next_page_token;
+        range: &v1::ListHistoryRequest,
+    ) -> Result<v1::ListMinutesResponse, Failure> {
+        let mut request = v1::ListMinutesRequest::default();
+        request.range = Some(range.clone());
+        let list =
+            |channel| async { if_known(budget(channel).list_minutes(request.clone()).await) };
+        if let Some(page) = self.call(list).await? {
+            return Ok(page);
         }
+        let list = |channel| async { budget(channel).list_history(range.clone()).await };
+        let (old, mut page) = (self.call(list).await?, v1::ListMinutesResponse::default());
+        page.next_page_token = old.next_page_token;
+        for figures in old.minutes {
+            let mut it = v1::RecordedMinute::default();
+            (it.unix_s, it.applied_index) = (figures.unix_s, figures.applied_index);
+            it.figures = figures.encode_to_vec().into();
+            page.minutes.push(it);
+        }
+        Ok(page)
     }
 }

@@ -12,4 +12,5 @@ pub use budget_file::Names;
 pub use changes::Changed;
 pub use connection::{Cluster, host_port};
 pub use flags::{Args, DEFAULT_NODES, Identity};
+pub use history::Minutes;
 pub use services::{budget, cluster, lease, maintenance, request_id};

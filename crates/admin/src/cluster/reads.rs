@@ -280,7 +280,9 @@ impl Cluster {
 }
 
 /// Returns `None` if the node is of a release that lacks the call.
-fn if_known<T>(answer: tonic::Result<Response<T>>) -> tonic::Result<Response<Option<T>>> {
+pub(super) fn if_known<T>(
+    answer: tonic::Result<Response<T>>,
+) -> tonic::Result<Response<Option<T>>> {
     match answer {
         Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
         answer => Ok(answer?.map(Some)),

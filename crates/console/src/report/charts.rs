@@ -7,6 +7,7 @@ use plotters::prelude::*;
 
 use super::events::Event;
 use super::figures::{Figures, Minute};
+use super::sharing::Shared;
 use crate::words::Language;
 
 /// Class, width and height of each drawing of a chart. Shrunk to a telephone, the wide one would
@@ -25,12 +26,18 @@ const BLUE: RGBColor = RGBColor(0, 114, 178);
 const GREEN: RGBColor = RGBColor(0, 158, 115);
 const ORANGE: RGBColor = RGBColor(213, 94, 0);
 
+type Drawn<T> = Result<T, Box<dyn std::error::Error>>;
+
 /// A line of a chart.
-#[derive(Clone, Copy)]
 struct Line {
     name: &'static str,
     colour: RGBColor,
-    value: fn(&Minute) -> Option<f64>,
+    /// By time.
+    points: Vec<(i64, Option<f64>)>,
+    /// Longest time between two points without a gap in the record.
+    step_s: i64,
+    /// A setting jumps from one value to the next.
+    is_setting: bool,
 }
 
 /// The charts as HTML: a legend and SVG images. A chart with nothing to show is `None`.
@@ -47,35 +54,13 @@ impl Charts {
         language: Language,
     ) -> Result<Self, Box<dyn std::error::Error>> {
         let minutes = &figures.minutes;
-        let draw = |unit: &str, lines: &[Line]| {
-            let shows = |line: &Line| {
-                let mut values = minutes.iter().filter_map(line.value);
-                values.clone().count() > 1 && values.any(|value| value > 0.0)
-            };
-            let lines: &Vec<Line> = &lines.iter().copied().filter(shows).collect();
-            if lines.is_empty() {
-                return Ok(None);
-            }
-            let mut html = legend(lines);
-            let names: Vec<&str> = lines.iter().map(|line| line.name).collect();
-            let label = language.labelled(language.pick("Graphique", "Chart"), &names.join(", "));
-            for (class, width, height) in SIZES {
-                let mut image = String::new();
-                let area = SVGBackend::with_string(&mut image, (width, height)).into_drawing_area();
-                chart(minutes, events, lines, unit, language, &area)?;
-                area.present()?;
-                drop(area);
-                // Without a fixed size, the image scales with the page.
-                let fixed = format!(r#"<svg width="{width}" height="{height}""#);
-                let tag = format!(r#"<svg class="{class}" role="img" aria-label="{label}""#);
-                html += &image.replacen(&fixed, &tag, 1);
-            }
-            Ok::<_, Box<dyn std::error::Error>>(Some(html))
-        };
-        let line = |french, english, colour, value| Line {
+        let draw = |unit, lines| draw(unit, lines, events, language);
+        let line = |french, english, colour, value: fn(&Minute) -> Option<f64>| Line {
             name: language.pick(french, english),
             colour,
-            value,
+            points: minutes.iter().map(|it| (it.unix_s, value(it))).collect(),
+            step_s: 60,
+            is_setting: colour == BLACK,
         };
         let mut sessions = vec![line("sessions ouvertes", "open sessions", GREEN, |m| {
             Some(m.in_use as f64)
@@ -89,10 +74,10 @@ impl Charts {
             );
         }
         Ok(Self {
-            sessions: draw("sessions", &sessions)?,
+            sessions: draw("sessions", sessions)?,
             waiting: draw(
                 language.pick("personnes", "people"),
-                &[line(
+                vec![line(
                     "personnes en attente",
                     "people waiting",
                     ORANGE,
@@ -101,7 +86,7 @@ impl Charts {
             )?,
             waits: draw(
                 "minutes",
-                &[
+                vec![
                     line("attente annoncée", "announced wait", BLUE, |m| {
                         wait(m, m.told_s)
                     }),
@@ -112,6 +97,57 @@ impl Charts {
             )?,
         })
     }
+}
+
+/// Draws a region's demand, use and guarantee.
+pub fn of_region(region: &Shared, language: Language) -> Drawn<Option<String>> {
+    let line = |at: usize, name, colour| Line {
+        name,
+        colour,
+        points: region
+            .points
+            .iter()
+            .map(|it| (it.0, Some(it.1[at] as f64)))
+            .collect(),
+        step_s: 2 * region.point_s - 1,
+        is_setting: colour == BLACK,
+    };
+    let lines = vec![
+        line(2, language.pick("garantie", "guarantee"), BLACK),
+        line(0, language.pick("demande", "demand"), ORANGE),
+        line(1, language.pick("places utilisées", "slots in use"), GREEN),
+    ];
+    draw(language.pick("places", "slots"), lines, &[], language)
+}
+
+fn draw(
+    unit: &str,
+    mut lines: Vec<Line>,
+    events: &[Event],
+    language: Language,
+) -> Drawn<Option<String>> {
+    lines.retain(|line| {
+        let mut values = line.points.iter().filter_map(|it| it.1);
+        values.clone().count() > 1 && values.any(|value| value > 0.0)
+    });
+    if lines.is_empty() {
+        return Ok(None);
+    }
+    let mut html = legend(&lines);
+    let names: Vec<&str> = lines.iter().map(|line| line.name).collect();
+    let label = language.labelled(language.pick("Graphique", "Chart"), &names.join(", "));
+    for (class, width, height) in SIZES {
+        let mut image = String::new();
+        let area = SVGBackend::with_string(&mut image, (width, height)).into_drawing_area();
+        chart(events, &lines, unit, language, &area)?;
+        area.present()?;
+        drop(area);
+        // Without a fixed size, the image scales with the page.
+        let fixed = format!(r#"<svg width="{width}" height="{height}""#);
+        let tag = format!(r#"<svg class="{class}" role="img" aria-label="{label}""#);
+        html += &image.replacen(&fixed, &tag, 1);
+    }
+    Ok(Some(html))
 }
 
 /// Returns a wait in minutes. Without a queue it is 0, where a gap would say "unknown".
@@ -147,20 +183,16 @@ pub fn ticks(from: i64, to: i64, offset_s: i64, most: i64) -> Vec<i64> {
 }
 
 fn chart(
-    minutes: &[Minute],
     events: &[Event],
     lines: &[Line],
     unit: &str,
     language: Language,
     area: &DrawingArea<SVGBackend<'_>, Shift>,
 ) -> Result<(), Box<dyn std::error::Error>> {
-    let (Some(first), Some(last)) = (minutes.first(), minutes.last()) else {
+    let Some(&[(from, _), .., (to, _)]) = lines.first().map(|it| &it.points[..]) else {
         return Ok(());
     };
-    let (from, to) = (first.unix_s, last.unix_s);
-    let values = minutes
-        .iter()
-        .flat_map(|minute| lines.iter().filter_map(|line| (line.value)(minute)));
+    let values = lines.iter().flat_map(|it| &it.points).filter_map(|it| it.1);
     let most = 1.1 * values.fold(1.0, f64::max);
     let zone = TimeZone::system();
     let offset_s = zone.to_offset(Timestamp::from_second(from)?).seconds();
@@ -213,16 +245,22 @@ fn chart(
     for line in lines {
         let style = line.colour.stroke_width(3);
         // A gap in the record is a gap in the line.
-        let parts = minutes.chunk_by(|a, b| {
-            b.unix_s - a.unix_s <= 60 && (line.value)(a).is_some() == (line.value)(b).is_some()
-        });
+        let parts = line
+            .points
+            .chunk_by(|a, b| b.0 - a.0 <= line.step_s && a.1.is_some() == b.1.is_some());
         for part in parts {
-            let points = part
-                .iter()
-                .filter_map(|minute| Some((minute.unix_s, (line.value)(minute)?)));
+            let mut points = Vec::new();
+            for (at, value) in part.iter().filter_map(|it| Some((it.0, it.1?))) {
+                if let Some(&(_, before)) = points.last().filter(|_| line.is_setting) {
+                    points.push((at, before));
+                }
+                points.push((at, value));
+            }
+            // A month has fifty minutes in a pixel.
+            points.dedup_by_key(|it| chart.backend_coord(it));
             // A line through a single point is invisible.
-            if part.len() == 1 {
-                chart.draw_series(points.map(|at| Circle::new(at, 3, line.colour.filled())))?;
+            if let [at] = points[..] {
+                chart.draw_series([Circle::new(at, 3, line.colour.filled())])?;
             } else {
                 chart.draw_series(LineSeries::new(points, style))?;
             }

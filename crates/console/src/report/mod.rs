@@ -1,14 +1,21 @@
 //! A morning as the ministry and the press want to read it, as one HTML page.
 
 mod baseline;
+mod by_name;
 mod charts;
+mod counter;
 mod events;
 mod figures;
 mod page;
+mod sharing;
+mod spreadsheet;
 #[cfg(test)]
 mod tests;
 
 pub use baseline::baseline;
+pub use counter::Counter;
 pub use events::{events, local_events};
 pub use figures::Figures;
-pub use page::html;
+pub use page::{html, html_with_sharing};
+pub use sharing::{Period, Shared, Sharing};
+pub use spreadsheet::Spreadsheet;

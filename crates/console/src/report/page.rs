@@ -4,9 +4,10 @@ use askama::Template;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::charts::{Charts, clock};
+use super::charts::{Charts, clock, of_region};
 use super::events::Event;
 use super::figures::{Figures, Minute, Users};
+use super::sharing::{Shared, reason_text};
 use crate::words::{Language, capitalized, region_name, zone_name};
 
 /// Values for the template.
@@ -18,6 +19,8 @@ struct Page<'a> {
     zone: String,
     figures: &'a Figures,
     charts: Charts,
+    /// Each with its chart.
+    sharing: Vec<(&'a Shared, Option<String>)>,
     /// `None` if the caller may not see them.
     events: Option<&'a [Event]>,
 }
@@ -62,8 +65,24 @@ impl Page<'_> {
         }
     }
 
+    fn named<'a>(&self, region: &'a str) -> &'a str {
+        region_name(region)
+    }
+
+    /// A region's minutes short, by their reason.
+    fn reasons(&self, region: &Shared) -> String {
+        let reasons = region.minutes_by_reason.iter().map(|(reason, minutes)| {
+            format!(
+                "{} ({})",
+                reason_text(reason, self.language),
+                self.language.minutes(minutes * 60)
+            )
+        });
+        Vec::from_iter(reasons).join(", ")
+    }
+
     fn title(&self) -> String {
-        let what = match self.figures.regions.len() {
+        let what = match self.figures.regions.len().max(self.sharing.len()) {
             0 | 1 => self.t("Accès au portail", "Access to the portal"),
             _ => self.t("Accès aux portails scolaires", "Access to school portals"),
         };
@@ -79,7 +98,9 @@ impl Page<'_> {
     /// The name of a lone region, unless it is the one that `preau run` gives every school.
     fn place(&self) -> Option<&str> {
         match self.figures.regions.as_slice() {
-            [region] if region.name != "ecole" => Some(region_name(&region.name)),
+            [region] if region.name != "ecole" && self.sharing.len() <= 1 => {
+                Some(region_name(&region.name))
+            }
             _ => None,
         }
     }
@@ -150,6 +171,19 @@ pub fn html(
     events: Option<&[Event]>,
     language: Language,
 ) -> Result<String, String> {
+    html_with_sharing(figures, &[], events, language)
+}
+
+/// The same, with a section for each region.
+pub fn html_with_sharing(
+    figures: &Figures,
+    sharing: &[Shared],
+    events: Option<&[Event]>,
+    language: Language,
+) -> Result<String, String> {
+    let sharing = sharing
+        .iter()
+        .map(|it| of_region(it, language).map(|chart| (it, chart)));
     let failed = |error: &dyn std::fmt::Display| format!("can't make the report: {error}");
     let charts = Charts::new(figures, events.unwrap_or_default(), language);
     let from = Timestamp::from_second(figures.from_unix_s).map_err(|e| failed(&e))?;
@@ -158,6 +192,7 @@ pub fn html(
         zone: zone_name(&TimeZone::system(), from, language),
         figures,
         charts: charts.map_err(|e| failed(&e))?,
+        sharing: sharing.collect::<Result<_, _>>().map_err(|e| failed(&e))?,
         events,
     };
     let html = page.render().map_err(|e| failed(&e))?;

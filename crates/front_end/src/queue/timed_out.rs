@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use quota::limits::MAX_CLASSES;
+
 use super::recent::Recent;
 use super::slab::{Entry, NONE, State};
 use super::{MAX_USERS, Queue, UserKey};
@@ -22,7 +24,8 @@ const GENERATION: usize = 1 << 19;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Right {
-    Rejoin,
+    /// With the class in which the user has counted as one who gave up.
+    Rejoin(Option<u8>),
     /// Number of submissions that are left.
     Submit(u8),
     /// For a user with a key: any submissions before this second.
@@ -36,11 +39,16 @@ pub(super) struct TimedOut {
     users: Recent<Right, GENERATION, TOKEN_LIFE_S>,
     /// Apart from the users, so that a flood pushes none of them out.
     loans: Recent<(), GENERATION, LOAN_RETURNS_S>,
+    returned: [u64; MAX_CLASSES],
 }
 
 impl TimedOut {
     pub fn note_ticket(&mut self, user: &Entry, now_s: u32) {
-        self.note(user, Right::Rejoin, now_s);
+        self.note(
+            user,
+            Right::Rejoin(user.is_counted.then_some(user.class)),
+            now_s,
+        );
     }
 
     pub fn note_session(&mut self, user: &Entry, now_s: u32) {
@@ -56,14 +64,19 @@ impl TimedOut {
     fn submissions(&mut self, id: u64) -> Option<&mut u8> {
         match self.users.get_mut(id)? {
             Right::Submit(left) => Some(left),
-            Right::Rejoin | Right::SubmitUntil(_) => None,
+            Right::Rejoin(_) | Right::SubmitUntil(_) => None,
         }
     }
 
     /// Removes a user who may rejoin the queue, and returns whether there was one.
     fn take_place(&mut self, id: u64) -> bool {
-        let right = self.users.get_mut(id).copied();
-        right == Some(Right::Rejoin) && self.users.remove(id)
+        let Some(&mut Right::Rejoin(class)) = self.users.get_mut(id) else {
+            return false;
+        };
+        if let Some(returned) = class.and_then(|it| self.returned.get_mut(usize::from(it))) {
+            *returned += 1;
+        }
+        self.users.remove(id)
     }
 
     /// Removes a ticket or a loan from its list, and returns whether it was there.
@@ -73,12 +86,19 @@ impl TimedOut {
 
     /// Forgets all tickets and loans, because other front-ends may have taken them without asking.
     pub fn forget_tickets(&mut self) {
-        self.users.retain(|right| *right != Right::Rejoin);
+        self.users
+            .retain(|right| !matches!(right, Right::Rejoin(_)));
         self.loans = Recent::default();
     }
 }
 
 impl Queue {
+    /// Returns how many users have come back after they counted as having given up, by class.
+    #[doc(hidden)]
+    pub fn returned(&self) -> &[u64] {
+        &self.timed_out.returned
+    }
+
     /// Begins to remember users whose place or session runs out of time.
     #[doc(hidden)]
     pub fn remember_timed_out(&mut self) {

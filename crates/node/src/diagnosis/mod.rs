@@ -7,6 +7,7 @@ mod flow;
 mod guarantees;
 mod holders;
 mod questions;
+mod returned;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use crate::raft::Replica;
 use flow::{Flow, Sample};
 use holders::Holders;
 use questions::Questions;
+use returned::Returned;
 
 pub(crate) use guarantees::below_guarantee;
 pub(crate) use holders::silent_holders;
@@ -45,6 +47,7 @@ pub(crate) struct Diagnosis {
     regions: Mutex<BTreeMap<Place, Region>>,
     pub holders: Holders,
     pub questions: Questions,
+    pub returned: Returned,
 }
 
 #[derive(Debug, Default)]
@@ -75,6 +78,9 @@ impl Diagnosis {
     pub fn take_report(&self, now: Instant, report: ReportHealthRequest) {
         let (mut regions, place) = (self.lock(), (report.pool.clone(), report.region.clone()));
         let reports = &mut regions.entry(place).or_default().reports;
+        if let Some((_, last)) = reports.iter().find(|(_, last)| last.run == report.run) {
+            self.returned.count(last, &report);
+        }
         reports.retain(|(_, last)| last.run != report.run);
         if reports.len() >= MAX_REPORTS {
             reports.remove(0);

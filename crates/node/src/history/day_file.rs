@@ -6,18 +6,43 @@
 //! Nothing waits until a frame is on the disk. After a power cut, the last ones may be damaged: a file ends with its
 //! first damaged frame.
 
-use std::io::{self, Read as _, Write as _};
+use std::fs::File;
+use std::io::{self, BufReader, Read as _, Write as _};
 
 use api::v1;
 use flate2::Compression;
-use flate2::read::DeflateDecoder;
+use flate2::bufread::DeflateDecoder;
 use flate2::write::DeflateEncoder;
-use prost::Message as _;
+use prost::Message;
+use prost::bytes::Bytes;
 
 /// Length, checksum and minute.
 const HEADER: usize = 4 + 4 + 8;
 /// Most bytes of a minute before compression. The largest one takes a tenth of it.
 const MAX_BYTES: u64 = 32 << 20;
+
+/// One pool's minute.
+pub type Minute = (v1::PoolMinute, v1::SharingMinute);
+
+/// A frame's content. Releases up to 0.4.0 read it as a `ListHistoryResponse`.
+#[derive(Message)]
+struct Content {
+    /// Encoded `PoolMinute`s.
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    figures: Vec<Bytes>,
+    /// In the same order.
+    #[prost(message, repeated, tag = "3")]
+    sharing: Vec<v1::SharingMinute>,
+}
+
+/// The fields of a `PoolMinute` that a node reads to pass it on.
+#[derive(Message)]
+struct Head {
+    #[prost(string, tag = "2")]
+    pool: String,
+    #[prost(uint64, tag = "7")]
+    applied_index: u64,
+}
 
 /// A minute in a file.
 pub(super) struct Frame<'a> {
@@ -29,11 +54,12 @@ pub(super) struct Frame<'a> {
 }
 
 /// Returns the frame of a minute.
-pub(super) fn frame(unix_s: i64, pools: Vec<v1::PoolMinute>) -> io::Result<Vec<u8>> {
-    let figures = v1::ListHistoryResponse {
-        minutes: pools,
-        next_page_token: String::new(),
-    };
+pub fn frame(unix_s: i64, pools: Vec<Minute>) -> io::Result<Vec<u8>> {
+    let (figures, sharing) = pools
+        .into_iter()
+        .map(|it| (it.0.encode_to_vec().into(), it.1))
+        .unzip();
+    let figures = Content { figures, sharing };
     let mut encoder = DeflateEncoder::new(unix_s.to_le_bytes().to_vec(), Compression::default());
     encoder.write_all(&figures.encode_to_vec())?;
     let content = encoder.finish()?;
@@ -54,6 +80,30 @@ pub(super) fn frames(file: &[u8]) -> impl Iterator<Item = Frame<'_>> {
     })
 }
 
+/// Reads a file's next frame from a minute on, into `bytes`. Earlier ones are skipped unread,
+/// because a large day has many pages.
+pub(super) fn read_frame<'a>(
+    file: &mut BufReader<File>,
+    from_s: i64,
+    bytes: &'a mut Vec<u8>,
+) -> io::Result<Option<Frame<'a>>> {
+    loop {
+        let mut header = [0; HEADER];
+        match file.read_exact(&mut header) {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+            read => read?,
+        }
+        let [a, b, c, d, _, _, _, _, unix_s @ ..] = header;
+        let rest = u32::from_le_bytes([a, b, c, d]).saturating_sub(unix_s.len() as u32);
+        if i64::from_le_bytes(unix_s) >= from_s {
+            header[..].clone_into(bytes);
+            file.take(rest.into()).read_to_end(bytes)?;
+            return Ok(next_frame(bytes, 0));
+        }
+        file.seek_relative(rest.into())?;
+    }
+}
+
 fn next_frame(file: &[u8], at: usize) -> Option<Frame<'_>> {
     let rest = file.get(at..)?;
     let (length, rest) = rest.split_first_chunk()?;
@@ -70,13 +120,20 @@ fn next_frame(file: &[u8], at: usize) -> Option<Frame<'_>> {
 }
 
 impl Frame<'_> {
-    /// Returns the figures of all pools.
-    pub fn pools(&self) -> io::Result<Vec<v1::PoolMinute>> {
-        let mut bytes = Vec::new();
+    /// Returns the records of one pool, or of all.
+    pub fn pools(&self, pool: Option<&str>) -> io::Result<Vec<v1::RecordedMinute>> {
+        let (mut bytes, mut found) = (Vec::with_capacity(4 * self.compressed.len()), Vec::new());
         let decoder = DeflateDecoder::new(self.compressed);
         decoder.take(MAX_BYTES).read_to_end(&mut bytes)?;
-        let figures = v1::ListHistoryResponse::decode(bytes.as_slice());
-        Ok(figures.map_err(io::Error::other)?.minutes)
+        let content = Content::decode(Bytes::from(bytes))?;
+        let mut sharing = content.sharing.into_iter();
+        for figures in content.figures {
+            let (head, mut it) = (Head::decode(&*figures)?, v1::RecordedMinute::default());
+            (it.unix_s, it.applied_index) = (self.unix_s, head.applied_index);
+            (it.figures, it.sharing) = (figures, sharing.next());
+            found.extend(pool.is_none_or(|name| name == head.pool).then_some(it));
+        }
+        Ok(found)
     }
 }
 
@@ -84,12 +141,13 @@ impl Frame<'_> {
 mod tests {
     use super::*;
 
-    fn pools(capacity: u64) -> Vec<v1::PoolMinute> {
-        vec![v1::PoolMinute {
+    fn pools(capacity: u64) -> Vec<Minute> {
+        let figures = v1::PoolMinute {
             pool: "ent".into(),
             capacity,
             ..v1::PoolMinute::default()
-        }]
+        };
+        vec![(figures, v1::SharingMinute::default())]
     }
 
     #[test]
@@ -102,7 +160,10 @@ mod tests {
         assert_eq!(all, [0, 60, 120]);
         let last = frames(&file).last().expect("a frame");
         assert_eq!(last.end, file.len());
-        assert_eq!(last.pools().expect("figures"), pools(2));
+        assert_eq!(
+            last.pools(None).expect("figures")[0].figures,
+            pools(2)[0].0.encode_to_vec()
+        );
 
         let second = frames(&file).next().expect("a frame").end;
         for damaged in second..file.len() {

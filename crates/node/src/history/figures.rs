@@ -2,8 +2,9 @@
 
 use api::v1;
 use quota::limits::MAX_REGIONS_PER_POOL;
-use quota::{PoolView, QueueView, RegionView, State};
+use quota::{PoolView, QueueView, RegionDetails, RegionView, State};
 
+use super::day_file::Minute;
 use crate::forecasts::Forecasts;
 use crate::raft::Replica;
 
@@ -11,12 +12,12 @@ use crate::raft::Replica;
 const MAX_REGIONS: usize = MAX_REGIONS_PER_POOL;
 
 /// Returns the figures of every pool. Reads one pool at a time, because no entry is applied meanwhile.
-pub(super) fn pools(replica: &Replica, unix_s: i64) -> Vec<v1::PoolMinute> {
+pub(super) fn pools(replica: &Replica, unix_s: i64) -> Vec<Minute> {
     let names: Vec<String> =
         replica.with_state(|state| state.pools().map(|pool| pool.name).collect());
     let (mut pools, mut regions) = (Vec::new(), 0);
     for name in names {
-        if let Some(pool) =
+        if let Some((pool, sharing)) =
             replica.with_state(|state| pool(state, replica.forecasts(), &name, unix_s))
         {
             let pool = v1::PoolMinute {
@@ -31,22 +32,29 @@ pub(super) fn pools(replica: &Replica, unix_s: i64) -> Vec<v1::PoolMinute> {
                 );
                 break;
             }
-            pools.push(pool);
+            pools.push((pool, sharing));
         }
     }
     pools
 }
 
-fn pool(state: &State, forecasts: &Forecasts, name: &str, unix_s: i64) -> Option<v1::PoolMinute> {
+fn pool(state: &State, forecasts: &Forecasts, name: &str, unix_s: i64) -> Option<Minute> {
     let pool = state.pool(name)?;
     let now_s = u32::try_from(state.now_ms() / 1_000).unwrap_or(u32::MAX);
-    // Both lists have the same regions, by name.
-    let regions = state
-        .regions(name)
+    // All lists have the same regions, by name.
+    let (regions, mut sharing) = (state.regions(name), v1::SharingMinute::default());
+    if state.version() >= 5 {
+        sharing.regions = regions
+            .iter()
+            .zip(state.region_details(name))
+            .map(share)
+            .collect();
+    }
+    let regions = regions
         .into_iter()
         .zip(state.queues(name, &forecasts.of(name)));
     let regions = regions.map(|(figures, queue)| region(&pool, figures, &queue, now_s));
-    Some(v1::PoolMinute {
+    let figures = v1::PoolMinute {
         unix_s,
         regions: regions.collect(),
         capacity: pool.capacity,
@@ -54,7 +62,18 @@ fn pool(state: &State, forecasts: &Forecasts, name: &str, unix_s: i64) -> Option
         mode: v1::Mode::from(pool.mode).into(),
         pool: pool.name,
         applied_index: 0,
-    })
+    };
+    Some((figures, sharing))
+}
+
+fn share((region, details): (&RegionView, RegionDetails)) -> v1::RegionShare {
+    let mut it = v1::RegionShare::default();
+    (it.demand, it.guarantee, it.lent) = (details.demand, details.guarantee, region.lent);
+    if let Some(short) = details.shortage {
+        (it.short, it.below_guarantee) = (short.slots, short.guaranteed);
+        (it.reason, it.owed_by) = (short.reason.name().into(), short.owed_by);
+    }
+    it
 }
 
 fn region(pool: &PoolView, region: RegionView, queue: &QueueView, now_s: u32) -> v1::RegionMinute {

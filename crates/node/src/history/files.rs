@@ -1,7 +1,7 @@
 //! The files of the history: one for each day, in UTC.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use jiff::tz::TimeZone;
 use prost::Message as _;
 use tokio::sync::Mutex;
 
-use super::day_file::{frame, frames};
+use super::day_file::{Minute, frame, frames, read_frame};
 use crate::raft::blocking;
 
 /// Days that are kept: today and 30 whole ones.
@@ -50,7 +50,7 @@ impl History {
 
     /// Adds a minute, unless it or a later one of the same day is there already. Deletes the oldest days if there are too
     /// many.
-    pub async fn append(&self, unix_s: i64, pools: Vec<v1::PoolMinute>) -> io::Result<()> {
+    pub async fn append(&self, unix_s: i64, pools: Vec<Minute>) -> io::Result<()> {
         self.with_files(move |dir| {
             fs::create_dir_all(dir)?;
             append(&dir.join(file_name(unix_s)?), unix_s, pools)?;
@@ -60,7 +60,7 @@ impl History {
     }
 
     /// Returns a page of minutes, and where the next page begins.
-    pub async fn read(&self, range: Range) -> io::Result<(Vec<v1::PoolMinute>, Option<i64>)> {
+    pub async fn read(&self, range: Range) -> io::Result<(Vec<v1::RecordedMinute>, Option<i64>)> {
         self.with_files(move |dir| read(dir, &range)).await
     }
 
@@ -84,7 +84,7 @@ fn file_name(unix_s: i64) -> io::Result<String> {
     Ok(TimeZone::UTC.to_datetime(time).date().to_string())
 }
 
-fn append(path: &Path, unix_s: i64, pools: Vec<v1::PoolMinute>) -> io::Result<()> {
+fn append(path: &Path, unix_s: i64, pools: Vec<Minute>) -> io::Result<()> {
     let known = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         known => known?,
@@ -132,24 +132,22 @@ fn delete_oldest(dir: &Path, max_days: usize, max_bytes: u64) -> io::Result<()> 
     Ok(())
 }
 
-fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::PoolMinute>, Option<i64>)> {
+fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::RecordedMinute>, Option<i64>)> {
     let (mut minutes, mut bytes) = (Vec::new(), 0);
     let days = days(dir)?;
     let first = file_name(range.from_s)?;
     for (_, path) in days.into_iter().filter(|(day, _)| *day >= first) {
-        let file = fs::read(path)?;
-        for frame in frames(&file).skip_while(|frame| frame.unix_s < range.from_s) {
+        let (mut file, mut read) = (BufReader::new(File::open(path)?), Vec::new());
+        while let Some(frame) = read_frame(&mut file, range.from_s, &mut read)? {
             if frame.unix_s > range.until_s {
                 return Ok((minutes, None));
             }
             if bytes > PAGE_BYTES {
                 return Ok((minutes, Some(frame.unix_s)));
             }
-            for pool in frame.pools()? {
-                if range.pool.as_ref().is_none_or(|name| *name == pool.pool) {
-                    bytes += pool.encoded_len();
-                    minutes.push(pool);
-                }
+            for pool in frame.pools(range.pool.as_deref())? {
+                bytes += pool.encoded_len();
+                minutes.push(pool);
             }
         }
     }
@@ -162,23 +160,30 @@ mod tests {
 
     const DAY_S: i64 = 24 * 60 * 60;
 
-    fn minute(unix_s: i64, regions: usize) -> Vec<v1::PoolMinute> {
+    fn minute(unix_s: i64, regions: usize) -> Vec<Minute> {
         ["ent", "exam"]
             .map(|pool| pool_minute(unix_s, pool, regions))
             .into()
     }
 
-    fn pool_minute(unix_s: i64, pool: &str, regions: usize) -> v1::PoolMinute {
+    fn pool_minute(unix_s: i64, pool: &str, regions: usize) -> Minute {
         let region = |i| v1::RegionMinute {
             name: format!("region {i}"),
             ..v1::RegionMinute::default()
         };
-        v1::PoolMinute {
+        let figures = v1::PoolMinute {
             unix_s,
             pool: pool.into(),
             regions: (0..regions).map(region).collect(),
             ..v1::PoolMinute::default()
-        }
+        };
+        (figures, v1::SharingMinute::default())
+    }
+
+    fn decoded(read: Vec<v1::RecordedMinute>) -> Vec<Minute> {
+        let decode =
+            |it: v1::RecordedMinute| v1::PoolMinute::decode(it.figures).ok().zip(it.sharing);
+        read.into_iter().filter_map(decode).collect()
     }
 
     fn all() -> Range {
@@ -204,7 +209,7 @@ mod tests {
             .await
             .expect("ignored");
         let (read, next) = history.read(all()).await.expect("minutes");
-        assert_eq!(read, times.map(|time| minute(time, 1)).concat());
+        assert_eq!(decoded(read), times.map(|time| minute(time, 1)).concat());
         assert_eq!(next, None);
         let one = Range {
             pool: Some("exam".into()),
@@ -212,7 +217,7 @@ mod tests {
             until_s: DAY_S,
         };
         let (read, _) = history.read(one).await.expect("one minute");
-        assert_eq!(read, [pool_minute(DAY_S, "exam", 1)]);
+        assert_eq!(decoded(read), [pool_minute(DAY_S, "exam", 1)]);
     }
 
     #[tokio::test]
@@ -225,7 +230,7 @@ mod tests {
         file.write_all(&[0; 100]).expect("written");
         history.append(60, minute(60, 1)).await.expect("added");
         let (read, _) = history.read(all()).await.expect("minutes");
-        assert_eq!(read, [minute(0, 1), minute(60, 1)].concat());
+        assert_eq!(decoded(read), [minute(0, 1), minute(60, 1)].concat());
     }
 
     #[tokio::test]

@@ -10,5 +10,6 @@ mod files;
 mod past_days;
 mod recorder;
 
+pub use day_file::frame;
 pub(crate) use files::{History, Range};
 pub(crate) use recorder::record;

@@ -5,20 +5,24 @@ use std::time::Duration;
 
 use super::figures::pools;
 use super::files::History;
+use crate::diagnosis::Diagnosis;
 use crate::raft::Replica;
 use crate::wall_clock::unix_time_ms;
 
 const MINUTE_MS: u64 = 60_000;
 
 /// Records the figures at the end of every minute of the wall clock. Runs until the node stops.
-pub(crate) async fn record(replica: Replica, history: Arc<History>) {
+pub(crate) async fn record(replica: Replica, history: Arc<History>, diagnosis: Arc<Diagnosis>) {
     loop {
         let left_ms = MINUTE_MS - unix_time_ms() % MINUTE_MS;
         tokio::time::sleep(Duration::from_millis(left_ms)).await;
         // The timer can fire a little before the minute ends.
         let minute = (unix_time_ms() + MINUTE_MS / 2) / MINUTE_MS;
         let unix_s = i64::try_from(minute * 60).unwrap_or(i64::MAX);
-        let pools = pools(&replica, unix_s);
+        let (mut pools, mut returned) = (pools(&replica, unix_s), diagnosis.returned.take());
+        for (figures, sharing) in &mut pools {
+            sharing.returned = returned.remove(&figures.pool).unwrap_or_default();
+        }
         if pools.is_empty() {
             continue;
         }

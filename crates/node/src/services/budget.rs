@@ -7,7 +7,7 @@ use quota::{Change, Command, Edit, EditBudget, Refusal, When};
 use tonic::{Request, Response, Status};
 
 use super::context::{ANSWER_BYTES, Context};
-use super::history::list_history;
+use super::history::{list_history, list_minutes};
 use super::lists::{list_access, list_audit, list_edits, list_leases, list_pools, list_regions};
 use crate::access::Caller;
 use crate::calendar;
@@ -180,6 +180,19 @@ impl BudgetService for Budget {
         };
         let page = list_history(history, request.get_ref());
         Ok(Response::new(call.run(page).await?))
+    }
+
+    async fn list_minutes(
+        &self,
+        request: Request<v1::ListMinutesRequest>,
+    ) -> Result<Response<v1::ListMinutesResponse>, Status> {
+        let call = self.0.start_call(&request)?;
+        self.0.read(&self.0.caller(&request)?, |_| Ok(()))?;
+        let range = request.into_inner().range.unwrap_or_default();
+        Ok(Response::new(match &self.0.history {
+            Some(history) => call.run(list_minutes(history, &range)).await?,
+            None => v1::ListMinutesResponse::default(),
+        }))
     }
 
     async fn remove_holder(

@@ -5,6 +5,7 @@ use api::v1::gate_service_client::GateServiceClient as Client;
 use api::v1::gate_service_server::GateService;
 use api::v1::lease_service_server::LeaseService as _;
 use api::{status, v1};
+use quota::limits::MAX_CLASSES;
 use quota::{Command, Fence, GateReport, LeaseId, Operation, State, Take};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -165,6 +166,7 @@ fn check_lengths(report: &v1::ReportHealthRequest) -> Result<(), Status> {
         at_most("problems.text", text.len(), MAX_TEXT_BYTES)?;
         check_code("problems.code", code)?;
     }
+    at_most("returned", report.returned.len(), MAX_CLASSES)?;
     at_most("release", report.release.len(), MAX_TEXT_BYTES)?;
     at_most("site", report.site.len(), MAX_TEXT_BYTES)?;
     let dead_ends = report

@@ -2,16 +2,41 @@
 
 use api::status::{self, Reason, invalid};
 use api::v1;
+use prost::Message as _;
 use tonic::Status;
 
 use super::paging::Position;
 use crate::history::{History, Range};
 
-/// Returns a page of the minutes that the request asks for.
+/// Returns a page of the minutes that the request asks for, without their sharing.
 pub(super) async fn list_history(
     history: &History,
     request: &v1::ListHistoryRequest,
 ) -> Result<v1::ListHistoryResponse, Status> {
+    let page = list_minutes(history, request).await?;
+    let minutes = page
+        .minutes
+        .into_iter()
+        .map(|it| v1::PoolMinute::decode(it.figures));
+    Ok(v1::ListHistoryResponse {
+        minutes: minutes.collect::<Result<_, _>>().map_err(unreadable)?,
+        next_page_token: page.next_page_token,
+    })
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Status {
+    Reason::Internal
+        .error(format!(
+            "can't read the history in the data directory: {error}"
+        ))
+        .into()
+}
+
+/// Returns a page of the minutes that the request asks for.
+pub(super) async fn list_minutes(
+    history: &History,
+    request: &v1::ListHistoryRequest,
+) -> Result<v1::ListMinutesResponse, Status> {
     let refused = |refusal| status::refused(&refusal);
     let next = Position::in_history(&request.page_token).map_err(refused)?;
     let next_s = next.and_then(|next| i64::try_from(next.id).ok());
@@ -31,13 +56,10 @@ pub(super) async fn list_history(
         from_s: next_s.unwrap_or(from_s).clamp(0, LATEST_S),
         until_s: if until_s == 0 { i64::MAX } else { until_s },
     };
-    let (minutes, next) = history.read(range).await.map_err(|error| {
-        let what = format!("can't read the history in the data directory: {error}");
-        Status::from(Reason::Internal.error(what))
-    })?;
+    let (minutes, next) = history.read(range).await.map_err(unreadable)?;
     let next = next.and_then(|next| u64::try_from(next).ok());
-    Ok(v1::ListHistoryResponse {
-        minutes,
-        next_page_token: next.map_or(String::new(), |next| Position::history(next).token()),
-    })
+    let mut page = v1::ListMinutesResponse::default();
+    page.minutes = minutes;
+    page.next_page_token = next.map_or(String::new(), |next| Position::history(next).token());
+    Ok(page)
 }

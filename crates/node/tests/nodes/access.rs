@@ -127,6 +127,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let lend = set("normandie", RegionSetting::LendingLimit(None));
     let book = set("normandie", RegionSetting::NoBooking("exam".into()));
     let begin = set("normandie", RegionSetting::Booked(0));
+    let minutes = v1::ListMinutesRequest::default;
     let revisions = v1::ListRevisionsRequest::default();
     let (regions, edits) = (v1::ListRegionsRequest::default(), v1::ListEditsRequest::default());
     let no_move = v1::MoveMembersRequest::default();
@@ -160,6 +161,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Budget.edit_budget(book), "BudgetService/EditBudget", "----xx-"),
         row!(Budget.edit_budget(begin), "BudgetService/EditBudget", "-------"),
         row!(Budget.list_revisions(revisions), "BudgetService/ListRevisions", "---xxx-"),
+        row!(Budget.list_minutes(minutes()), "BudgetService/ListMinutes", "-xxxxx-"),
         row!(Budget.list_regions(regions), "BudgetService/ListRegions", "-xxxxx-"),
         row!(Budget.list_edits(edits), "BudgetService/ListEdits", "---xxx-"),
         row!(Budget.list_pools(v1::ListPoolsRequest::default()), "BudgetService/ListPools", "-xxxxx-"),

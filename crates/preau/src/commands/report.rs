@@ -1,6 +1,8 @@
 //! `preau report`: collects the figures and events of a morning.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 
 use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
@@ -8,9 +10,13 @@ use admin::flag_values::{TypedTime, parse_time};
 use admin::output::Output;
 use api::v1;
 use preau_console::Language;
-use preau_console::report::{Figures, baseline, events, html, local_events};
+use preau_console::report::{
+    Counter, Figures, Shared, Sharing, Spreadsheet, baseline, events, html_with_sharing,
+    local_events,
+};
+use serde::Serialize;
 
-/// Write a report on a morning: who got in, who waited how long, and what happened.
+/// Write a report on a morning: who got in, who waited, and why a region was short.
 ///
 /// Nodes keep the figures of every minute for 30 days. The report has them by region and class, the real waits beside the
 /// announced ones, and the changes of operators. It is a single HTML file, which any browser opens and prints.
@@ -18,12 +24,21 @@ use preau_console::report::{Figures, baseline, events, html, local_events};
 #[command(after_help = "\
 Times are in the time zone of this machine; TZ sets another one.
 
+Columns:
+  MOST DEMAND      the peak of sessions, waiting users and block holders' wishes
+  IN USE, BORROWED, LENT  their peaks too
+  MINUTES SHORT    minutes at whose end the region lacked slots
+  BELOW GUARANTEE  those in which other regions held slots of its guarantee
+A block holder reports slots and no users, so it adds nothing to the first table.
+
 Examples:
+  preau report --from \"yesterday 8:00\" --to \"yesterday 10:00\" --region corse
+  preau report --from 30d --csv month.csv
   preau report --from 8:00 --to 12:00 -o morning.html
   preau report --from \"2027-04-06 08:00\" --to \"2027-04-06 12:00\" --language en -o morning.html
   preau report --from 2h --output json")]
 pub struct Args {
-    /// Begin here: a time such as 8:00 or "2027-04-06 08:00", or an age such as 2h.
+    /// Begin here: a time such as 8:00, "hier 9h" or "2027-04-06 08:00", or an age such as 2h.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     from: TypedTime,
     /// End here, given in the same way: 0s is now.
@@ -32,7 +47,13 @@ pub struct Args {
     /// Write the page to this file [default: print the figures only].
     #[arg(short = 'o', long, value_name = "FILE.html")]
     file: Option<PathBuf>,
-    /// Language of the page.
+    /// Write each region's minutes to this file, for a spreadsheet.
+    #[arg(long, value_name = "FILE.csv")]
+    csv: Option<PathBuf>,
+    /// Report on this region only.
+    #[arg(long, value_name = "NAME")]
+    region: Option<String>,
+    /// Language of the page and the CSV file, which has semicolons in French.
     #[arg(long, value_enum, default_value_t, value_name = "LANGUAGE")]
     language: Language,
     /// The pool. Needed only if there are several.
@@ -40,6 +61,25 @@ pub struct Args {
     pool: Option<String>,
     #[command(flatten)]
     cluster: cluster::Args,
+}
+
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    figures: Figures,
+    sharing: Vec<Shared>,
+}
+
+/// The failure of a period without a recorded minute.
+pub fn no_figures(pool: &str) -> Failure {
+    Failure::operation(format!(
+        "the nodes have no figures of pool {pool:?} in this time; they keep 30 days, from their \
+         first full minute on"
+    ))
+}
+
+fn unwritable(path: &Path, why: &std::io::Error) -> Failure {
+    Failure::operation(format!("can't write {}: {why}", path.display()))
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -54,14 +94,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(pool) => cluster.pool_name(pool, true).await?,
         None => only_pool(&cluster).await?,
     };
-    let mut minutes = cluster
-        .history(&pool, args.from.unix_s(), args.to.unix_s())
-        .await?;
-    if minutes.is_empty() {
-        return Err(Failure::operation(format!(
-            "the nodes have no figures of pool {pool:?} in this time; they keep 30 days, from their first full minute on"
-        )));
-    }
+    let period = (args.from.unix_s(), args.to.unix_s());
+    let mut minutes = cluster.minutes(&pool, period.0, period.1).await?;
+    let first = minutes.next().await?.ok_or_else(|| no_figures(&pool))?;
+    let region = match &args.region {
+        Some(given) => Some(find_region(&cluster, &first.0, given).await?),
+        None => None,
+    };
     let trail = cluster.audit(v1::ListAuditRequest {
         // The figures cover the whole of the first minute.
         since_unix_ms: args.from.unix_ms() / 60_000 * 60_000,
@@ -77,26 +116,87 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     };
     let history = async |from_s, until_s| cluster.history(&pool, from_s, until_s).await;
     let records = trail.as_deref().unwrap_or_default();
-    if let Some(before) = baseline(&minutes[0], args.from.unix_s(), records, history).await? {
-        minutes.insert(0, before);
+    let before = baseline(&first.0, period.0, records, history).await?;
+    let mut before = before.unwrap_or_else(|| first.0.clone());
+    let is_meant = |it: &v1::RegionMinute| region.as_ref().is_none_or(|name| *name == it.name);
+    before.regions.retain(is_meant);
+
+    let csv_failed = |why| unwritable(&args.csv.clone().unwrap_or_default(), &why);
+    let csv = args
+        .csv
+        .as_ref()
+        .map(|path| Spreadsheet::new(File::create(path)?, args.language));
+    let mut csv = csv.transpose().map_err(csv_failed)?;
+    let (mut counter, mut sharing) = (Counter::after(&before), Sharing::default());
+    let (mut next, mut has_one_region) = (Some(first), true);
+    while let Some((mut now, mut shared)) = next {
+        has_one_region &= now.regions.len() <= 1;
+        let mut regions = now.regions.iter();
+        shared
+            .regions
+            .retain(|_| regions.next().is_some_and(is_meant));
+        now.regions.retain(is_meant);
+        counter.add(&now, &shared.returned);
+        sharing.add(&now, &shared.regions);
+        if let Some(csv) = &mut csv {
+            csv.add(&now, &shared.regions).map_err(csv_failed)?;
+        }
+        next = minutes.next().await?;
     }
-    let figures = Figures::new(&pool, (args.from.unix_s(), args.to.unix_s()), &minutes);
-    // The figures leave out regions without users.
-    let has_one_region = minutes.iter().all(|minute| minute.regions.len() <= 1);
+    csv.map(Spreadsheet::finish)
+        .transpose()
+        .map_err(csv_failed)?;
+    let mut figures = counter.finish(&pool, period);
+    // One region's sessions say nothing of the pool's use.
+    figures
+        .used_while_waiting_percent
+        .take_if(|_| region.is_some() && !has_one_region);
     let events = trail.map(|trail| match has_one_region {
         true => local_events(&trail, &pool, args.language),
         false => events(&trail, &pool, args.language),
     });
+    let sharing = sharing.finish();
     if let Some(path) = &args.file {
-        let page = html(&figures, events.as_deref(), args.language).map_err(Failure::operation)?;
-        std::fs::write(path, page)
-            .map_err(|e| Failure::operation(format!("can't write {}: {e}", path.display())))?;
-        eprintln!("Wrote {}", path.display());
-        if output == Output::Table {
-            return Ok(());
-        }
+        let page = html_with_sharing(&figures, &sharing, events.as_deref(), args.language);
+        std::fs::write(path, page.map_err(Failure::operation)?)
+            .map_err(|why| unwritable(path, &why))?;
     }
-    output.show(&figures, Figures::table)
+    show(args, &Report { figures, sharing }, output)
+}
+
+fn show(args: &Args, report: &Report, output: Output) -> Result<(), Failure> {
+    let files = Vec::from_iter(args.file.iter().chain(&args.csv));
+    files
+        .iter()
+        .for_each(|it| eprintln!("Wrote {}", it.display()));
+    if !files.is_empty() && output == Output::Table {
+        return Ok(());
+    }
+    output.show(report, |it| {
+        format!("{}\n\n{}", it.figures.table(), Shared::tables(&it.sharing))
+    })
+}
+
+/// Returns the name of a region that exists, or did in the report's first minute.
+async fn find_region(
+    cluster: &Cluster,
+    first: &v1::PoolMinute,
+    given: &str,
+) -> Result<String, Failure> {
+    let pools = cluster
+        .pools(&first.pool, true)
+        .await
+        .unwrap_or_default()
+        .pools;
+    let mut known = BTreeSet::from_iter(first.regions.iter().map(|it| &*it.name));
+    known.extend(pools.iter().flat_map(|it| &it.regions).map(|it| &*it.name));
+    let found = input::name::find(given, known.iter().copied()).map(Into::into);
+    found.ok_or_else(|| {
+        let near = input::name::suggestion(given, known.iter().copied());
+        Failure::usage(format!(
+            "--region: {given:?} given, expected a region of the pool{near}"
+        ))
+    })
 }
 
 /// Returns the cluster's pool if it has just one.
