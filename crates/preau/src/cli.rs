@@ -117,7 +117,7 @@ impl Cli {
             Command::Pool(args) => block_on(pool::run(args, output)),
             Command::Region(args) => block_on(region::run(args, output)),
             Command::Booking(args) => block_on(booking::run(args, output)),
-            Command::Plan(args) => plan::run(args, output),
+            Command::Plan(args) => block_on(plan::run(args, output)),
             Command::Holder(args) => block_on(holder::run(args, output)),
             Command::Lease(args) => block_on(lease::run(args, output)),
             Command::Cert(args) => cert::run(args, output),

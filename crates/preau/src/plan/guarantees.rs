@@ -1,9 +1,9 @@
-//! How long each region could wait for its guarantee.
+//! Each region's guarantee in a plan, and how long it could wait for it.
 
 use admin::output::{table, thousands};
 use budget_file::booking;
 use calendar::bookings::begun;
-use quota::{PoolView, State};
+use quota::{PoolView, RegionRequest, RegionView, State, share};
 use serde::Serialize;
 
 /// A region's guarantee, if all other regions have borrowed what they can.
@@ -13,7 +13,7 @@ pub struct Guarantee {
     /// The part that is booked, or above the lending limit.
     pub unlent: u64,
     /// The part that no other region can have borrowed.
-    at_once: u64,
+    pub at_once: u64,
     /// For the rest.
     longest_wait_s: u32,
     bookings: Vec<String>,
@@ -54,6 +54,32 @@ impl Guarantee {
             }
         }))
     }
+}
+
+/// Returns the slots that each region gets. One without a demand asks for all.
+pub fn granted(
+    pool: &PoolView,
+    regions: &[RegionView],
+    guarantees: &[Guarantee],
+    demands: impl Iterator<Item = Option<u64>>,
+) -> Vec<u64> {
+    let usable = pool.capacity.saturating_sub(pool.reserved);
+    let needs = Vec::from_iter(regions.iter().zip(demands).map(|(region, demand)| {
+        let limits = [demand, region.ceiling, region.portal.settings.slots];
+        limits.into_iter().flatten().fold(usable, u64::min)
+    }));
+    let requests = regions.iter().zip(&needs).zip(guarantees);
+    let requests = requests.map(|((region, &need), it)| RegionRequest {
+        name: &region.name,
+        demand: need.max(it.unlent),
+        nominal: it.guarantee,
+        ceiling: None,
+        weight: region.weight,
+    });
+    let shares = share(usable, &Vec::from_iter(requests))
+        .into_iter()
+        .zip(needs);
+    Vec::from_iter(shares.map(|(share, need)| share.min(need)))
 }
 
 /// Returns a table that follows the plan.

@@ -1,12 +1,15 @@
-//! `preau plan`: how a budget file shares the slots, without a cluster.
+//! `preau plan`: how a budget file shares the slots.
 
 pub mod demands;
 mod guarantees;
+mod recorded;
+mod suggestion;
 
 use std::collections::BTreeMap;
 
+use admin::cluster;
 use admin::failure::Failure;
-use admin::flag_values::{TypedTime, parse_moment};
+use admin::flag_values::{TypedTime, parse_moment, parse_time};
 use admin::output::time::zoned_text;
 use admin::output::{Output, counted, table, thousands};
 use admin::toml_file;
@@ -15,7 +18,7 @@ use budget_file::{Budget, Pool};
 use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
-use quota::{Mode, PoolView, RegionRequest, RegionView, State, share};
+use quota::{Mode, PoolView, RegionView, State};
 use serde::Serialize;
 
 use demands::{Demands, HEADINGS};
@@ -24,10 +27,12 @@ use guarantees::Guarantee;
 /// How far `--at` may be in the future, in seconds.
 const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
 
-/// Compute offline how a budget file shares the slots between regions.
+/// Compute how a budget file shares the slots between regions.
 ///
 /// Without --demand, every region asks for all the slots that it can get. The result is what each region gets once every front-end has confirmed
 /// its target, and the sessions of closed classes have ended.
+///
+/// Only --from needs a cluster.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Times are in the time zone of this machine; TZ sets another one. As with `preau apply`, a capacity
@@ -44,6 +49,11 @@ Columns:
   AT ONCE       the part of it that no other region can have borrowed
   LONGEST WAIT  for the rest: the pool's reclaim time and a lease lifetime
 
+With --from, `A -> B` is the figure of the cluster's budget, then that of the file:
+  MINUTES SHORT  minutes in which the region would get less than its demand
+  MOST SHORT     the most slots that it would lack
+  UNPROTECTED    minutes in which it waited for its guarantee, and could again
+
 A plan file has the demands itself, and no pool or calendar:
   capacity = 120
   [[region]]
@@ -56,6 +66,7 @@ A plan file has the demands itself, and no pool or calendar:
 Examples:
   preau plan -f budget.toml
   preau plan -f budget.toml --week
+  preau plan -f budget.toml --from 7d
   preau plan -f budget.toml --demand corse=40,bretagne=700
   preau plan -f budget.toml --at \"2027-04-06 09:00\" --demand normandie=1000,normandie/parents=300")]
 pub struct Args {
@@ -75,6 +86,16 @@ pub struct Args {
     /// Show each region's calendar and bookings instead, for seven days from today or from --at.
     #[arg(long, conflicts_with = "demand")]
     week: bool,
+    /// Take the demands that the cluster has recorded since this time, such as 7d or "hier 7h".
+    /// Compare the file with the cluster's budget, and suggest nominals and bookings.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(conflicts_with_all = ["at", "demand", "week"])]
+    from: Option<TypedTime>,
+    /// End of the recorded time [default: now].
+    #[arg(long, value_name = "TIME", value_parser = parse_time, requires = "from")]
+    to: Option<TypedTime>,
+    #[command(flatten)]
+    cluster: cluster::Args,
 }
 
 /// Slots by `REGION` or `REGION/CLASS`, from one flag.
@@ -113,14 +134,17 @@ enum File {
     Plan(Demands),
 }
 
-pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let parse = |text: &str| match Demands::parse(text)? {
         Some(demands) => Ok(File::Plan(demands)),
         None => Budget::parse_in(text, Some(toml_file::folder(&args.file))).map(File::Budget),
     };
     let has_flags = args.pool.is_some() || args.at.is_some() || !args.demand.is_empty();
     match toml_file::load(Some(&args.file), parse)? {
-        File::Budget(budget) => plan_budget(&budget, args, output),
+        File::Budget(budget) => plan_budget(&budget, args, output).await,
+        File::Plan(_) if args.from.is_some() => Err(Failure::usage(
+            "--from: a plan file given, expected a budget file",
+        )),
         File::Plan(_) if args.week => Err(Failure::usage(
             "--week: a plan file given, expected a budget file",
         )),
@@ -131,10 +155,15 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failure> {
+async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failure> {
     let at_s = args.at.as_ref().map(TypedTime::unix_s);
     let state = configured(budget, at_s).map_err(Failure::usage)?;
     let pool = find_pool(&state, args.pool.as_deref()).map_err(Failure::usage)?;
+    if let Some(from) = &args.from {
+        budget.print_notes();
+        let period = (from, args.to.as_ref());
+        return recorded::run(&args.cluster.cluster()?, budget, &pool.name, period, output).await;
+    }
     let regions = state.regions(&pool.name);
     let demands = demands_by_name(&args.demand.concat(), &pool, &regions)?;
     let plan = Plan::new(
@@ -270,7 +299,6 @@ impl Plan {
         mut demands: BTreeMap<String, u64>,
         at_unix_s: Option<i64>,
     ) -> Result<Self, String> {
-        let usable = pool.capacity.saturating_sub(pool.reserved);
         // First, because a region's name can have a slash.
         let totals: Vec<Option<u64>> = regions
             .iter()
@@ -304,22 +332,7 @@ impl Plan {
             };
             asked.push((demand, closed));
         }
-        let needs = Vec::from_iter(regions.iter().zip(&asked).map(|(region, (demand, _))| {
-            let limits = [*demand, region.ceiling, region.portal.settings.slots];
-            limits.into_iter().flatten().fold(usable, u64::min)
-        }));
-        let requests = regions.iter().zip(&needs).zip(&guarantees);
-        let requests = requests.map(|((region, &need), it)| RegionRequest {
-            name: &region.name,
-            demand: need.max(it.unlent),
-            nominal: it.guarantee,
-            ceiling: None,
-            weight: region.weight,
-        });
-        let shares = share(usable, &requests.collect::<Vec<_>>())
-            .into_iter()
-            .zip(needs);
-        let shares = Vec::from_iter(shares.map(|(share, need)| share.min(need)));
+        let shares = guarantees::granted(pool, regions, &guarantees, asked.iter().map(|it| it.0));
         let granted = regions.iter().zip(asked).zip(shares.iter().zip(guarantees));
         let granted = granted.map(
             |((region, (demand, closed)), (&granted, guarantee))| Granted {
