@@ -25,6 +25,9 @@ const HOLIDAYS: &str = "automne toussaint noel hiver carnaval printemps paques a
     ete assomption armistice victoire abolition";
 /// Words that count anywhere in a title.
 const CLOSED: &str = "ferie feries fermeture";
+/// Words by which a calendar says that it has other events too.
+const MIXED: &str = "agenda examen examens exam exams sortie sorties voyages reunions evenements \
+    events conseils cours";
 /// Words that may come before a title's beginning.
 const FILLERS: &str = "zone zones debut des lundi jeudi";
 
@@ -34,7 +37,7 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
     let calendars = latest(calendars(text)?);
     for (calendar, events) in &calendars {
         let names = NAMES.map(|it| calendar.text(it));
-        let (whole, is_of_holidays) = (Mentions::of(names), has_word(&names.join(" "), DAY_OFF));
+        let (whole, is_of_holidays) = (Mentions::of(names), has_only_days_off(names));
         let overrides = Overrides::of(events, |it| it.first_period().ok().flatten());
         for event in events.iter().filter(|it| overrides.is_valid(it)) {
             let row = event.row(&whole, is_of_holidays);
@@ -69,8 +72,10 @@ pub fn events(text: &str, notes: &mut BTreeSet<String>) -> Result<Vec<Row>, Stri
 }
 
 impl Component {
+    /// An edited occurrence doesn't, even if it has a copy of its series' rule.
     fn repeats(&self) -> bool {
-        !self.text("RRULE").is_empty() || !self.text("RDATE").is_empty()
+        let has_rule = !self.text("RRULE").is_empty() || !self.text("RDATE").is_empty();
+        has_rule && self.text("RECURRENCE-ID").is_empty()
     }
 
     fn repeats_for_ever(&self) -> bool {
@@ -166,6 +171,9 @@ impl Component {
         let Some((first, last)) = self.first_period()? else {
             return Ok(None);
         };
+        if !self.text("RECURRENCE-ID").is_empty() {
+            return Ok(Some(vec![(first, last)]));
+        }
         let start = self.start(calendar)?;
         let by_rules = |name| -> Result<BTreeSet<_>, String> {
             let rules = Vec::from_iter(self.text(name).split_terminator('|'));
@@ -217,6 +225,11 @@ impl Component {
             has_zone: text.ends_with('Z') || !self.text(ZONE).is_empty(),
         })
     }
+}
+
+/// Whether a calendar's name tells of days off. A description may only list them among others.
+fn has_only_days_off(names: [&str; 3]) -> bool {
+    has_word(&names[..2].join(" "), DAY_OFF) && !has_word(&names.join(" "), MIXED)
 }
 
 fn has_word(text: &str, words: &str) -> bool {

@@ -288,6 +288,12 @@ fn an_event_that_may_be_school_has_a_note_with_its_title() {
         let event = format!("SUMMARY:{title}\nCATEGORIES:Agenda");
         let notes = |head| read(&calendar(head, &[&event]), NORMANDIE).unwrap().1;
         assert!(notes("").contains(&format!("\"{title}\" counts as days off")));
+        for head in [
+            "X-WR-CALDESC:Contrôles et vacances",
+            "X-WR-CALNAME:Examens et vacances",
+        ] {
+            assert_eq!(notes(head), notes(""));
+        }
         assert_eq!(notes("X-WR-CALNAME:Jours fériés"), "");
     }
     let past = calendar("", &["", "SUMMARY:Brevet blanc\nDTSTART:20200302"]);
@@ -329,5 +335,19 @@ fn a_line_may_be_folded_within_a_character() {
             let file = Holidays::read("file", [before, fold, after].concat()).unwrap();
             assert_eq!(file.rows[0].title, "Congés d’hiver");
         }
+    }
+}
+
+#[test]
+fn edited_occurrence_is_one_day_even_with_a_copy_of_the_rule() {
+    for rule in ["RRULE:FREQ=DAILY;COUNT=3", "RDATE:YYYY0302,YYYY0303"] {
+        let series = format!("UID:a\nSUMMARY:Fermeture\n{rule}");
+        let edited = format!("{series}\nRECURRENCE-ID:YYYY0302");
+        assert_eq!(
+            read(&calendar("", &[&series, &edited]), NORMANDIE)
+                .unwrap()
+                .0,
+            [1, 2, 3]
+        );
     }
 }
