@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use testkit::Cluster;
 use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
 /// HTTP/2 servers close a connection after 20 such calls, unless told otherwise.
@@ -50,4 +51,31 @@ async fn calls_that_time_out_during_a_freeze_do_not_break_the_others() {
     assert!(ended.await.is_err(), "the node closed the connection");
     let mut node = ClusterServiceClient::new(channel);
     node.status(v1::StatusRequest {}).await.unwrap();
+}
+
+#[tokio::test]
+async fn health_agrees_with_readyz_and_dead_peers_do_not_flood_the_log() {
+    let mut cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    let endpoint = Endpoint::from_shared(format!("http://{}", cluster.address(leader))).unwrap();
+    let mut client = HealthClient::new(endpoint.connect().await.unwrap());
+    let mut wait_for = async |wanted| {
+        testkit::until("the health status", async || {
+            let answer = client.check(HealthCheckRequest::default()).await;
+            answer.unwrap().into_inner().status() == wanted
+        })
+        .await;
+    };
+    wait_for(ServingStatus::Serving).await;
+    (1..=3)
+        .filter(|&id| id != leader)
+        .for_each(|id| cluster.kill(id));
+    wait_for(ServingStatus::NotServing).await;
+    cluster.spawn(leader % 3 + 1);
+    wait_for(ServingStatus::Serving).await;
+    let log = cluster.log(leader);
+    assert!(
+        (1..=2).contains(&log.matches("update progress error").count()),
+        "{log}"
+    );
 }

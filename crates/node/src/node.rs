@@ -223,7 +223,10 @@ impl Node {
 
         let (mut background, mut server) = (JoinSet::new(), JoinSet::new());
         let stop = replica.stop_reason().clone();
-        let report_health = server::report_health(replica.clone(), health.clone());
+        let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));
+        let monitored = Monitored::new(context.clone(), places.clone(), &config);
+        let report_health =
+            server::report_health(replica.clone(), monitored.clone(), health.clone());
         background.spawn(stop.vital("the health check", report_health));
         background.spawn(stop.vital("the watchdog", watch_progress(replica.clone())));
         background.spawn(stop.vital("the exchange of news", gossip.run()));
@@ -239,8 +242,6 @@ impl Node {
             ));
             background.spawn(Arc::clone(&context.diagnosis).watch(replica.clone()));
         }
-        let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));
-        let monitored = Monitored::new(context.clone(), places.clone(), &config);
         if let Some(cluster) = config.new_cluster {
             let own = advertised.clone();
             background.spawn(async move { replica.members().form(&cluster, &own).await });

@@ -207,19 +207,23 @@ impl Service<http::Request<Body>> for Services {
     }
 }
 
-/// Keeps the health status up to date: a node is healthy while it knows a leader and has not stopped.
-pub(crate) async fn report_health(replica: Replica, health: HealthReporter) {
-    let mut leader = replica.watch_leader();
-    let mut stop_reason = replica.watch_stop_reason();
+/// Keeps gRPC's health status equal to the answer of `/readyz`.
+pub(crate) async fn report_health(
+    replica: Replica,
+    node: impl monitoring::Process,
+    health: HealthReporter,
+) {
+    const EVERY: Duration = Duration::from_millis(500);
+    let (mut leader, mut was_serving) = (replica.watch_leader(), false);
     loop {
-        let serving =
-            leader.borrow_and_update().is_some() && stop_reason.borrow_and_update().is_none();
-        set_health(&health, serving).await;
-        let changed = tokio::select! {
-            changed = leader.changed() => changed,
-            changed = stop_reason.changed() => changed,
-        };
-        if changed.is_err() {
+        let serving = matches!(
+            tokio::time::timeout(4 * EVERY, node.ready()).await,
+            Ok(Ok(()))
+        );
+        if std::mem::replace(&mut was_serving, serving) != serving {
+            set_health(&health, serving).await;
+        }
+        if let Ok(Err(_)) = tokio::time::timeout(EVERY, leader.changed()).await {
             return set_health(&health, false).await;
         }
     }

@@ -3,10 +3,14 @@
 mod stderr;
 
 use std::backtrace::Backtrace;
+use std::collections::HashMap;
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use admin::output::colours_allowed;
+use tracing::callsite::Identifier;
 use tracing::{Level, Metadata};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
@@ -22,6 +26,15 @@ const RAFT_CALLERS: [&str; 2] = [
     "openraft::raft::stream_append",
     "openraft::raft::raft_inner",
 ];
+
+/// These warn of each attempt to reach a member that is down.
+const RAFT_RETRIES: [&str; 3] = [
+    "openraft::replication",
+    "openraft::engine::handler::replication_handler",
+    "openraft::core::heartbeat",
+];
+/// Time before such a warning is logged again.
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
 /// Settings of the log.
 #[derive(Debug)]
@@ -70,7 +83,24 @@ pub fn expect_stop() {
 
 fn is_wanted(event: &Metadata<'_>) -> bool {
     let tells_of_stop = *event.level() == Level::ERROR && RAFT_CALLERS.contains(&event.target());
-    !(tells_of_stop && IS_STOPPING.load(Ordering::Relaxed))
+    !(tells_of_stop && IS_STOPPING.load(Ordering::Relaxed) || is_repeated(event))
+}
+
+fn is_repeated(event: &Metadata<'_>) -> bool {
+    static LOGGED: LazyLock<Mutex<HashMap<Identifier, Instant>>> = LazyLock::new(Mutex::default);
+    if *event.level() != Level::WARN
+        || !RAFT_RETRIES.iter().any(|it| event.target().starts_with(it))
+    {
+        return false;
+    }
+    let mut logged = LOGGED.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_recent = logged
+        .get(&event.callsite())
+        .is_some_and(|it| it.elapsed() < REPEAT_AFTER);
+    if !is_recent {
+        logged.insert(event.callsite(), Instant::now());
+    }
+    is_recent
 }
 
 /// Writes the last words of the process, which may be none, after the rest of its log.
