@@ -36,6 +36,9 @@ pub const SYMPTOMS: &[&str] = &[
 /// The gates of a region differ in a setting that they must share.
 pub const SETTINGS_DIFFER: &str = "settings_differ";
 
+/// The cluster refuses a gate: its region doesn't exist, or it lacks the role.
+pub const GATE_REFUSED: &str = "gate_refused";
+
 /// A holder without a queue has stopped renewing.
 pub const HOLDER_SILENT: &str = "holder_silent";
 /// A holder's caller has lost the role to renew its lease.

@@ -315,6 +315,12 @@ impl FrontEnd {
         self.queue.lock().gate.queue.returned().to_vec()
     }
 
+    /// Says why the cluster has refused the last request, if only an operator can mend that.
+    #[doc(hidden)]
+    pub fn refusal(&self) -> Option<String> {
+        self.queue.lock().refusal.clone()
+    }
+
     /// Remembers a seat on which this person has just been let in.
     #[doc(hidden)]
     pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {

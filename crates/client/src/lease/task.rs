@@ -312,6 +312,16 @@ impl Task {
     /// Passes the outcome of a request to the keeper.
     fn settle(&mut self, tag: Tag, outcome: Outcome) {
         let now = clock::now();
+        match (&self.admitter, &outcome) {
+            (SharedAdmitter::Queue(queue), Outcome::Answered(..)) => queue.lock().refusal = None,
+            (
+                SharedAdmitter::Queue(queue),
+                Outcome::Refused(Refused::Other | Refused::Invalid, why),
+            ) => {
+                queue.lock().refusal = Some(why.message().into());
+            }
+            _ => {}
+        }
         match outcome {
             Outcome::Answered(answer, terms) => {
                 (self.pauses, self.answered) = (None, now);

@@ -77,6 +77,8 @@ pub struct SharedQueue {
 pub struct Inner {
     pub gate: Gate,
     pub rules: KnownRules,
+    /// Why the cluster has refused the last request, if only an operator can mend that.
+    pub refusal: Option<String>,
 }
 
 /// The locked queue. The table of seats follows its changes before anyone else can see them.
@@ -111,6 +113,7 @@ impl SharedQueue {
                 // Ids may be guessable, because the signature protects the tokens.
                 gate: Gate::new(Queue::new(settings, fastrand::u64(..))),
                 rules: KnownRules::default(),
+                refusal: None,
             }),
             keys: SigningKeys::new(keys)?,
             seats: SeatTable::new(),

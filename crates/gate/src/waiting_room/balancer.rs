@@ -61,7 +61,20 @@ impl WaitingRoom {
                 "another gate with the same name has taken over the lease; give each gate its own \
                  name"
             }
-            Some(_) => return self.region.unreadiness().map_or(Ok(()), Err),
+            Some(status) => {
+                // Users who are still in need the gate, whatever the cluster says.
+                let lease = &status.queue.lease;
+                let idle = self
+                    .admission
+                    .front_end()
+                    .filter(|_| lease.slots.max(lease.in_use) == 0);
+                let refusal = idle.and_then(|it| it.refusal());
+                let refusal =
+                    refusal.map(|why| format!("the cluster refuses the gate's lease: {why}"));
+                return refusal
+                    .or_else(|| self.region.unreadiness())
+                    .map_or(Ok(()), Err);
+            }
         };
         Err(why.into())
     }

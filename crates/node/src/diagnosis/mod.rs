@@ -7,6 +7,7 @@ mod flow;
 mod guarantees;
 mod holders;
 mod questions;
+mod refused;
 mod returned;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use crate::raft::Replica;
 use flow::{Flow, Sample};
 use holders::Holders;
 use questions::Questions;
+use refused::Refused;
 use returned::Returned;
 
 pub(crate) use guarantees::below_guarantee;
@@ -47,6 +49,7 @@ pub(crate) struct Diagnosis {
     regions: Mutex<BTreeMap<Place, Region>>,
     pub holders: Holders,
     pub questions: Questions,
+    pub refused: Refused,
     pub returned: Returned,
 }
 
@@ -125,7 +128,7 @@ impl Diagnosis {
                 }
             }
         }
-        found.into_values().collect()
+        found.into_values().chain(self.refused.findings()).collect()
     }
 
     /// Returns the reports of the gates that only observe.
@@ -198,6 +201,9 @@ impl Diagnosis {
             };
             let region = regions.entry(place).or_default();
             region.holdup = causes::holdup(&health, |it| region.report_of(it), now_s);
+            if sample.slots == 0 && region.holdup.is_none() {
+                region.holdup = Some("The region gets no slots; the lines below say why".into());
+            }
             for gate in health.gates {
                 let (held, silent) = match region.report_of(&gate.holder) {
                     // Its users may have left long ago.

@@ -82,6 +82,11 @@ impl GateService for Gates {
     }
 }
 
+const NO_REGION: &str = "the budget lacks its region; correct its `pool` and `region`, or bring a \
+    removed region back with `preau budget undo`";
+const NO_ROLE: &str = "its certificate has no role for the region; grant one with `preau access \
+    grant`, or stop the gate";
+
 impl Context {
     /// A caller may report for the regions in which it may take a lease.
     async fn check_health_report(
@@ -100,8 +105,19 @@ impl Context {
             kept: 0,
         }));
         take.check().map_err(|why| status::refused(&why))?;
-        self.authorize(caller, take).await?;
-        if !self.replica.with_state(|it| it.has_region(pool, region)) {
+        let allowed = self.authorize(caller, take).await;
+        let has_region = self.replica.with_state(|it| it.has_region(pool, region));
+        let is_denied = allowed
+            .as_ref()
+            .is_err_and(|it| it.code() == tonic::Code::PermissionDenied);
+        let why = if has_region {
+            is_denied.then_some(NO_ROLE)
+        } else {
+            Some(NO_REGION)
+        };
+        self.diagnosis.refused.note(report, why);
+        allowed?;
+        if !has_region {
             let expected = format!("a region of pool {pool:?}");
             return Err(refuse("region", format!("{region:?}"), expected));
         }
