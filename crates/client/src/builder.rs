@@ -11,6 +11,7 @@ use tls::TlsError;
 
 use crate::error::ConnectError;
 use crate::holder::{Holder, Seats};
+use crate::lease::return_renamed;
 use crate::lease::{LeaseFile, POLL_EVERY, SharedAdmitter, Task};
 use crate::nodes::{AddressError, Nodes, Options};
 use crate::queue;
@@ -41,6 +42,7 @@ pub struct Builder {
     gate_address: Option<String>,
     fencing: Option<Fencing>,
     takes_over: bool,
+    comes_back: bool,
 }
 
 impl Holder {
@@ -74,6 +76,7 @@ impl Holder {
             gate_address: None,
             fencing: None,
             takes_over: false,
+            comes_back: false,
         }
     }
 }
@@ -210,6 +213,14 @@ impl Builder {
         self
     }
 
+    /// Lets a lone front-end that another run supersedes go on once that run has stopped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn comes_back(mut self) -> Self {
+        self.comes_back = true;
+        self
+    }
+
     /// Takes the first lease for a front-end with a queue.
     ///
     /// # Errors
@@ -226,7 +237,7 @@ impl Builder {
         let (keys, timeout, takes_over) =
             (self.keys.clone(), self.connect_timeout, self.takes_over);
         let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
-        let fencing = self.fencing.clone();
+        let (fencing, comes_back) = (self.fencing.clone(), self.comes_back);
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
@@ -238,6 +249,13 @@ impl Builder {
             }
         }
         let run = lease_file.as_ref().and_then(LeaseFile::run);
+        if let Some(run) = &run
+            && !run.is_of(&names)
+            && run.lease.or(run.unconfirmed).is_some()
+            && !run.gates.promises.has_partners()
+        {
+            return_renamed(&nodes, run).await?;
+        }
         if let Some(run) = run.filter(|run| run.is_of(&names)) {
             let run = run.resumed();
             let now = run.saved.own;
@@ -255,7 +273,8 @@ impl Builder {
         }
         let name = names.holder.clone();
         let admitter = SharedAdmitter::Queue(Arc::clone(&queue));
-        let task = Task::new(nodes, names, keeper, admitter, lease_file);
+        let mut task = Task::new(nodes, names, keeper, admitter, lease_file);
+        task.comes_back = comes_back;
         Ok(FrontEnd::new(
             queue,
             name,

@@ -5,6 +5,7 @@
 
 mod file;
 mod known;
+mod other_runs;
 mod queue_reports;
 mod saver;
 mod task;
@@ -12,6 +13,7 @@ mod wire;
 
 pub use file::{LeaseFile, LeaseFileError};
 pub use known::Known;
+pub use other_runs::return_renamed;
 pub use queue_reports::{request, response};
 pub use task::{POLL_EVERY, Running, SharedAdmitter, Task};
 pub use wire::{granted, refused};

@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 
 use super::file::LeaseFile;
 use super::known::Known;
+use super::other_runs::outlast;
 use super::saver::Saver;
 use super::wire::{self, Outcome};
 use crate::clock;
@@ -94,6 +95,8 @@ pub struct Task {
     pauses: Option<Box<dyn Iterator<Item = Duration> + Send>>,
     /// When the last answer came, or else when the task began.
     answered: Duration,
+    /// See [`Builder::comes_back`](crate::Builder::comes_back).
+    pub comes_back: bool,
 }
 
 impl Task {
@@ -120,6 +123,7 @@ impl Task {
             key_checks: (Errands::default(), clock::now() + CHECK_KEYS_EVERY),
             pauses: None,
             answered: clock::now(),
+            comes_back: false,
         }
     }
 
@@ -196,6 +200,33 @@ impl Task {
     }
 
     async fn run(mut self, mut closed: mpsc::Receiver<()>) {
+        loop {
+            self.keep(&mut closed).await;
+            let SharedAdmitter::Queue(queue) = &self.admitter else {
+                return;
+            };
+            let queue = Arc::clone(queue);
+            let is_alone = !queue.lock().gate.saved().promises.has_partners();
+            if !(self.comes_back && is_alone && self.status.borrow().superseded) {
+                return;
+            }
+            self.save();
+            let own = (self.keeper.epoch(), self.keeper.saved().0);
+            let epoch = tokio::select! {
+                epoch = outlast(&self.nodes, &self.names, own) => epoch,
+                _ = closed.recv() => return,
+            };
+            tracing::info!(
+                holder = self.names.holder,
+                "the other run has stopped; going on"
+            );
+            self.keeper
+                .come_back(clock::now(), epoch, &mut queue.lock().gate);
+        }
+    }
+
+    /// Renews the lease until it is returned or superseded.
+    async fn keep(&mut self, closed: &mut mpsc::Receiver<()>) {
         let mut ticks = tokio::time::interval(POLL_EVERY);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut call: Option<Call> = None;
@@ -211,7 +242,10 @@ impl Task {
                     call = None;
                     self.settle(tag, outcome);
                 }
-                Some(()) = closed.recv() => self.admitter.with(|admitter| self.keeper.close(admitter)),
+                Some(()) = closed.recv() => {
+                    self.comes_back = false;
+                    self.admitter.with(|admitter| self.keeper.close(admitter));
+                }
                 _ = ticks.tick() => {}
                 () = self.next_call() => self.admitter.with(|mut admitter| admitter.tick(clock::now())),
             }

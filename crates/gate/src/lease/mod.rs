@@ -61,8 +61,7 @@ pub async fn keep(
         if lease_status.has_changed().is_err() && !lease_status.borrow().superseded {
             return;
         }
-        if status.superseded && !was_superseded {
-            was_superseded = true;
+        if !std::mem::replace(&mut was_superseded, status.superseded) && status.superseded {
             tracing::error!(
                 "another gate with the same name has taken over the lease; give each gate its own name"
             );
@@ -128,6 +127,7 @@ async fn connect(
     let mut builder = Holder::on(Ok(nodes))
         .pool(&config.pool)
         .region(&config.region)
+        .comes_back()
         .poll_timeout(Duration::from_secs(config.poll_timeout_s.into()))
         .fenced(options.fencing.then(|| Fencing {
             length_s: options.fence_s.try_into().unwrap_or(u16::MAX),

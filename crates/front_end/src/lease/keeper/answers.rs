@@ -132,6 +132,16 @@ impl Keeper {
         }
     }
 
+    /// Lets a superseded gate take a lease again, in an epoch after the other run's.
+    #[doc(hidden)]
+    pub fn come_back(&mut self, now: Duration, other_epoch: u64, gate: &mut Gate) {
+        (gate.is_gone, gate.queue.stopping) = (false, false);
+        self.start_anew(now, gate);
+        self.epoch = self.epoch.max(other_epoch.saturating_add(1));
+        // The cluster lists no lease that has ended, so it may know a higher epoch still.
+        (self.phase, self.ever_granted) = (Phase::Serving, false);
+    }
+
     /// Leaves a gate's users and slots to its heir, and takes a lease in the next epoch.
     fn start_anew(&mut self, now: Duration, gate: &mut Gate) {
         gate.start_anew(now, self.epoch);

@@ -1,0 +1,125 @@
+//! The leases of a lone front-end's other runs, for which no heir cares.
+
+use std::time::Duration;
+
+use api::v1;
+use api::v1::budget_service_client::BudgetServiceClient;
+use front_end::lease::{Names, Request};
+use quota::LeaseId;
+use tokio::time::sleep;
+use tonic::Status;
+
+use super::file::{Moment, Run};
+use super::known::Known;
+use super::wire::{self, Outcome, is_unanswered};
+use crate::clock;
+use crate::error::ConnectError;
+use crate::nodes::Nodes;
+
+const CALL_TIME: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(8));
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// A running front-end has renewed twice within this time.
+const RENEWS_WITHIN: Duration = Duration::from_secs(3);
+/// A run that hasn't renewed for this time has stopped, or is cut off.
+const SILENT: Duration = Duration::from_secs(10);
+/// A newer run that lasts this long is no short trial.
+const STAYS: Duration = Duration::from_secs(60);
+
+/// Returns the lease that a lease file has under another name or region.
+///
+/// If the file is a copy and its front-end still runs, the cluster refuses the request's number.
+pub async fn return_renamed(nodes: &Nodes, run: &Run) -> Result<(), ConnectError> {
+    let age = Moment::now(Duration::ZERO)
+        .wall
+        .saturating_sub(run.saved.wall);
+    sleep(RENEWS_WITHIN.saturating_sub(age)).await;
+    let names = Names::new(&run.pool, &run.region, &run.holder);
+    let next = run.seq.saturating_add(1);
+    let returned = async {
+        give_back(
+            nodes,
+            &names,
+            &leases(nodes, &names).await?,
+            (run.epoch, next),
+        )
+        .await
+    };
+    match returned.await {
+        Err(why) if is_unanswered(&why) => Err(ConnectError::Unreachable {
+            within: CALL_TIME.0,
+            why: why.message().into(),
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// Waits until the run that has superseded this one no longer renews, and returns its epoch.
+///
+/// This run has ended its sessions. It keeps its slots for a while all the same: if a short-lived
+/// copy got them, they would count until that one's lease expires.
+pub async fn outlast(nodes: &Nodes, names: &Names, (epoch, seq): (u64, u64)) -> u64 {
+    let began = clock::now();
+    let (mut last, mut renewed) = (None, began);
+    loop {
+        sleep(LOOK_EVERY).await;
+        let Ok(all) = leases(nodes, names).await else {
+            renewed = clock::now();
+            continue;
+        };
+        let live = all.iter().filter(|it| it.state() == v1::LeaseState::Live);
+        let newer = live.map(|it| (it.epoch, it.seq)).max();
+        if std::mem::replace(&mut last, newer) != newer {
+            renewed = clock::now();
+        }
+        let is_gone = newer.is_none() || clock::now() >= renewed + SILENT;
+        // Only a run that knows of this one takes the very next epoch.
+        let stays =
+            newer.is_some_and(|it| it.0.abs_diff(epoch) == 1) || clock::now() >= began + STAYS;
+        let own = (epoch, seq.saturating_add(1));
+        let is_returned = (is_gone || stays) && give_back(nodes, names, &all, own).await.is_ok();
+        if is_gone && is_returned {
+            return all.iter().map(|it| it.epoch).fold(epoch, u64::max);
+        }
+    }
+}
+
+async fn leases(nodes: &Nodes, names: &Names) -> Result<Vec<v1::Lease>, Status> {
+    let request = v1::ListLeasesRequest {
+        pool: names.pool.clone(),
+        holder: names.holder.clone(),
+        ..Default::default()
+    };
+    let call = |channel| async {
+        BudgetServiceClient::new(channel)
+            .list_leases(request.clone())
+            .await
+    };
+    Ok(nodes
+        .call_patiently(CALL_TIME.0, CALL_TIME.1, call)
+        .await?
+        .into_inner()
+        .leases)
+}
+
+async fn give_back(
+    nodes: &Nodes,
+    names: &Names,
+    leases: &[v1::Lease],
+    (epoch, seq): (u64, u64),
+) -> Result<(), Status> {
+    let own = leases.iter().filter(|it| it.epoch == epoch);
+    // Its reclaimed slots have no number that would tell of a process that still runs.
+    let has_moved_on = own.clone().any(|it| it.seq >= seq);
+    for it in own.filter(|_| !has_moved_on) {
+        let request = Request::Return {
+            lease: LeaseId(it.lease_id),
+            seq,
+        };
+        if let Outcome::Failed(why) =
+            wire::send(nodes, CALL_TIME, names, &Known::default(), &request).await
+        {
+            return Err(why);
+        }
+    }
+    Ok(())
+}
