@@ -165,6 +165,6 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
     };
     let budget = Budget::of_cluster(&pools, settings);
     update
-        .run(&cluster, (&now.pools, now.revision), &budget, output)
+        .run(&cluster, (&now.pools, now.revision), &budget, Some(output))
         .await
 }

@@ -6,6 +6,7 @@
 mod banner;
 mod budget;
 mod data;
+mod file;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -13,7 +14,7 @@ use std::time::Duration;
 
 use accounts::Admins;
 use admin::cluster::Cluster;
-use admin::emergency::of_regions;
+use admin::emergency::{of_regions, usual_capacity};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::pools::Pools;
@@ -66,6 +67,10 @@ pub struct Args {
     /// --capacity, a later start applies it only if it differs from the start before.
     #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
     new_users_per_minute: Option<u64>,
+    /// Apply this budget file before the gate starts, with --keep-overrides. Its capacity then
+    /// counts. Unlike `preau apply`, this can rename and remove classes.
+    #[arg(long, value_name = "FILE")]
+    budget: Option<String>,
     /// Let only you, root and the members of GROUP make changes. GROUP is optional. Other accounts
     /// can look, and the audit trail names who acted. Needs Linux.
     #[arg(long, env = "PREAU_RESTRICT", value_name = "GROUP")]
@@ -112,6 +117,11 @@ pub struct Args {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (mut config, options) = args.gate_config()?;
     let admins = args.admins()?;
+    let file = args
+        .budget
+        .as_ref()
+        .map(|it| file::read(it, &config))
+        .transpose()?;
     if args.check {
         // The directory may be another account's, or in use.
         if let Some(file) = args.data.as_ref().filter(|it| it.is_file()) {
@@ -155,7 +165,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let started = start(
             args,
             (config, options),
-            (&data, last),
+            (&data, last, file),
             (address, admins),
             output,
         );
@@ -179,7 +189,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 async fn start(
     args: &Args,
     (config, options): (gate::Config, gate::Options),
-    (data, last): (&Data, Option<LastStart>),
+    (data, last, file): (&Data, Option<LastStart>, Option<budget_file::Budget>),
     (node, admins): (SocketAddr, Option<Admins>),
     output: Output,
 ) -> Result<(Gate, Console), Failure> {
@@ -190,9 +200,18 @@ async fn start(
     let is_new = last
         .as_ref()
         .is_none_or(|last| last.capacity != args.capacity);
-    let capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
+    let mut capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
     if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
         budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
+    }
+    if let Some(file) = file {
+        file::apply(&cluster, file, &config).await?;
+        capacity = cluster
+            .pools(&pool, false)
+            .await?
+            .pools
+            .first()
+            .map_or(capacity, usual_capacity);
     }
     data.save(&LastStart {
         new_users_per_minute: args.new_users_per_minute,

@@ -96,7 +96,8 @@ async fn one_command_protects_a_portal_and_keeps_its_users_through_a_crash() {
     assert_eq!(school.started["capacity"], 2);
     school.run("pool reset ent").ok();
     drop(school);
-    let school = start(&["--capacity", "1 000"]);
+    let school = start(&["--capacity", "1 000", "--new-users-per-minute", "90"]);
+    assert_eq!(school.region()["limits"]["new_users_per_minute"], 90);
     assert_eq!(school.region()["nominal"], 1_000);
     assert!(school.run("status").ok().contains("led by node 1"));
     assert!(school.process.terminate(TIMEOUT).await.unwrap().success());
@@ -220,4 +221,36 @@ fn wrong_settings_are_refused_before_anything_starts() {
         assert!(error.contains(expected), "{error}");
     }
     assert!(!data.path().join("node").exists());
+}
+
+#[tokio::test]
+async fn start_with_a_budget_file_renames_and_removes_classes() {
+    let (home, upstream, gate) = (tempfile::tempdir().unwrap(), portal(), free_address());
+    let [node, console] = [(); 2].map(|()| free_address().replace("127.0.0.1:", ""));
+    let file = home.path().join("budget.toml");
+    let flags = format!(
+        "--upstream {upstream} --listen {gate} --capacity 1 --port {node} --console-port {console} \
+         --budget {}",
+        file.display()
+    );
+    let mut user = Browser::default();
+    for classes in ["{ name = 'a' }, { name = 'b' }", "{ name = 'pupils' }"] {
+        let text = format!("[[pool]]\nname = 'ent'\ncapacity = 1\nclass = [{classes}]");
+        std::fs::write(&file, text).unwrap();
+        let school = School::start(home.path(), &Vec::from_iter(flags.split(' ')));
+        until("the user is in", async || {
+            user.visit(&gate).await && user.visit(&gate).await
+        })
+        .await;
+        assert_eq!(
+            school.run("export").ok().contains("pupils"),
+            classes.contains("pupils")
+        );
+        assert!(
+            school
+                .run("pool set ent --class other")
+                .to_string()
+                .contains("--budget")
+        );
+    }
 }

@@ -150,6 +150,6 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         keep_overrides: args.keep_overrides,
     };
     update
-        .run(&cluster, (&names.0, now.revision), &budget, output)
+        .run(&cluster, (&names.0, now.revision), &budget, Some(output))
         .await
 }

@@ -45,12 +45,13 @@ struct Applied<'a> {
 
 impl Update {
     /// Prints the difference between the pools of a revision and a budget, and makes the changes.
+    /// Without an `output`, it prints only warnings.
     pub async fn run(
         self,
         cluster: &Cluster,
         (now, revision): (&[v1::Pool], u64),
         budget: &Budget,
-        output: Output,
+        output: Option<Output>,
     ) -> Result<(), Failure> {
         let access = match budget.access.is_empty() {
             true => Vec::new(),
@@ -75,7 +76,7 @@ impl Update {
         let ending = Some(&diff).filter(|_| !self.keep_overrides);
         let overrides = overrides::of(now, &regions, budget, ending);
         let text = diff.text();
-        if output == Output::Table && !text.is_empty() {
+        if output == Some(Output::Table) && !text.is_empty() {
             print_line(&text)?;
         }
         warnings::print(&from, budget, self.prune);
@@ -103,6 +104,9 @@ impl Update {
             applied.revision = changed.revision;
             applied.over_capacity = changed.over_capacity;
         }
+        let Some(output) = output else {
+            return Ok(());
+        };
         output.show(&applied, |applied| {
             let revision = thousands(applied.revision);
             let result = match (applied.applied, diff.is_empty()) {

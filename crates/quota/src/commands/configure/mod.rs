@@ -131,7 +131,8 @@ impl State {
             Some(pool) => {
                 let names = |rules: &Rules| format!("{:?}", rules.class_names());
                 let expected = format!(
-                    "the classes {} first, others behind them: front-ends report by them",
+                    "the classes {} first, others behind them: front-ends report by them. Stop and \
+                     remove them first, or restart `preau run` with --budget",
                     names(&pool.rules)
                 );
                 Err(invalid("rules.classes", names(&to.rules), expected))

@@ -1,0 +1,78 @@
+//! `preau run --budget`: applies a file in the only moment in which the gate is not connected.
+
+use admin::cluster::{Cluster, Names, budget, request_id};
+use admin::failure::Failure;
+use admin::output::note;
+use api::status::Reason;
+use api::v1;
+use budget_file::{Budget, Pool};
+
+use crate::commands::apply::Update;
+
+/// Reads a file, which must have the gate's pool.
+pub fn read(path: &str, gate: &gate::Config) -> Result<Budget, Failure> {
+    let file = Budget::read(path)?;
+    file.check_bookings()
+        .map_err(|why| Failure::usage(format!("{path}: {why}")))?;
+    if file.pools.iter().all(|it| it.name != gate.pool) {
+        let why = format!(
+            "--budget: {path:?} given, expected a file with the pool {:?}",
+            gate.pool
+        );
+        return Err(Failure::usage(why).hint("`preau export` writes one."));
+    }
+    Ok(file)
+}
+
+pub async fn apply(
+    cluster: &Cluster,
+    mut file: Budget,
+    gate: &gate::Config,
+) -> Result<(), Failure> {
+    let cluster = cluster.with_comment("preau run")?;
+    let names = Names(cluster.pools("", false).await?.pools);
+    file.respell(&names).iter().for_each(|it| note(it));
+    let classes = |pools: &[Pool]| {
+        let own = pools.iter().filter(|it| it.name == gate.pool);
+        Vec::from_iter(
+            own.flat_map(|it| &it.rules.classes)
+                .map(|it| it.name.clone()),
+        )
+    };
+    if !classes(&file.pools).starts_with(&classes(&Vec::from_iter(names.0.iter().map(Pool::from))))
+    {
+        end_lease(&cluster, gate).await?;
+    }
+    let now = cluster.pools("", false).await?;
+    let update = Update {
+        dry_run: false,
+        prune: false,
+        recover: false,
+        keep_overrides: true,
+    };
+    update
+        .run(&cluster, (&now.pools, now.revision), &file, None)
+        .await
+}
+
+/// The lease and its file know the classes by their positions.
+async fn end_lease(cluster: &Cluster, gate: &gate::Config) -> Result<(), Failure> {
+    if let Some(path) = &gate.lease_file {
+        // This refuses a file that is in use, or is no lease file.
+        let _locked =
+            client::LeaseFile::open(path).map_err(|why| Failure::usage(why.to_string()))?;
+        std::fs::write(path, "")
+            .map_err(|why| Failure::operation(format!("can't empty {}: {why}", path.display())))?;
+    }
+    let request = v1::RemoveHolderRequest {
+        holder: gate.name.clone().unwrap_or_default(),
+        pool: gate.pool.clone(),
+        request_id: request_id(),
+        stopped: true,
+    };
+    let remove = |channel| async { budget(channel).remove_holder(request.clone()).await };
+    match cluster.call(remove).await {
+        Err(why) if why.is(Reason::NoSuchHolder) => Ok(()),
+        removed => removed.map(|_| note("the classes have changed, so users enter again")),
+    }
+}
