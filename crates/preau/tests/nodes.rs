@@ -143,7 +143,7 @@ async fn the_audit_trail_shows_who_changed_what_and_why() {
     assert_eq!(*capacity, expected);
     let before = cluster.json(&["audit", "--until", "2020-01-01 08:00"]);
     assert_eq!(before["records"], serde_json::json!([]));
-    let err = cluster.preau(&["audit", "--since", "yesterday"]).failed(2);
+    let err = cluster.preau(&["audit", "--since", "recently"]).failed(2);
     assert!(err.contains("expected an age such as 90s"), "{err}");
 }
 

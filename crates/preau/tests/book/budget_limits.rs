@@ -81,6 +81,8 @@ pub fn table_of_limits() -> String {
         "Pools, and regions, in which a caller has a role" MAX_ACCESS_PLACES;
         "Comment on a change, in bytes" MAX_COMMENT_BYTES;
         "Backup, in bytes" MAX_BACKUP_BYTES;
+        "Earlier revisions of the budget" MAX_REVISIONS;
+        "The same, in bytes" MAX_REVISION_BYTES;
         "Audit trail, in bytes" MAX_AUDIT_BYTES;
         "How long the audit trail keeps a change, in ms" KEEP_AUDIT_MS;
     };

@@ -34,6 +34,8 @@ const GUIDES: &[&str] = &[
     "fr/urgence",
     "how-to/day",
     "fr/journee",
+    "how-to/plan",
+    "fr/budget",
     "how-to/monitoring",
     "how-to/alerts",
     "how-to/measure",

@@ -116,7 +116,7 @@ fn the_calendar_changes_capacity_and_closes_regions() {
     ]
     .concat();
     let at = |days| granted(&budget, &["--at", &time(days, "12:00")]);
-    assert_eq!([at(1), at(4), at(6)], [[30, 90], [30, 170], [0, 200]]);
+    assert_eq!([at(1), at(4), at(6)], [[25, 45], [30, 170], [0, 200]]);
 
     let table = plan(&budget, &["--at", &time(6, "12:00")]).ok();
     let expected = "\

@@ -1,0 +1,95 @@
+//! Reports and plans from recorded days.
+
+use jiff::Timestamp;
+use serde_json::json;
+use testkit::{Cluster, Ran};
+
+use crate::recorded_days::{self, DAY_S};
+
+const POOL: &str = "[[pool]]\nname = 'ent'\ncapacity = 200\n";
+const REGIONS: &str =
+    "region = [{ name = 'r000', nominal = 100 }, { name = 'r001', nominal = 100 }]";
+
+/// Each of two nodes has one of the last two days. Returns a function that runs a command on them.
+async fn two_days() -> (Cluster, impl Fn(&Cluster, &str, &str) -> Ran) {
+    let (cluster, today) = (
+        Cluster::start(3).await,
+        Timestamp::now().as_second() / DAY_S,
+    );
+    cluster
+        .preau_with(&["apply", "-f", "-"], &[POOL, REGIONS].concat())
+        .ok();
+    recorded_days::write(&cluster.data(1), today - 2..today - 1, 2);
+    recorded_days::write(&cluster.data(2), today - 1..today, 2);
+    let end = Timestamp::from_second(today * DAY_S - 1).unwrap();
+    (
+        cluster,
+        move |cluster: &Cluster, line: &str, input: &str| {
+            let line = format!("{line} --from 4d --to {end}");
+            cluster.preau_with(&Vec::from_iter(line.split(' ')), input)
+        },
+    )
+}
+
+#[tokio::test]
+async fn report_says_when_a_region_was_short_and_why() {
+    let (cluster, run) = two_days().await;
+    let report = run(&cluster, "report --output json", "").json();
+    let (early, late) = (&report["sharing"][0], &report["sharing"][1]);
+    assert_eq!([&early["most_borrowed"], &early["minutes_short"]], [60, 0]);
+    assert_eq!(
+        [&late["most_lent"], &late["minutes_below_guarantee"]],
+        [60, 60]
+    );
+    assert_eq!(late["minutes_by_reason"], json!({ "owed": 60 }));
+    assert_eq!(
+        late["shortages"][1]["from_unix_s"].as_i64().unwrap() % DAY_S,
+        8 * 3_600
+    );
+    assert!(
+        run(&cluster, "report", "")
+            .ok()
+            .contains("slots owed by a borrower (r000)")
+    );
+
+    let [page, csv] = ["page", "csv"].map(|it| cluster.file(it).display().to_string());
+    run(
+        &cluster,
+        &format!("report --region R001 -o {page} --csv {csv}"),
+        "",
+    )
+    .ok();
+    let [page, csv] = [page, csv].map(|it| std::fs::read_to_string(it).unwrap());
+    assert!(page.contains("<h3>r001") && !page.contains("<h3>r000"));
+    assert!(page.contains("garantie, demande, places utilisées"));
+    assert!(csv.starts_with("\u{feff}heure;région;"));
+    assert_eq!(csv.lines().count(), 1 + 2 * 1_440);
+    assert_eq!(
+        csv.matches(";r001;200;40;100;0;60;160;160;owed;r000\r\n")
+            .count(),
+        60
+    );
+    assert!(
+        run(&cluster, "report --region corse", "")
+            .err
+            .contains("error: --region")
+    );
+}
+
+#[tokio::test]
+async fn suggested_lines_make_a_budget_that_protects_the_late_region() {
+    let (cluster, run) = two_days().await;
+    let plan = |rest: &str| run(&cluster, "plan -f - --output json", &[POOL, rest].concat()).json();
+    let unchanged = plan(REGIONS);
+    let late = plan(unchanged["suggestion"].as_str().unwrap())["regions"][1].take();
+    let served = |nominal: u64, unprotected: u64| {
+        json!({
+            "nominal": nominal, "minutes_short": 60, "minutes_unprotected": unprotected,
+        })
+    };
+    assert_eq!(late["present"], unchanged["regions"][1]["file"]);
+    for (budget, expected) in [("present", served(100, 60)), ("file", served(111, 0))] {
+        testkit::golden::assert_kept(&expected.to_string(), &late[budget].to_string());
+    }
+    assert!(late["file"]["most_short"].as_u64() < late["present"]["most_short"].as_u64());
+}

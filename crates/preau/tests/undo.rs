@@ -1,0 +1,162 @@
+//! Changes of the budget that must lose nothing, and the way back.
+
+use jiff::{Timestamp, ToSpan as _};
+use testkit::{Cluster, until};
+
+const FRANCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/france.toml");
+const BUDGET: &str = "
+[[pool]]
+name = 'ent'
+capacity = 120
+[[pool.region]]
+name = 'corse'
+nominal = 30
+new_users_per_minute = 900
+";
+
+/// Returns all that a command has printed.
+#[track_caller]
+fn run(cluster: &Cluster, line: &str, input: &str) -> String {
+    let ran = cluster.preau_with(&Vec::from_iter(line.split(' ')), input);
+    let said = ran.to_string();
+    ran.ok();
+    said
+}
+
+/// Returns the capacity, and Corse's limit of its portal and its rate.
+fn limits(cluster: &Cluster) -> [Option<u64>; 3] {
+    let (pool, corse) = (
+        cluster.json(&["pool", "show", "ent"]),
+        cluster.json(&["region", "show", "ent", "corse"]),
+    );
+    [
+        &pool["capacity"],
+        &corse["portal"]["slots"],
+        &corse["limits"]["new_users_per_minute"],
+    ]
+    .map(|it| it.as_u64())
+}
+
+#[tokio::test]
+async fn file_keeps_what_its_dated_entries_have_done() {
+    let cluster = Cluster::start(1).await;
+    let entry = |name: &str, rest: &str| format!("[[pool.calendar]]\nname = '{name}'\n{rest}\n");
+    let at = (Timestamp::now() + 4.seconds()).strftime("at = '%FT%TZ'");
+    let file = BUDGET.to_owned()
+        + &entry(
+            "more",
+            &format!("{at}\naction = 'capacity'\ncapacity = 150"),
+        )
+        + &entry(
+            "storm",
+            &format!("{at}\naction = 'close'\nreason = 'Storm'"),
+        );
+    run(&cluster, "apply -f -", &file);
+    let mode = || cluster.json(&["pool", "show", "ent"])["mode"].take();
+    until("the entries", async || mode() == "closed").await;
+    assert!(run(&cluster, "apply -f -", &file).contains("nothing to change"));
+    let time = (Timestamp::now() - 2.hours()).strftime("time = '%H:%M'\nzone = 'UTC'");
+    let hours = entry(
+        "morning",
+        &format!("days = 'mon-sun'\n{time}\naction = 'open'"),
+    );
+    assert!(!run(&cluster, "apply -f -", &(file + &hours)).contains("150 -> 120"));
+    assert_eq!((limits(&cluster)[0], mode()), (Some(150), "closed".into()));
+}
+
+#[tokio::test]
+async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
+    let cluster = Cluster::start(1).await;
+    run(&cluster, "apply -f -", BUDGET);
+    run(&cluster, "pool open ent --slots 20", "");
+    run(
+        &cluster,
+        "pool open ent --region corse --slots 9 --new-users-per-minute 60",
+        "",
+    );
+    let said = run(&cluster, "apply -f - --dry-run", BUDGET);
+    for setting in ["capacity", "portal_slots", "new_users_per_minute"] {
+        assert!(
+            said.contains(&format!("ends the override of `{setting}`")),
+            "{said}"
+        );
+    }
+    let keep = "apply -f - --keep-overrides";
+    assert!(run(&cluster, keep, BUDGET).contains("nothing to change"));
+    let larger = BUDGET.replace("0\n", "00\n");
+    for (line, input) in [(keep, &*larger), ("budget undo", ""), ("budget undo", "")] {
+        run(&cluster, line, input);
+        assert_eq!(limits(&cluster), [20, 9, 60].map(Some), "{line}");
+    }
+    run(&cluster, "pool reset ent --all", "");
+    assert_eq!(limits(&cluster), [Some(1_200), None, Some(9_000)]);
+}
+
+#[tokio::test]
+async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
+    let cluster = Cluster::start(1).await;
+    cluster.run(&["apply", "-f", FRANCE]);
+    assert!(
+        cluster
+            .preau(&["budget", "undo"])
+            .failed(1)
+            .contains("no earlier budget")
+    );
+    run(
+        &cluster,
+        "region set ent mayotte --min-gates 2 --holder-reserve a=5",
+        "",
+    );
+    run(&cluster, "pool set exam --capacity 7", "");
+    run(&cluster, "lease take ent corse portal --wanted 5", "");
+    let (before, leases) = (cluster.run(&["export"]), cluster.leases("ent").await);
+    run(&cluster, "apply -f - --prune", BUDGET);
+    for slots in 1..25 {
+        run(
+            &cluster,
+            &format!("region set ent corse --portal-slots {slots}"),
+            "",
+        );
+    }
+    let history = cluster.json(&["budget", "history"])["revisions"].take();
+    assert_eq!(history.as_array().unwrap().len(), 3, "{history}");
+    let undo = format!("budget undo --to-revision {}", history[1]["revision"]);
+    assert!(run(&cluster, &format!("{undo} --dry-run"), "").contains("capacity 120 -> 4,000,000"));
+    assert_eq!(limits(&cluster)[0], Some(120));
+    run(&cluster, &undo, "");
+    assert_eq!(cluster.run(&["export"]), before);
+    let slots =
+        |all: Vec<api::v1::Lease>| Vec::from_iter(all.iter().map(|it| (it.lease_id, it.slots)));
+    assert_eq!(slots(cluster.leases("ent").await), slots(leases));
+    assert!(
+        cluster
+            .preau(&["budget", "undo", "--to-revision", "999"])
+            .failed(2)
+            .contains("one of")
+    );
+}
+
+#[tokio::test]
+async fn backup_keeps_the_audit_trail_once_and_restore_points_to_undo() {
+    let mut cluster = Cluster::start(1).await;
+    run(&cluster, "apply -f -", BUDGET);
+    let backup = cluster.file("backup").display().to_string();
+    cluster.run(&["backup", &backup]);
+    cluster.lose_data_and_restore(&backup).await;
+    assert!(
+        cluster
+            .preau(&["restore", &backup])
+            .failed(1)
+            .contains("preau budget undo")
+    );
+    assert!(
+        run(&cluster, &format!("restore {backup} --replace"), "").contains("preau budget undo")
+    );
+    let trail = cluster.run(&["audit"]);
+    assert_eq!(
+        trail.matches("new_users_per_minute none → 900").count(),
+        1,
+        "{trail}"
+    );
+    cluster.run(&["backup", &backup]);
+}

@@ -1,0 +1,99 @@
+//! Slips of an admin with a region's only gate, whose lease lasts 25 minutes.
+
+use std::time::Duration;
+
+use testkit::http::Browser;
+use testkit::{Cluster, until};
+use tokio::time::sleep;
+
+use crate::site::{POOL, REGION, Site};
+
+/// Starts the first of two gates, and fills its two slots.
+async fn full_portal() -> (Site, [Browser; 2]) {
+    let mut site = Site::prepare(Cluster::start(1).await, "", "", 2, 2).await;
+    let portal = testkit::http::portal();
+    (0..2).for_each(|nth| site.set_upstream(nth, &portal));
+    site.spawn_gate(0);
+    let mut users = Default::default();
+    enter(&site, &mut users).await;
+    (site, users)
+}
+
+async fn enter(site: &Site, users: &mut [Browser; 2]) {
+    site.wait_until_ready(0).await;
+    let gate = format!("127.0.0.1:{}", site.gate(0).port);
+    until("both users are in", async || {
+        sleep(Duration::from_millis(500)).await;
+        let mut pages = 0;
+        for nth in [0, 0, 1, 1] {
+            pages += u8::from(users[nth].visit(&gate).await);
+        }
+        pages == 4
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: the gate waits to see whether its old name still renews"]
+async fn gate_with_a_new_name_gets_the_slots_of_its_old_one() {
+    let (mut site, mut users) = full_portal().await;
+    site.stop_gate(0).await;
+    site.set_gate_name(0, "new");
+    site.spawn_gate(0);
+    enter(&site, &mut users).await;
+
+    std::fs::copy(site.gate_file(0, "lease"), site.gate_file(1, "lease")).unwrap();
+    let own = site.cluster.leases(POOL).await[0].lease_id;
+    site.spawn_gate(1);
+    site.wait_until_ready(1).await;
+    let leases = site.cluster.leases(POOL).await;
+    assert!(
+        leases.iter().any(|it| it.lease_id == own && it.slots == 2),
+        "{leases:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a copy runs for 8 s, and is then silent for 10 s"]
+async fn gate_goes_on_after_a_copy_of_it_has_run() {
+    for has_file in [false, true] {
+        let (mut site, mut users) = full_portal().await;
+        if has_file {
+            std::fs::copy(site.gate_file(0, "lease"), site.gate_file(1, "lease")).unwrap();
+        }
+        site.rename_gate(1, 0);
+        site.spawn_gate(1);
+        site.wait_for_readyz(usize::from(has_file), 503).await;
+        sleep(Duration::from_secs(8)).await;
+        site.kill_gate(1);
+        enter(&site, &mut users).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a refused gate reports every 10 s"]
+async fn gate_of_a_pruned_region_is_reported_until_an_undo() {
+    let site = Site::with_defaults(2, "", "").await;
+    let cluster = &site.cluster;
+    cluster.run(&["pool", "close", POOL, "--reason", "Night"]);
+    until("no slots", async || {
+        cluster.json(&["pool", "show", POOL])["held"] == 0
+    })
+    .await;
+    let file = cluster.run(&["export"]).replace(REGION, "caen");
+    let said = cluster
+        .preau_with(&["apply", "-f", "-", "--prune", "--dry-run"], &file)
+        .to_string();
+    assert!(said.contains("has 1 front-end connected"), "{said}");
+    cluster
+        .preau_with(&["apply", "-f", "-", "--prune"], &file)
+        .ok();
+    site.wait_for_readyz(0, 503).await;
+    cluster
+        .wait_for_finding("the budget lacks its region")
+        .await;
+    cluster.run(&["budget", "undo"]);
+    cluster.run(&["pool", "open", POOL]);
+    site.wait_until_ready(0).await;
+    cluster.wait_for_health().await;
+}
