@@ -18,7 +18,7 @@ pub(crate) type ByRegion = BTreeMap<String, RegionSettings>;
 pub struct Settings(pub(crate) BTreeMap<String, ByRegion>);
 
 impl Settings {
-    /// Returns those that a cluster has listed.
+    /// Returns the settings that a cluster has listed.
     pub fn of_cluster(regions: &[v1::RegionDetails]) -> Self {
         let mut all = Self::default();
         for it in regions {

@@ -14,7 +14,7 @@ nominal = 30
 new_users_per_minute = 900
 ";
 
-/// Returns all that a command has printed.
+/// Returns a command's stdout and stderr.
 #[track_caller]
 fn run(cluster: &Cluster, line: &str, input: &str) -> String {
     let ran = cluster.preau_with(&Vec::from_iter(line.split(' ')), input);

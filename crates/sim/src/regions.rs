@@ -4,7 +4,7 @@ use serde::Serialize;
 
 /// Time in which the slot of an ended session reaches the next user, in seconds.
 pub const HAND_OVER_S: usize = 5;
-/// A queue stands still only if so many sessions of its region end meanwhile.
+/// Sessions of a region that must end before its queue counts as standing still.
 const DOZEN: u64 = 12;
 
 /// The results of one region.

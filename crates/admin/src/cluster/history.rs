@@ -15,7 +15,7 @@ type Page = Result<Vec<v1::RecordedMinute>, Failure>;
 /// The minutes of a period, one after the other. A month of a large pool fits into no memory.
 pub struct Minutes {
     nodes: Vec<Reader>,
-    /// Those of one time, the next one last.
+    /// The pools' records of one time, the next one last.
     ready: Vec<(v1::PoolMinute, v1::SharingMinute)>,
     _reads: JoinSet<()>,
 }

@@ -28,7 +28,7 @@ pub enum Outcome {
     Failed(Status),
 }
 
-/// What comes with the answer to a queue's report.
+/// The terms in the answer to a queue's report.
 pub struct QueueTerms {
     /// The pool's rules, if they have changed.
     pub rules: Option<KnownRules>,

@@ -38,7 +38,7 @@ struct Queue {
 /// Sums over the users who arrived in one minute.
 #[derive(Debug, Default)]
 struct Waits {
-    /// Users to whom a gate told a wait, and the sum of these waits.
+    /// Users who got an estimate, and the sum of these waits.
     told: (f64, f64),
     /// Users who got in, and the sum of their waits.
     waited: (f64, f64),

@@ -1,4 +1,4 @@
-//! What each region asked for and got during a report, and why it was short.
+//! Each region's demand, use and shortages during a report.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

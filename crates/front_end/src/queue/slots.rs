@@ -31,13 +31,13 @@ pub struct Slots {
 }
 
 impl Slots {
-    /// New users whom the rate lets in now. While a node answers, the cluster keeps the rate.
+    /// New users who may enter now under the rate. While a node answers, the cluster keeps the rate.
     pub fn tokens(&self, now: Duration) -> u64 {
         let pace = self.pace.filter(|_| self.is_cut_off);
         pace.map_or(u64::MAX, |pace| self.tokens.tokens(now, pace))
     }
 
-    /// Takes a slot for a new user whom the cluster has not admitted.
+    /// Takes a slot for a new user without an admission by the cluster.
     pub fn walk_in(&mut self, now: Duration) -> bool {
         let enters = self.tokens(now) > 0 && self.seats.admit(|| now);
         if let Some(pace) = self.pace.filter(|_| enters && self.is_cut_off) {

@@ -1,4 +1,4 @@
-//! Lets only so many calls of one certificate run at a time. Its other calls wait their turn.
+//! Limits the concurrent calls of one certificate. Its other calls wait their turn.
 //!
 //! Tasks run in the order in which they wake. With thousands of one caller's calls awake, each
 //! step of every other call and heartbeat would wait behind them. Refusing them costs nearly as

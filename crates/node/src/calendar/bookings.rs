@@ -1,4 +1,4 @@
-//! Begins and ends bookings, and refuses those that don't fit.
+//! Begins and ends bookings, and refuses a booking that doesn't fit.
 
 use std::collections::BTreeMap;
 

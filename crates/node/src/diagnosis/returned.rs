@@ -26,7 +26,7 @@ impl Returned {
         }
     }
 
-    /// Returns the counts by pool, and begins anew.
+    /// Returns the counts by pool, and resets them.
     pub fn take(&self) -> BTreeMap<String, Vec<ReturnedUsers>> {
         let all = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         let mut by_pool = BTreeMap::<_, Vec<_>>::new();

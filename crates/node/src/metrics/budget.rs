@@ -124,7 +124,7 @@ impl Budget {
         to.gauges(
             "region_short_slots",
             ["pool", "region", "reason"],
-            "Slots that the region's users lack. It is 0 for all reasons but the one that limits it",
+            "Slots that the region's users lack. Only the limiting reason is above 0",
             values,
         );
     }

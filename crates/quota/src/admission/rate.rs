@@ -74,7 +74,7 @@ impl Region {
         self.interval(1)
     }
 
-    /// Time between two new users at the parts of so many holders.
+    /// Time between two new users if `parts` holders add up their parts of the rate.
     fn interval(&self, parts: u64) -> Option<Duration> {
         let users = u128::from(self.settings.new_users_per_minute?) * u128::from(parts.max(1));
         let holders = u128::from(self.leases.with_queue + self.leases.without_queue);
@@ -125,7 +125,7 @@ impl Region {
         }
     }
 
-    /// Pays for users whom the cluster admits.
+    /// Pays for the cluster's admissions.
     pub fn count_admitted(&mut self, users: u64, now: ClusterTime) {
         if self.settings.new_users_per_minute.is_some() {
             self.take_tokens(users, now, 0);

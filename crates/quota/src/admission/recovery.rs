@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::admission::portal_health::Round;
 
-/// A portal has failed if so many of a thousand answers are slow.
+/// Slow answers per thousand from which a portal has failed.
 const FAILED: u64 = 500;
 /// It is well again with this part of the slow answers of its worst round.
 const WELL_PART: u64 = 20;
@@ -25,7 +25,7 @@ pub(crate) struct Recovery {
     /// Whether it began while the limit was rising.
     follows_raise: bool,
     is_rising: bool,
-    /// What slow start adds to the limit next; 0 unless it runs.
+    /// The next rise of the limit in slow start; 0 unless it runs.
     step: u64,
 }
 
@@ -63,7 +63,7 @@ impl Recovery {
         self.is_rising = has_risen;
     }
 
-    /// Judges a portal that is well with so many sessions.
+    /// Judges a portal that is well with this number of sessions.
     fn was_outage(&self, sessions: u64) -> bool {
         let is_sudden = self.recent.iter().any(|&slow| slow >= FAILED);
         sessions >= self.sessions || is_sudden && !self.follows_raise

@@ -6,7 +6,7 @@ use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::RegionIndex;
 
-/// A borrower fills one of so many slots again.
+/// Slots that a borrower gives back for each one that it fills again.
 pub(crate) const TRICKLE_ONE_IN: u64 = 4;
 
 /// The admissions that keep a queue moving while its region is above its target.

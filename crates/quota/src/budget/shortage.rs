@@ -79,7 +79,7 @@ pub(crate) struct Debtor<'a> {
 }
 
 impl Region {
-    /// Waiting users whom a mode keeps out. They ask for no slots.
+    /// Waiting users of the classes that are not open. They ask for no slots.
     pub fn shut_users(&self) -> u64 {
         let classes = (0..).zip(&self.queue.classes);
         classes

@@ -56,7 +56,7 @@ pub struct Outlook {
     reserved: u64,
     /// Slots that the regions can share, and from when on, in seconds from now.
     usable: Vec<(u32, u64)>,
-    /// From when on the region at a position has booked so many slots.
+    /// Changes of bookings: the time, the region's position, and its booked slots.
     bookings: Vec<(u32, usize, u64)>,
     rules: Arc<Rules>,
     modes: PlannedModes,
@@ -106,7 +106,7 @@ impl Outlook {
         self.usable.push((in_s, usable));
     }
 
-    /// Expects a region to have booked so many slots `in_s` seconds from now. Its changes are
+    /// Expects a region to have booked these slots `in_s` seconds from now. Its changes are
     /// given in their order.
     pub fn plan_booking(&mut self, in_s: u32, region: &str, slots: u64) {
         if let Ok(at) = self

@@ -25,8 +25,8 @@ impl State {
         self.encode(&self.v1(), &self.fields())
     }
 
-    /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot) without leases
-    /// and remembered requests. [`Restore`](crate::Restore) brings it back.
+    /// Returns what another cluster needs to take over from this one: a [snapshot](State::snapshot)
+    /// without leases and remembered requests. [`Restore`](crate::Restore) brings it back.
     pub fn backup(&self) -> Vec<u8> {
         let mut state = self.v1();
         if self.version() < 5 {

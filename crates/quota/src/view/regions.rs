@@ -8,7 +8,7 @@ use crate::messages::settings::region::RegionSettings;
 use crate::state::State;
 use crate::view::overrides::RateOverride;
 
-/// What a [`RegionView`](crate::RegionView) lacks.
+/// The figures that a [`RegionView`](crate::RegionView) lacks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RegionDetails {
@@ -26,7 +26,7 @@ pub struct RegionDetails {
     pub demand: u64,
     /// Set while it lacks slots, from cluster version 5 on.
     pub shortage: Option<Shortage>,
-    /// Users whom its rate lets in now.
+    /// Users who may enter now under its rate.
     pub may_admit: u64,
     /// Set while an operator overrides its rate.
     pub rate_override: Option<RateOverride>,

@@ -31,7 +31,7 @@ pub struct Coordinator {
     configured: u64,
     /// Calendar entries, with their times.
     planned: Vec<(Ms, CalendarEntry)>,
-    /// From when on a region has booked so many slots.
+    /// Changes of the regions' booked slots, with their times.
     bookings: Vec<(Ms, String, u64)>,
     /// The newest forecast of the waits.
     forecast: Forecast,

@@ -19,7 +19,7 @@ pub struct ScenarioFile {
     /// The servers of every policy. Without it, `portal` binds only the policies that share
     /// nothing, and `ceiling` only the policy `preau`.
     pub servers: Option<Servers>,
-    /// What regions lend with the policy `preau`.
+    /// The regions' lending with the policy `preau`.
     pub lending: Lending,
 }
 

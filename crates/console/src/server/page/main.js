@@ -140,7 +140,7 @@ function showPlace(pool, region, clock) {
   showLines(lines, worded, Boolean(region), clock);
 }
 
-// What a region has booked or doesn't lend, and its rate. For the pool, the sum of the bookings.
+// A region's shortage, its unlent slots and its rate. For the pool, the sum of the bookings.
 function limitsOf(pool, region) {
   const all = picture.limits.filter((it) => it.pool === pool.name);
   const own = all.find((it) => it.region === region?.name);

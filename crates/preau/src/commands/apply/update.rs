@@ -18,8 +18,10 @@ use super::warnings;
 
 /// Advice after a cluster has taken over from one whose data is lost.
 pub const RECOVERS: &str = "
-Front-ends keep the slots that they use. The others belong to the holder lost-cluster until its leases expire.
-Once every front-end is back or has stopped, you can free them: preau holder remove lost-cluster --stopped";
+Front-ends keep the slots that they use. The others belong to the holder lost-cluster until \
+its leases expire.
+Once every front-end is back or has stopped, you can free them: \
+preau holder remove lost-cluster --stopped";
 
 /// The flags of `preau apply`.
 #[derive(Debug, Clone, Copy)]

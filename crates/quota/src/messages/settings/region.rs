@@ -1,4 +1,4 @@
-//! What a region lends, what it books, and how fast it admits users.
+//! A region's lending limit, bookings and rate.
 
 use std::mem::replace;
 

@@ -82,7 +82,8 @@ export const texts = (f) => {
       why(short[0].shortage, named),
     ],
     below_guarantee: symptom(
-      'people wait for guaranteed slots', 'Others have borrowed them. preau doctor says what to do.',
+      'people wait for guaranteed slots',
+      'Others have borrowed them. preau doctor says what to do.',
     ),
     slow_portals: ({ regions: slow }, named) => [
       slow.length === 1
