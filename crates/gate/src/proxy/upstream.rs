@@ -154,6 +154,12 @@ impl Upstream {
         if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
             hop_headers::remove(answer.headers_mut());
             hop_headers::mend_length(answer.headers_mut());
+            if [StatusCode::NO_CONTENT, StatusCode::NOT_MODIFIED].contains(&answer.status()) {
+                // In HTTP/2, clients take a length without its body for a broken stream.
+                answer
+                    .headers_mut()
+                    .remove(axum::http::header::CONTENT_LENGTH);
+            }
             return Ok(Answer::Plain(
                 answer.map(|it| AnswerBody::new(it, connection, home)),
             ));

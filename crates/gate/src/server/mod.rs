@@ -139,7 +139,10 @@ pub async fn serve<H: Handler>(
         let address = address.filter(|&it| !limits.trusted_proxies.contains(it));
         let activity = Activity::new(epoch, stop.child_token());
         let Some(permit) = make_room(&connections, address, &activity).await else {
-            refuse(stream);
+            // A client that expects TLS would report a protocol error.
+            if tls.is_none() {
+                refuse(stream);
+            }
             handler.note_refused();
             continue;
         };

@@ -285,6 +285,11 @@ async fn tls_offers_http_1_too_and_the_handshake_has_a_timeout() {
     assert!(error.to_string().contains("certificates in PEM"), "{error}");
     let tls = Certificate::load(&Https { cert, key }, ["cert", "key"]).unwrap();
     let tls = tls.acceptor().unwrap();
+    let (full, _stop, _task) = start_with(true, Some(tls.clone()), Duration::from_secs(3)).await;
+    let mut all = futures_util::future::join_all((0..20).map(|_| connect(full))).await;
+    for stream in &mut all {
+        assert_eq!(read(stream).await, "", "clear text");
+    }
     let (address, _stop, _task) = start_with(true, Some(tls), HEADER_TIMEOUT).await;
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();

@@ -183,3 +183,21 @@ async fn slow_download_outlasts_every_timeout() {
     }
     assert_eq!(secure.setup.open(), 1);
 }
+
+#[tokio::test]
+async fn answer_without_content_has_no_length() {
+    let secure = Secure::start(600).await;
+    let answer = secure
+        .client()
+        .await
+        .send_request(request("GET", "/empty", 0))
+        .await
+        .unwrap();
+    assert_eq!(
+        (
+            answer.status().as_u16(),
+            answer.headers().get("content-length")
+        ),
+        (204, None)
+    );
+}

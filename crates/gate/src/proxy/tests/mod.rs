@@ -59,6 +59,11 @@ async fn portal(mut stream: Stream, log: Log) -> Option<()> {
         log.lock().unwrap().push(head.clone());
         let body = match path {
             "/deaf" => std::future::pending().await,
+            "/empty" => {
+                let answer = b"HTTP/1.1 204 No Content\r\nContent-Length: 5\r\n\r\n";
+                stream.write_all(answer).await.ok()?;
+                return None;
+            }
             "/refuse" => String::new(),
             _ => read_body(&mut stream, &head).await?,
         };
