@@ -97,6 +97,19 @@ async fn cluster_outlives_its_leader_after_all_nodes_got_certificates_without_cl
         check.code == 0 && check.err.contains("lacks clientAuth"),
         "{check}"
     );
+    let flags = cluster.tls_flags("node-1");
+    let file = |flag: &str| &flags[flags.iter().position(|it| it == flag).unwrap() + 1];
+    let [ca, cert, key] = ["--tls-ca", "--tls-cert", "--tls-key"].map(file);
+    let gate = format!(
+        "pool = 'ent'\nregion = 'a'\nnodes = {:?}\n\
+         [tls]\nca = {ca:?}\ncert = {cert:?}\nkey = {key:?}",
+        cluster.addresses()
+    );
+    let check = testkit::preau_with(&["gate", "--check", "-c", "-"], &gate);
+    assert!(
+        check.code == 0 && check.err.contains("lacks clientAuth"),
+        "{check}"
+    );
     cluster.kill(cluster.leader().await);
     cluster
         .run_eventually(&["pool", "set", "ent", "--capacity", "5"])

@@ -264,6 +264,11 @@ impl Gate {
         Parts::new(config, &Options::default()).map(drop)
     }
 
+    /// Says why nodes would refuse the gate's certificate, if they would.
+    pub fn unfit_certificate(config: &Config) -> Option<String> {
+        lease::node_tls(config).ok()??.credentials().problem()
+    }
+
     /// Returns what will keep users out: a portal that accepts no connection, or a certificate that
     /// expires. From here on, the gate also notices a dead portal while no user asks for it.
     pub async fn check_up(&mut self) -> Vec<String> {

@@ -140,7 +140,8 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 
 /// Says that settings have passed their check, and prints their warnings.
 pub fn confirm(config: &Config, options: &Options) -> Result<(), Failure> {
-    let warnings = config.warnings(options);
+    let mut warnings = config.warnings(options);
+    warnings.extend(Gate::unfit_certificate(config));
     warnings.iter().for_each(|it| warn(it));
     print_line(match warnings.is_empty() {
         true => "the configuration is valid",
