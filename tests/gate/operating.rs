@@ -131,6 +131,10 @@ async fn operator_finds_a_user_by_the_reference_on_their_page_and_in_the_access_
     assert_eq!(refused["reference"], reference);
     assert_eq!(refused["passes"], false);
 
+    std::fs::rename(&log, log.with_extension("1")).unwrap();
+    pupil.get("/open", BROWSER).await.unwrap();
+    testkit::until("a new log", async || log.exists()).await;
+
     pupil.leave().await;
     let gone = block_in_place(|| site.cluster.preau(&["ticket", "find", reference]));
     assert!(gone.failed(1).contains("no user has the reference"));

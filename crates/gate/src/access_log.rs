@@ -4,7 +4,7 @@
 
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -90,12 +90,19 @@ impl AccessLog {
 }
 
 fn write_all(path: &Path, lines: &Receiver<String>) -> io::Result<()> {
-    let mut file = OpenOptions::new()
-        .append(true)
-        .create(true)
-        .mode(0o640)
-        .open(path)?;
+    let open = || {
+        OpenOptions::new()
+            .append(true)
+            .create(true)
+            .mode(0o640)
+            .open(path)
+    };
+    let mut file = open()?;
     while let Ok(mut text) = lines.recv() {
+        // A rotation must not depend on a reload, which fails while the settings have a typo.
+        if path.metadata().map(|it| it.ino()).ok() != Some(file.metadata()?.ino()) {
+            file = open()?;
+        }
         text.extend(lines.try_iter().take(MAX_LINES));
         file.write_all(text.as_bytes())?;
     }

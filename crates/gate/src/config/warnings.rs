@@ -2,10 +2,16 @@
 //! they are no errors.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 
 use axum::http::Uri;
 
 use super::{Action, ClassRule, Config, Options, Rule};
+
+/// Values of `access_log` that mean something else in other servers.
+const NO_FILES: [&str; 9] = [
+    "off", "on", "no", "none", "false", "true", "-", "stdout", "stderr",
+];
 
 impl Config {
     /// Returns the settings that are valid but can't work as meant, each with its cause and cure.
@@ -33,6 +39,14 @@ impl Config {
         all.extend((0..self.rules.len()).filter_map(|at| rule_warning(&self.rules, at)));
         all.extend((0..self.classes.len()).filter_map(|at| self.class_warning(at)));
         all.extend(self.limit_warnings());
+        let is_word = |it: &&PathBuf| {
+            NO_FILES
+                .iter()
+                .any(|word| it.as_os_str().eq_ignore_ascii_case(word))
+        };
+        all.extend(options.access_log.as_ref().filter(is_word).map(|it| {
+            format!("access_log: {it:?} makes a file of that name; give a path, or remove the line")
+        }));
         let folder = options.access_log.as_ref().and_then(|it| it.parent());
         all.extend(
             folder

@@ -144,6 +144,7 @@ fn gate_check_warns_of_settings_that_cannot_work() {
         ("advertise = '0.0.0.0:8080'", "leads no other gate here"),
         ("trusted_proxies = ['0.0.0.0/0']", "any user"),
         ("rules = [{ action = 'bypass', path = '/' }]", "every page"),
+        ("access_log = 'off'", "makes a file of that name"),
         ("fencing = false\nsite = 'rouen'", "without effect"),
         (&rules("path = '/quiz'", "path = '/quiz/start'"), hidden),
         (&rules("query = 'do'", "path = '/', query = 'do=1'"), hidden),
