@@ -46,10 +46,12 @@ pub fn go_back(pools: &mut Vec<v1::Pool>, settings: &mut Settings, to: &v1::Revi
             Edit::Change(v1::Change {
                 change: Some(change),
             }) => {
-                if let Change::SetPool(set) = &change {
-                    pools.retain(|it| it.status.as_ref().is_some_and(|it| it.name != set.name));
-                    pools.push(v1::Pool::default());
-                    settings.0.remove(&set.name);
+                if let Change::SetPool(v1::SetPool { name, .. })
+                | Change::RemovePool(v1::RemovePool { name }) = &change
+                {
+                    pools.retain(|it| it.status.as_ref().is_some_and(|it| it.name != *name));
+                    pools.extend(matches!(change, Change::SetPool(_)).then(v1::Pool::default));
+                    settings.0.remove(name);
                 }
                 if let Some(pool) = pools.last_mut() {
                     patch(pool, change);

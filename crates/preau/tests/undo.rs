@@ -108,6 +108,7 @@ async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
         "",
     );
     run(&cluster, "pool set exam --capacity 7", "");
+    assert!(run(&cluster, "budget undo --dry-run", "").contains("- pool \"exam\""));
     run(&cluster, "lease take ent corse portal --wanted 5", "");
     let (before, leases) = (cluster.run(&["export"]), cluster.leases("ent").await);
     run(&cluster, "apply -f - --prune", BUDGET);
@@ -118,9 +119,13 @@ async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
             "",
         );
     }
+    for expected in [23, 24] {
+        run(&cluster, "budget undo", "");
+        assert_eq!(limits(&cluster)[1], Some(expected));
+    }
     let history = cluster.json(&["budget", "history"])["revisions"].take();
-    assert_eq!(history.as_array().unwrap().len(), 3, "{history}");
-    let undo = format!("budget undo --to-revision {}", history[1]["revision"]);
+    assert_eq!(history.as_array().unwrap().len(), 20, "{history}");
+    let undo = format!("budget undo --to-revision {}", history[2]["revision"]);
     assert!(run(&cluster, &format!("{undo} --dry-run"), "").contains("capacity 120 -> 4,000,000"));
     assert_eq!(limits(&cluster)[0], Some(120));
     run(&cluster, &undo, "");

@@ -14,7 +14,8 @@ use serde::Serialize;
 
 use super::apply::Update;
 
-const NONE: &str = "the cluster has no earlier budget; it keeps them from cluster version 5 on";
+const NONE: &str = "the cluster has no earlier budget: none has changed since its first one, its \
+    restore, or its upgrade to cluster version 5";
 
 /// List the last changes of the budget, and undo them.
 #[derive(Debug, clap::Args)]
@@ -31,7 +32,8 @@ enum Command {
 
 /// List up to 20 earlier revisions, each with the change that replaced it.
 ///
-/// `preau audit` says who made a change. Successive changes of only portals or rates count as one.
+/// `preau audit` says who made a change. In a long series of changes of portals or rates, the older
+/// ones count as one.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -43,8 +45,8 @@ struct History {
 
 /// Go back to the budget before the last change, or to an earlier revision.
 ///
-/// It prints the difference, as `preau apply` does. Leases, modes, overrides, passes, roles and new
-/// pools stay. An undo is a change too, so a second one takes it back.
+/// It prints the difference, as `preau apply` does. Leases, modes, overrides, passes and roles
+/// stay. An undo is a change too, so a second one takes it back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -153,8 +155,8 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         live::go_back(&mut pools, &mut settings, it);
     }
     note(&format!(
-        "back to revision {wanted}, in force until {}; change your file too, or the next \
-         `preau apply` undoes this",
+        "back to revision {wanted}, which was replaced at {}; change your file too, or the \
+         next `preau apply` undoes this",
         local_text(revisions[at].replaced_unix_ms)
     ));
     let update = Update {
@@ -164,7 +166,13 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         keep_overrides: true,
     };
     let budget = Budget::of_cluster(&pools, settings);
-    update
+    let undone = update
         .run(&cluster, (&now.pools, now.revision), &budget, Some(output))
-        .await
+        .await;
+    // The cure for a refusal may be another change, after which a plain undo means that one.
+    undone.inspect_err(|_| {
+        note(&format!(
+            "to try again: preau budget undo --to-revision {wanted}"
+        ))
+    })
 }

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::limits::{MAX_REVISION_BYTES, MAX_REVISIONS};
+use crate::messages::settings::change::Change;
 use crate::messages::settings::edit::Edit;
 use crate::state::State;
 
-/// The pools that a request has changed or removed, as they were before it.
+/// The pools that a request has changed, as they were before it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Revision {
@@ -17,13 +18,14 @@ pub struct Revision {
     pub revision: u64,
     /// When the request came, in milliseconds since 1970.
     pub replaced_ms: u64,
-    /// The edits that create these pools, without modes, passes and overrides.
+    /// The edits that create these pools, without modes, passes and overrides. A pool that the
+    /// request has added is removed.
     pub pools: Vec<Edit>,
     /// Whether the request has set only what a region's own operator may set.
     pub(crate) is_local: bool,
 }
 
-/// Oldest first, without a gap.
+/// Oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Revisions {
     all: VecDeque<Revision>,
@@ -34,11 +36,26 @@ impl Revisions {
     pub fn push(&mut self, revision: Revision) {
         self.bytes += codec::size(&revision);
         self.all.push_back(revision);
-        while (self.all.len() > MAX_REVISIONS || self.bytes > MAX_REVISION_BYTES)
-            && let Some(oldest) = self.all.pop_front()
-        {
-            self.bytes -= codec::size(&oldest);
+        while self.all.len() > MAX_REVISIONS || self.bytes > MAX_REVISION_BYTES {
+            // An autoscaler's series of changes must not push all others out.
+            let is_in_series = |&at: &usize| self.all[at].can_merge_into(&self.all[at - 1]);
+            let at = (1..self.all.len() - 1).find(is_in_series).unwrap_or(0);
+            self.bytes -= self.all.remove(at).map_or(0, |it| codec::size(&it));
         }
+    }
+}
+
+impl Revision {
+    /// Whether the revision before this one can stand for both.
+    fn can_merge_into(&self, earlier: &Self) -> bool {
+        self.is_local && earlier.is_local && self.names().eq(earlier.names())
+    }
+
+    fn names(&self) -> impl Iterator<Item = &String> {
+        self.pools.iter().filter_map(|it| match it {
+            Edit::Change(Change::SetPool(pool)) => Some(&pool.name),
+            _ => None,
+        })
     }
 }
 

@@ -19,7 +19,9 @@ impl State {
         drafts: &BTreeMap<String, Option<PoolDraft>>,
     ) {
         let mut edits = edits.iter().filter(|it| it.is_of_budget()).peekable();
-        if self.version() < 5 || edits.peek().is_none() {
+        // No one wants to go back to the time before the first budget.
+        let is_first = self.pool_names.is_empty() && self.revisions().next().is_none();
+        if self.version() < 5 || is_first || edits.peek().is_none() {
             return;
         }
         let is_local = edits.all(|it| match it {
@@ -28,12 +30,10 @@ impl State {
         });
         let mut pools = Vec::new();
         for (name, to) in drafts {
-            if is_local && self.has_local_revision(name) {
-                continue;
-            }
             let before = drafted(self, name).map(|it| it.budget(name));
             if before != to.as_ref().map(|it| it.budget(name)) {
-                pools.extend(before.into_iter().flatten());
+                let removal = || vec![Edit::Change(Change::RemovePool { name: name.clone() })];
+                pools.extend(before.unwrap_or_else(removal));
             }
         }
         if !pools.is_empty() {
@@ -45,12 +45,5 @@ impl State {
                 is_local,
             });
         }
-    }
-
-    /// A series of local changes counts once. Otherwise an autoscaler would push all others out.
-    fn has_local_revision(&self, pool: &str) -> bool {
-        let series = self.revisions().rev().take_while(|it| it.is_local);
-        let mut edits = series.flat_map(|it| &it.pools);
-        edits.any(|it| matches!(it, Edit::Change(Change::SetPool(it)) if it.name == pool))
     }
 }
