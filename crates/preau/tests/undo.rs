@@ -143,11 +143,12 @@ async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
 
 #[tokio::test]
 async fn backup_keeps_the_audit_trail_once_and_restore_points_to_undo() {
-    let mut cluster = Cluster::start(1).await;
-    run(&cluster, "apply -f -", BUDGET);
+    // The cluster that takes over is older than the records.
+    let (cluster, lost) = (Cluster::start(1).await, Cluster::start(1).await);
+    run(&lost, "apply -f -", BUDGET);
     let backup = cluster.file("backup").display().to_string();
-    cluster.run(&["backup", &backup]);
-    cluster.lose_data_and_restore(&backup).await;
+    lost.run(&["backup", &backup]);
+    cluster.run_eventually(&["restore", &backup]).await;
     assert!(
         cluster
             .preau(&["restore", &backup])

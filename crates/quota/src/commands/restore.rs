@@ -70,7 +70,7 @@ impl State {
         }
         access.access.check(&self.access)?;
         if backup.version() >= 5 {
-            self.audit.continue_from(&backup.audit);
+            self.audit.merge(&backup.audit);
         }
         for event in events {
             self.record(author, event);

@@ -3,7 +3,7 @@
 //! Records are deleted after a year, because names, addresses and comments are personal data. Cluster time decides, not
 //! wall time: a single leader whose wall clock is years ahead would otherwise delete the whole trail.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
@@ -183,26 +183,25 @@ impl AuditTrail {
         }
     }
 
-    /// Adds a backup's records from before this trail began. The own ones get the next numbers.
-    pub fn continue_from(&mut self, backup: &Self) {
-        let own = std::mem::take(self);
-        let (mut earlier, records) = (backup.records(), own.records());
-        earlier.retain(|it| records.first().is_none_or(|first| it.at < first.at));
-        let skipped = records.first().map_or(own.last, |it| it.record.number - 1);
-        let shift = earlier
-            .last()
-            .map_or(0, |it| it.record.number)
-            .saturating_sub(skipped);
+    /// Adds the records that only a backup has, by their time. Later ones may get higher numbers.
+    pub fn merge(&mut self, backup: &Self) {
         // Only a forged backup can use up the numbers.
-        let Some(last) = own.last.checked_add(shift).filter(|&it| it < u64::MAX / 2) else {
-            return *self = own;
-        };
-        self.last = last;
-        earlier.into_iter().for_each(|it| self.push(it.clone()));
-        for mut it in records.into_iter().cloned() {
-            it.record.number += shift;
+        if backup.last.max(self.last) > u64::MAX / 2 {
+            return;
+        }
+        let own = std::mem::take(self);
+        let key = |it: &Recorded| (it.at, codec::checksum(&(&it.record.event, &it.values)));
+        let known = BTreeSet::from_iter(own.records().into_iter().map(key));
+        let mut all = backup.records();
+        all.retain(|it| !known.contains(&key(it)));
+        all.extend(own.records());
+        all.sort_by_key(|it| (it.at, it.record.number));
+        for mut it in all.into_iter().cloned() {
+            self.last = it.record.number.max(self.last + 1);
+            it.record.number = self.last;
             self.push(it);
         }
+        self.last = self.last.max(own.last);
     }
 
     /// Number of the newest record; 0 if there was none yet.
