@@ -88,8 +88,13 @@ async fn suggested_lines_make_a_budget_that_protects_the_late_region() {
         })
     };
     assert_eq!(late["present"], unchanged["regions"][1]["file"]);
-    for (budget, expected) in [("present", served(100, 60)), ("file", served(111, 0))] {
+    for (budget, expected) in [("present", served(100, 60)), ("file", served(100, 0))] {
         testkit::golden::assert_kept(&expected.to_string(), &late[budget].to_string());
     }
-    assert!(late["file"]["most_short"].as_u64() < late["present"]["most_short"].as_u64());
+    let uneven =
+        "[[pool]]\nname = 'ent'\ncapacity = 600\n".to_owned() + &REGIONS.replacen("100", "500", 1);
+    let text = run(&cluster, "plan -f -", &uneven).ok();
+    for part in ["100 -> 500", "nominal = 360", "nominal = 240"] {
+        assert!(text.contains(part), "{text}");
+    }
 }

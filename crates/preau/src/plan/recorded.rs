@@ -17,9 +17,8 @@ use super::guarantees::{Guarantee, granted};
 use super::suggestion::{self, Demand};
 use crate::commands::report::no_figures;
 
-const UNKNOWN: [&str; 4] = [
+const UNKNOWN: [&str; 3] = [
     "With more slots, a queue would have emptied sooner, and fewer users would have given up.",
-    "Lent slots come back at once here. Only UNPROTECTED shows what a booking gains.",
     "Hours, rates and slow portals are not compared, nor entries for dates to come.",
     "The next days may differ: exams, holidays, a closure of schools.",
 ];
@@ -32,7 +31,7 @@ struct Comparison {
     regions: Vec<Compared>,
     /// Lines for the budget file.
     suggestion: String,
-    unknown: [&'static str; 4],
+    unknown: [&'static str; 3],
 }
 
 /// A budget that lacks the region has null.
@@ -240,7 +239,9 @@ impl Comparison {
             );
         }
         format!(
-            "{}\n\n{}; where they differ: the cluster's budget -> the file\n\n{}\n\
+            "{}\n\n{}; where they differ: the cluster's budget -> the file.\n\
+             Unlike in a report, MINUTES SHORT is as if lent slots came back at once.\n\
+             UNPROTECTED has the minutes in which a region waited for them.\n\n{}\n\
              What this can't know:\n- {}",
             rows.trim_fmt(),
             counted(self.minutes, "recorded minute"),

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use admin::output::calendar::days_text;
-use admin::output::thousands;
 use budget_file::{Pool, Region};
 use jiff::Timestamp;
+use quota::{RegionRequest, share};
 use serde_json::json;
 
 /// Bookings begin and end on a quarter of an hour.
 const QUARTER_S: i64 = 15 * 60;
+/// A school week.
+const ENOUGH_QUARTERS: usize = 5 * 24 * 4;
 const WEEKDAYS: u32 = 0b1_1111;
 
 /// A region's highest demand in each quarter of an hour, by its start.
@@ -67,7 +69,37 @@ impl Demand {
     }
 }
 
-/// Returns the lines for a pool of the file. They share out the nominals that it has now.
+/// Shares out the nominals that the regions have, or the pool if they have none. A region gives up
+/// only slots beyond its peak and a fifth, so a borrower gains nothing from a region that waited.
+fn suggested_nominals(pool: &Pool, seen: &[(&Region, &Demand)]) -> Vec<u64> {
+    let promised = pool
+        .regions
+        .iter()
+        .map(|it| it.terms.nominal + it.reserves());
+    let slots = match seen.iter().map(|it| it.0.terms.nominal).sum() {
+        0 => pool.capacity.saturating_sub(promised.sum()),
+        owned => owned,
+    };
+    let mut requests = Vec::from_iter(seen.iter().map(|(region, demand)| {
+        RegionRequest {
+            name: &region.name,
+            demand: demand
+                .most()
+                .saturating_add(demand.most().div_ceil(5))
+                .min(slots),
+            nominal: region.terms.nominal,
+            ceiling: region.terms.ceiling,
+            weight: region.terms.weight,
+        }
+    }));
+    // Slots that no region needs stay with their owners.
+    for (needed, it) in share(slots, &requests).into_iter().zip(&mut requests) {
+        (it.demand, it.nominal) = (it.nominal.max(needed), needed);
+    }
+    share(slots, &requests)
+}
+
+/// Returns the lines for a pool of the file.
 pub fn text(pool: &Pool, demands: &BTreeMap<String, Demand>) -> String {
     let seen = pool
         .regions
@@ -77,32 +109,16 @@ pub fn text(pool: &Pool, demands: &BTreeMap<String, Demand>) -> String {
     if seen.is_empty() || pool.regions.len() == 1 {
         return "# Nothing to suggest: no regions have shared slots.\n".into();
     }
-    let peak =
-        |it: &(&Region, &Demand)| it.1.most().min(it.0.terms.ceiling.unwrap_or(pool.capacity));
-    let peaks = seen.iter().map(peak).sum::<u64>().max(1);
-    let owned: u64 = seen.iter().map(|it| it.0.terms.nominal).sum();
-    let promised = pool
-        .regions
-        .iter()
-        .map(|it| it.terms.nominal + it.reserves())
-        .sum();
-    let slots = if owned > 0 {
-        owned
-    } else {
-        pool.capacity.saturating_sub(promised)
-    };
-    let mut nominals = format!(
-        "# Suggested nominals: {} slots, shared by the regions' highest demands.\n\
-         # Put each into the table that its region has already.\n",
-        thousands(slots)
+    let mut nominals = String::from(
+        "# Suggested nominals: each region keeps what its peak needs, and the rest goes to those\n\
+         # that needed more. Put each into the table that its region has already.\n",
     );
+    if seen.iter().all(|it| it.1.0.len() < ENOUGH_QUARTERS) {
+        nominals += "# Take care: fewer than five days are recorded.\n";
+    }
     let mut bookings = String::new();
-    for it @ (region, demand) in &seen {
-        let nominal = (u128::from(slots) * u128::from(peak(it)) / u128::from(peaks)) as u64;
-        let (name, nominal) = (
-            json!(region.name),
-            nominal.min(region.terms.ceiling.unwrap_or(nominal)),
-        );
+    for ((region, demand), nominal) in seen.iter().zip(suggested_nominals(pool, &seen)) {
+        let name = json!(region.name);
         nominals += &format!("[[pool.region]]\nname = {name}\nnominal = {nominal}\n\n");
         if let Some((days, from, until)) = demand.climb(region, nominal) {
             let [from, until] =
