@@ -20,6 +20,10 @@ Examples:
   preau export > budget.toml
   preau export --output json")]
 pub struct Args {
+    /// Print the usual values, and not the limits of an emergency. Apply that file with
+    /// --keep-overrides.
+    #[arg(long)]
+    usual: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -33,8 +37,14 @@ struct Exported {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let (now, access) = (cluster.pools("", false).await?, cluster.access().await?);
-    let settings = Settings::of_cluster(&cluster.regions("", false).await?);
+    let (mut now, access) = (cluster.pools("", false).await?, cluster.access().await?);
+    let regions = cluster.regions("", false).await?;
+    let settings = if args.usual {
+        now.pools = now.pools.iter().map(budget_file::live::usual).collect();
+        Settings::usual(&regions)
+    } else {
+        Settings::of_cluster(&regions)
+    };
     let mut budget = export::text_with(&now.pools, &settings, &access);
     // Any other caller reads only their own role.
     if matches!(&access[..], [only] if only.role() != v1::Role::Admin) {
@@ -49,10 +59,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     let pools = cluster.budget("", false).await?.pools.into_iter();
     let overridden = pools.filter(|pool| pool.overrides.iter().any(|it| it.setting != "mode"));
-    for name in overridden.map(|pool| pool.name) {
+    for name in overridden.filter(|_| !args.usual).map(|pool| pool.name) {
         warn(&format!(
             "pool {name:?} has overrides, and the file has their limits instead of the usual ones; \
-             export again after: preau pool reset {name}"
+             pass --usual, or export again after: preau pool reset {name}"
         ));
     }
     // A program can store what no file can say, such as two names that differ only by case.
