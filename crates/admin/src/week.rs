@@ -42,7 +42,7 @@ pub struct Change {
     pub unix_s: i64,
     /// Local time, as in `08:45`.
     pub time: String,
-    /// The name that it has in a budget file. A booking begins with `book`, and ends with `lend`.
+    /// The name that it has in a budget file, or `booking` or `booking_ends`.
     pub action: &'static str,
     /// Null for all users.
     pub class: Option<String>,
@@ -153,7 +153,10 @@ fn days_of(
         rules.extend(rule.map(|rule| (rule, 0, Change::of(entry))));
     }
     for it in bookings {
-        for (later_s, action, slots) in [(0, "book", it.slots), (it.duration_s, "lend", None)] {
+        for (later_s, action, slots) in [
+            (0, "booking", it.slots),
+            (it.duration_s, "booking_ends", None),
+        ] {
             let rule = Rule::of(&it.when, Some(zone_name));
             rules.extend(rule.map(|rule| (rule, later_s.into(), Change::new(action, None, slots))));
         }
@@ -206,6 +209,6 @@ impl Change {
     fn text(&self) -> String {
         let object = self.class.clone().or(self.capacity.map(thousands));
         let object = object.map_or(String::new(), |it| format!(" {it}"));
-        format!("{} {}{object}", self.time, self.action)
+        format!("{} {}{object}", self.time, self.action.replace('_', " "))
     }
 }

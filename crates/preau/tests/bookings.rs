@@ -93,6 +93,7 @@ async fn booking_that_does_not_fit_is_refused_and_a_backup_keeps_the_others() {
         said.contains("no longer fits") && said.contains("at most 40"),
         "{said}"
     );
+    cluster.wait_for_finding("no longer fits").await;
     let rate = words("region set ent corse --new-users-per-minute 90 --lending-limit unlimited");
     cluster.run(&rate);
     assert!(cluster.run(&rate).starts_with("nothing to change"));
@@ -131,7 +132,7 @@ fn plan_says_how_long_a_region_could_wait_for_its_guarantee() {
     assert_eq!(plan("06:00"), [55, 45, 45, 0]);
     let week = preau_with(&words("plan -f - --week"), &file).ok();
     assert_eq!(
-        week.matches("08:00 book 45, 12:00 lend").count(),
+        week.matches("08:00 booking 45, 12:00 booking ends").count(),
         7,
         "{week}"
     );

@@ -52,6 +52,24 @@ async fn report_says_when_a_region_was_short_and_why() {
             .contains("slots owed by a borrower (r000)")
     );
 
+    cluster.run(&[
+        "region",
+        "set",
+        "ent",
+        "r001",
+        "--new-users-per-minute",
+        "90",
+    ]);
+    cluster.run(&[
+        "report",
+        "--from",
+        "2d",
+        "-o",
+        cluster.file("all").to_str().unwrap(),
+    ]);
+    let page = std::fs::read_to_string(cluster.file("all")).unwrap();
+    assert!(page.contains("r001, entrées par minute\u{a0}: 90"));
+
     let [page, csv] = ["page", "csv"].map(|it| cluster.file(it).display().to_string());
     run(
         &cluster,

@@ -20,6 +20,9 @@ pub struct RegionLimits {
     pub guarantee: u64,
     pub unlent: u64,
     pub desired: u64,
+    /// `preau booking list` shows them.
+    #[serde(skip)]
+    pub bookings: Vec<quota::Booking>,
     pub shortage: Option<Shortage>,
 }
 
@@ -78,6 +81,7 @@ impl From<v1::RegionDetails> for RegionLimits {
             guarantee: it.guarantee,
             unlent: it.unlent,
             desired: it.desired,
+            bookings: settings.bookings,
             shortage: it.shortage.map(Into::into),
         }
     }

@@ -25,32 +25,44 @@ pub struct Event {
 
 /// Returns the events that the users of a pool could notice, oldest first.
 pub fn events(trail: &[v1::AuditRecord], pool: &str, language: Language) -> Vec<Event> {
-    list(trail.iter(), pool, language, Description::sentence)
+    events_with_edits(trail, &[], (pool, false), language)
 }
 
 /// Returns the same for a pool with one region, such as a school's, without a word of regions.
 pub fn local_events(trail: &[v1::AuditRecord], pool: &str, language: Language) -> Vec<Event> {
-    // A lone region shares with no other, so only its ceiling has an effect.
-    let records = trail.iter().filter(|record| match setting(record) {
-        (Some(Change::SetRegion(old)), Some(Change::SetRegion(new))) => old.ceiling != new.ceiling,
-        (None, Some(Change::SetRegion(_))) => false,
-        _ => true,
-    });
-    list(records, pool, language, Description::local_sentence)
+    events_with_edits(trail, &[], (pool, true), language)
 }
 
 /// A record and its words.
 type Described<'a> = (&'a v1::AuditRecord, Description);
 
-fn list<'a>(
-    newest_first: impl DoubleEndedIterator<Item = &'a v1::AuditRecord>,
-    pool: &str,
+/// Returns either kind, with changes of rates and lending. `edits` has the values of each record.
+pub fn events_with_edits(
+    trail: &[v1::AuditRecord],
+    edits: &[Option<v1::RegionEdited>],
+    (pool, is_local): (&str, bool),
     language: Language,
-    sentence: fn(&Description) -> String,
 ) -> Vec<Event> {
-    let records = newest_first.rev().filter(|record| matters(record));
-    let records: Vec<Described<'_>> = records
-        .map(|record| (record, describe(record, language)))
+    let sentence = if is_local {
+        Description::local_sentence
+    } else {
+        Description::sentence
+    };
+    // A lone region shares with no other, so only its ceiling has an effect.
+    let has_effect = |record| match setting(record) {
+        (Some(Change::SetRegion(old)), Some(Change::SetRegion(new))) => old.ceiling != new.ceiling,
+        (None, Some(Change::SetRegion(_))) => false,
+        _ => true,
+    };
+    let records: Vec<Described<'_>> = trail
+        .iter()
+        .enumerate()
+        .rev()
+        .filter_map(|(at, record)| match edits.get(at) {
+            Some(Some(edit)) => Some((record, Description::of_edit(record, edit, language)?)),
+            _ if is_local && !has_effect(record) => None,
+            _ => matters(record).then(|| (record, describe(record, language))),
+        })
         .filter(|(_, words)| words.pool.as_ref().is_none_or(|about| about == pool))
         .collect();
     let commands = records.chunk_by(|(a, _), (b, _)| {
@@ -177,7 +189,10 @@ fn who(record: &v1::AuditRecord, language: Language) -> String {
         Some(Recorded::SettingChanged(_))
             if record.caller.is_empty() && record.address.is_empty() =>
         {
-            t("fin prévue", "planned end").into()
+            match setting(record).1 {
+                Some(Change::SetOption(_)) => t("calendrier", "calendar").into(),
+                _ => t("fin prévue", "planned end").into(),
+            }
         }
         // A cluster without TLS doesn't know its callers.
         _ if record.caller.is_empty() => t("un opérateur", "an operator").into(),

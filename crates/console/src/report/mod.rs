@@ -14,7 +14,7 @@ mod tests;
 
 pub use baseline::baseline;
 pub use counter::Counter;
-pub use events::{events, local_events};
+pub use events::{events, events_with_edits, local_events};
 pub use figures::Figures;
 pub use page::{html, html_with_sharing};
 pub use sharing::{Period, Shared, Sharing};

@@ -13,7 +13,9 @@ use admin::output::json;
 use admin::output::limits::RegionLimits;
 use admin::week::Week;
 use api::v1;
+use budget_file::settings::Settings;
 use jiff::Timestamp;
+use quota::{EditRegion, RegionSetting};
 use serde::Serialize;
 use tokio::sync::Mutex;
 
@@ -51,7 +53,7 @@ struct Picture<'a> {
     marks: &'a [Mark],
     /// Real names of the régions of France, by their names in the budget.
     region_names: &'a BTreeMap<&'a str, String>,
-    /// The coming week of each pool that has a calendar.
+    /// The coming week of each pool that has a calendar or bookings.
     weeks: Vec<Week>,
     demo: Option<&'a Demo>,
 }
@@ -71,13 +73,31 @@ impl<'a> From<&'a Problem> for Mendable<'a> {
     }
 }
 
-fn weeks(status: &Status) -> Vec<Week> {
+fn weeks(status: &Status, limits: &[RegionLimits]) -> Vec<Week> {
+    let mut settings = Settings::default();
+    for it in limits {
+        let bookings = it.bookings.iter().cloned().map(RegionSetting::Booking);
+        bookings.for_each(|booking| settings.set(EditRegion::new(&it.pool, &it.region, booking)));
+    }
+    let has_booked = |pool: &str| {
+        limits
+            .iter()
+            .any(|it| it.pool == pool && !it.bookings.is_empty())
+    };
     let pools = status.budget.iter().flat_map(|budget| &budget.pools);
-    let weeks = pools.filter(|pool| !pool.calendar.is_empty()).map(|pool| {
-        let regions = pool.regions.iter().map(|it| (&*it.name, &*it.zone));
-        let entries = pool.calendar.iter().map(|it| &it.message);
-        Week::new(&pool.name, regions, entries, Timestamp::now().as_second())
-    });
+    let weeks = pools
+        .filter(|pool| !pool.calendar.is_empty() || has_booked(&pool.name))
+        .map(|pool| {
+            let regions = pool.regions.iter().map(|it| (&*it.name, &*it.zone));
+            let entries = pool.calendar.iter().map(|it| &it.message);
+            Week::with_bookings(
+                &pool.name,
+                regions,
+                entries,
+                &settings,
+                Timestamp::now().as_second(),
+            )
+        });
     weeks.collect()
 }
 
@@ -142,7 +162,7 @@ impl Feed {
                 status: &polled.status,
                 marks: &polled.timeline.marks,
                 region_names: region_names(),
-                weeks: weeks(&polled.status),
+                weeks: weeks(&polled.status, &polled.outcome.limits),
                 demo: self.demo.as_ref(),
             })?;
             polled.picture = picture.into();
@@ -220,7 +240,7 @@ impl Polled {
                     ..v1::ListAuditRequest::default()
                 };
                 // Viewers may not read the audit trail. Their lines have no marks.
-                if let Ok(records) = cluster.audit(filter).await {
+                if let Ok(records) = cluster.edits(filter).await {
                     self.timeline.marks = marks(records);
                 }
                 self.audited = audited;

@@ -73,6 +73,8 @@ enum What {
     Leader {
         node: u64,
     },
+    /// A rate, a lending limit, or booked slots.
+    Limit,
     /// Any other change, in the words of `preau audit`.
     Other {
         text: String,
@@ -80,10 +82,25 @@ enum What {
 }
 
 /// Returns the marks of audit records, oldest first.
-pub fn marks(mut records: Vec<v1::AuditRecord>) -> Vec<Mark> {
-    records.sort_by_key(|record| record.number);
+pub fn marks(mut records: Vec<(v1::AuditRecord, Option<v1::RegionEdited>)>) -> Vec<Mark> {
+    records.sort_by_key(|(record, _)| record.number);
     let mut marks: Vec<Mark> = Vec::new();
-    for mark in records.into_iter().filter(matters).map(Mark::from) {
+    let of_record = |(record, edit)| match edit {
+        Some(edit) => {
+            let words = |language| Description::of_edit(&record, &edit, language);
+            let words = Words {
+                fr: words(Language::Fr)?,
+                en: words(Language::En)?,
+            };
+            Some(Mark {
+                what: What::Limit,
+                words,
+                ..record.into()
+            })
+        }
+        None => matters(&record).then(|| record.into()),
+    };
+    for mark in records.into_iter().filter_map(of_record) {
         match marks.last_mut() {
             Some(last) if last.includes(&mark) => {
                 last.regions.extend(mark.regions);
@@ -186,6 +203,10 @@ fn other(record: &v1::AuditRecord) -> What {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn marks(records: Vec<v1::AuditRecord>) -> Vec<Mark> {
+        super::marks(records.into_iter().map(|it| (it, None)).collect())
+    }
 
     fn paused(region: &str) -> v1::AuditRecord {
         let mode = |mode: v1::Mode| v1::Change {

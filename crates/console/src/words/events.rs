@@ -1,8 +1,10 @@
 //! Sentences for readers who don't know budget files: an audit event's place, title and settings.
 
+use api::v1;
 use api::v1::audit_record::Event;
 use api::v1::change::Change;
 use budget_file::audit_event;
+use quota::RegionSetting;
 
 use super::settings::changed_settings;
 use super::{Language, capitalized, region_name};
@@ -59,6 +61,33 @@ impl Description {
             },
             language,
         }
+    }
+
+    /// Describes the edit of a region's rate or lending. A booking counts once it claims slots.
+    pub fn of_edit(
+        record: &v1::AuditRecord,
+        edit: &v1::RegionEdited,
+        language: Language,
+    ) -> Option<Self> {
+        let limit = |french, english, most: Option<u64>| {
+            let most = most.map_or(language.pick("sans limite", "no limit").into(), |it| {
+                language.number(it)
+            });
+            language.labelled(language.pick(french, english), &most)
+        };
+        let what = match edit.after.clone()?.known()? {
+            RegionSetting::NewUsersPerMinute(most) => {
+                limit("entrées par minute", "new users per minute", most)
+            }
+            RegionSetting::LendingLimit(most) => limit("prêt maximal", "lending limit", most),
+            RegionSetting::Booked(0) => language.pick("fin de réservation", "booking ended").into(),
+            RegionSetting::Booked(_) => language.pick("places réservées", "slots booked").into(),
+            _ => return None,
+        };
+        Some(Self {
+            what,
+            ..Self::new(record.event.as_ref(), language)
+        })
     }
 
     /// Whether the other event is the same change, wherever it was made.

@@ -11,8 +11,7 @@ use admin::output::Output;
 use api::v1;
 use preau_console::Language;
 use preau_console::report::{
-    Counter, Figures, Shared, Sharing, Spreadsheet, baseline, events, html_with_sharing,
-    local_events,
+    Counter, Figures, Shared, Sharing, Spreadsheet, baseline, events_with_edits, html_with_sharing,
 };
 use serde::Serialize;
 
@@ -101,21 +100,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Some(given) => Some(find_region(&cluster, &first.0, given).await?),
         None => None,
     };
-    let trail = cluster.audit(v1::ListAuditRequest {
+    let trail = cluster.edits(v1::ListAuditRequest {
         // The figures cover the whole of the first minute.
         since_unix_ms: args.from.unix_ms() / 60_000 * 60_000,
         until_unix_ms: args.to.unix_ms(),
         ..v1::ListAuditRequest::default()
     });
     let trail = match trail.await {
-        Ok(trail) => Some(trail),
+        Ok(trail) => Some(trail.into_iter().unzip::<_, _, Vec<_>, Vec<_>>()),
         Err(error) => {
             eprintln!("The report lacks what was changed and by whom: {error}");
             None
         }
     };
     let history = async |from_s, until_s| cluster.history(&pool, from_s, until_s).await;
-    let records = trail.as_deref().unwrap_or_default();
+    let records = trail.as_ref().map_or(&[][..], |it| &it.0);
     let before = baseline(&first.0, period.0, records, history).await?;
     let mut before = before.unwrap_or_else(|| first.0.clone());
     let is_meant = |it: &v1::RegionMinute| region.as_ref().is_none_or(|name| *name == it.name);
@@ -151,10 +150,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     figures
         .used_while_waiting_percent
         .take_if(|_| region.is_some() && !has_one_region);
-    let events = trail.map(|trail| match has_one_region {
-        true => local_events(&trail, &pool, args.language),
-        false => events(&trail, &pool, args.language),
-    });
+    let events =
+        trail.map(|it| events_with_edits(&it.0, &it.1, (&pool, has_one_region), args.language));
     let sharing = sharing.finish();
     if let Some(path) = &args.file {
         let page = html_with_sharing(&figures, &sharing, events.as_deref(), args.language);

@@ -156,9 +156,15 @@ impl State {
         // Borrowed slots come first from slots that are guaranteed to no region, and then equally from idle nominals.
         let unguaranteed = pool.capacity.saturating_sub(pool.nominals);
         let all_borrowed: u64 = regions.clone().map(borrowed).sum();
+        let present = |region: &Region| {
+            let held = region.leases.held;
+            region
+                .unlent(pool.guarantee(region))
+                .clamp(held, held + pool.unheld())
+        };
         let idle = regions.clone().map(|region| Part {
             slots: 0,
-            wants: region.nominal.saturating_sub(region.leases.held),
+            wants: region.nominal.saturating_sub(present(region)),
             weight: 1,
         });
         let mut lent: Vec<Part> = idle.collect();

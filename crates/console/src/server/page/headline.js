@@ -40,9 +40,14 @@ const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEV
 export function problemsOf({ reports, problems: found, limits = [], demo }, pools) {
   const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits) : it));
   problems.push(...pools.flatMap((pool) => shortages(pool, limits, problems)));
+  // A region that waits for its guarantee is not full.
+  const below = reports.filter((it) => it.code === 'below_guarantee');
+  const isTold = ({ kind, pool, regions }) => kind === 'full'
+    && regions.every(({ region }) => below.some((it) => it.pool === pool && it.region === region));
+  const causes = problems.filter((it) => !isTold(it));
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: hasWords(it) ? it.code : kind }));
-  const all = [...ofUrgency(true, 'gate_error'), ...problems, ...ofUrgency(false, 'gate_warning')];
+  const all = [...ofUrgency(true, 'gate_error'), ...causes, ...ofUrgency(false, 'gate_warning')];
   return all.map((it) => (demo && it.pool === DEMO_PORTAL.pool ? atDemoPortal(it, demo) : it));
 }
 

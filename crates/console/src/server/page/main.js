@@ -146,10 +146,10 @@ function limitsOf(pool, region) {
   const own = all.find((it) => it.region === region?.name);
   const booked = (own ? [own] : all).reduce((sum, it) => sum + Math.min(it.booked, it.unlent), 0);
   return [
-    !isOnePortal && own?.shortage && t.shortText(own.shortage, named),
     booked && t.bookedText(booked),
     own?.unlent > booked && t.unlentText(own.unlent),
     own?.new_users_per_minute && t.rateText(own.new_users_per_minute),
+    !isOnePortal && own?.shortage && t.shortText(own.shortage, named),
   ];
 }
 

@@ -40,6 +40,12 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
                 .cloned(),
         );
     }
+    if !outcome.limits.iter().all(|it| it.bookings.is_empty())
+        && let Ok(Err(why)) = cluster.usual_budget("").await.map(|it| it.check_bookings())
+    {
+        let action = "Raise the capacity or the ceiling, or book fewer: preau booking set --help";
+        report.warning(format!("A booking no longer fits: {why}."), action);
+    }
     for node in status
         .nodes
         .iter()

@@ -239,6 +239,7 @@ export const texts = (f) => {
     noChange: 'no change',
     weekActions: {
       open: 'opens', close: 'closes', pause: 'pauses', resume: 'resumes', capacity: 'capacity',
+      booking: 'booking', booking_ends: 'booking ends',
     },
     overrideEnds: (time, seconds) => `Back to normal at ${time}, in ${f.long(seconds)}.`,
     byCalendar: 'calendar',

@@ -290,7 +290,7 @@ export const texts = (f) => {
     noChange: 'aucun changement',
     weekActions: {
       open: 'ouverture', close: 'fermeture', pause: 'pause', resume: 'reprise',
-      capacity: 'capacité',
+      capacity: 'capacité', booking: 'réservation', booking_ends: 'fin de réservation',
     },
     overrideEnds: (time, seconds) => `Retour à la normale à ${time}, dans ${f.long(seconds)}.`,
     byCalendar: 'calendrier',
