@@ -5,6 +5,7 @@ use admin::failure::Failure;
 use admin::output::note;
 use api::status::Reason;
 use api::v1;
+use budget_file::diff::Diff;
 use budget_file::{Budget, Pool};
 
 use crate::commands::apply::Update;
@@ -32,6 +33,11 @@ pub async fn apply(
     let cluster = cluster.with_comment("preau run")?;
     let names = Names(cluster.pools("", false).await?.pools);
     file.respell(&names).iter().for_each(|it| note(it));
+    // Before any session ends for it.
+    Diff::between(&names.0, &[], &file, false).map_err(|why| {
+        let why = format!("--budget: {}", why.problem_and_hint().0);
+        Failure::usage(why).hint("Begin with the file that `preau export` writes.")
+    })?;
     let classes = |pools: &[Pool]| {
         let own = pools.iter().filter(|it| it.name == gate.pool);
         Vec::from_iter(

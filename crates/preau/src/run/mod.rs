@@ -64,11 +64,13 @@ pub struct Args {
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
     capacity: u64,
     /// Most users who enter in a minute, so that an opening doesn't overload the login. Like
-    /// --capacity, a later start applies it only if it differs from the start before.
+    /// --capacity, a later start applies it only if it differs from the start before. Leave it
+    /// out for no limit.
     #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
     new_users_per_minute: Option<u64>,
     /// Apply this budget file before the gate starts, with --keep-overrides. Its capacity then
-    /// counts. Unlike `preau apply`, this can rename and remove classes.
+    /// counts, and its rate unless a flag gives one. Unlike `preau apply`, this can rename and
+    /// remove classes, which ends the open sessions.
     #[arg(long, value_name = "FILE")]
     budget: Option<String>,
     /// Let only you, root and the members of GROUP make changes. GROUP is optional. Other accounts
@@ -204,7 +206,14 @@ async fn start(
     if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
         budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
     }
-    if let Some(file) = file {
+    if let Some(mut file) = file {
+        if args.new_users_per_minute.is_some() {
+            file.settings.set(quota::EditRegion::rate(
+                &pool,
+                &region,
+                args.new_users_per_minute,
+            ));
+        }
         file::apply(&cluster, file, &config).await?;
         capacity = cluster
             .pools(&pool, false)

@@ -230,14 +230,16 @@ async fn start_with_a_budget_file_renames_and_removes_classes() {
     let file = home.path().join("budget.toml");
     let flags = format!(
         "--upstream {upstream} --listen {gate} --capacity 1 --port {node} --console-port {console} \
-         --budget {}",
+         --new-users-per-minute 90 --budget {}",
         file.display()
     );
     let mut user = Browser::default();
     for classes in ["{ name = 'a' }, { name = 'b' }", "{ name = 'pupils' }"] {
-        let text = format!("[[pool]]\nname = 'ent'\ncapacity = 1\nclass = [{classes}]");
+        let text = format!("[[pool]]\nname = 'ent'\ncapacity = 1\nclass = [{classes}]\n");
+        let text = text + "region = [{ name = 'ecole', nominal = 1 }]";
         std::fs::write(&file, text).unwrap();
         let school = School::start(home.path(), &Vec::from_iter(flags.split(' ')));
+        assert_eq!(school.region()["limits"]["new_users_per_minute"], 90);
         until("the user is in", async || {
             user.visit(&gate).await && user.visit(&gate).await
         })

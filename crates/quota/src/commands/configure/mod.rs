@@ -132,7 +132,7 @@ impl State {
                 let names = |rules: &Rules| format!("{:?}", rules.class_names());
                 let expected = format!(
                     "the classes {} first, others behind them: front-ends report by them. Stop and \
-                     remove them first, or restart `preau run` with --budget",
+                     remove the gates first, or restart `preau run` with --budget",
                     names(&pool.rules)
                 );
                 Err(invalid("rules.classes", names(&to.rules), expected))
