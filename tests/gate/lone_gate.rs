@@ -67,6 +67,10 @@ async fn gate_goes_on_after_a_copy_of_it_has_run() {
         sleep(Duration::from_secs(8)).await;
         site.kill_gate(1);
         enter(&site, &mut users).await;
+        // A gate reports a problem once it has lasted for 5 s.
+        sleep(Duration::from_secs(10)).await;
+        let said = site.cluster.preau(&["doctor"]).out;
+        assert!(!said.contains("out of reach"), "{said}");
     }
 }
 

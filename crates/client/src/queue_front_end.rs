@@ -321,6 +321,12 @@ impl FrontEnd {
         self.queue.lock().refusal.clone()
     }
 
+    /// Whether an issuer is a run of the same name that superseded this one, and has stopped.
+    #[doc(hidden)]
+    pub fn has_outlasted(&self, issuer: u32) -> bool {
+        self.queue.lock().outlasted.contains(&issuer)
+    }
+
     /// Remembers a seat on which this person has just been let in.
     #[doc(hidden)]
     pub fn remember_seat(&self, seat: &str, person: Option<&[u8]>) {

@@ -177,9 +177,10 @@ impl Health {
     }
 
     fn unreachable_peer(&self) -> Option<String> {
-        let mut peers = self.front_end()?.peers().list().into_iter();
+        let front_end = self.front_end()?;
+        let mut peers = front_end.peers().list().into_iter();
         let address = peers
-            .find(|it| !it.is_reachable && !it.is_retiring)?
+            .find(|it| !it.is_reachable && !it.is_retiring && !front_end.has_outlasted(it.issuer))?
             .address;
         let cure = "start that gate, or check its network, `listen`, `advertise` and `keys`";
         let cure = api::resolve::failure(&address).unwrap_or_else(|| cure.into());

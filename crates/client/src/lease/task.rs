@@ -220,6 +220,10 @@ impl Task {
                 holder = self.names.holder,
                 "the other run has stopped; going on"
             );
+            queue
+                .lock()
+                .outlasted
+                .push(quota::issuer(&self.names.holder, epoch));
             self.keeper
                 .come_back(clock::now(), epoch, &mut queue.lock().gate);
         }

@@ -79,6 +79,8 @@ pub struct Inner {
     pub rules: KnownRules,
     /// Why the cluster has refused the last request, if only an operator can mend that.
     pub refusal: Option<String>,
+    /// The issuers of stopped runs that had superseded this one.
+    pub outlasted: Vec<u32>,
 }
 
 /// The locked queue. The table of seats follows its changes before anyone else can see them.
@@ -114,6 +116,7 @@ impl SharedQueue {
                 gate: Gate::new(Queue::new(settings, fastrand::u64(..))),
                 rules: KnownRules::default(),
                 refusal: None,
+                outlasted: Vec::new(),
             }),
             keys: SigningKeys::new(keys)?,
             seats: SeatTable::new(),
