@@ -59,6 +59,7 @@ async function faultsOfTexts() {
   const texts = await import('/texts/index.js');
   const { LEVELS } = await import('/headline.js');
   const region = { region: 'corse', waiting: 2, longest_wait_s: 9, usable_percent: 50 };
+  region.shortage = { reason: 'owed', owed_by: 'bretagne', owed_until_unix_s: 60 };
   // A problem of any kind: each field that has no value here is 2.
   const given = { regions: [region], gates: ['a'], reason: '', error: 'ENGLISH' };
   const problem = (mode) => new Proxy({ ...given, mode }, { get: (own, key) => own[key] ?? 2 });
@@ -91,7 +92,8 @@ async function headlinesOfDemo() {
   (await import('/texts/index.js')).setSpeed(60);
   return [['portal', 'here'], ['ent', 'corse']].map(([pool, region]) => {
     const full = { kind: 'full', pool, regions: [{ region, waiting: 1, longest_wait_s: 120 }] };
-    showProblems(problemsOf({ reports: [], problems: [full], demo: { speed: 60 } }), '', 'ent');
+    const picture = { reports: [], problems: [full], demo: { speed: 60 } };
+    showProblems(problemsOf(picture, []), '', 'ent');
     return document.querySelector('h1').textContent.replace(/\s/g, ' ');
   });
 }
@@ -115,6 +117,7 @@ async function operate(browser) {
 
   const page = await open(browser, { locale: 'fr-FR' });
   await says(page, 'h1', /^Normandie\s: complet. 30 personnes attendent/);
+  await says(page, '#headline', /il manque 30\splaces.*Le plafond est atteint/);
   expect(!page.url().includes('#'), `the secret is still in the address bar: ${page.url()}`);
   await says(page, NORMANDIE, /30 en file/);
   expect(await page.locator('#map li').count() === 19, 'the map lacks a region');

@@ -98,8 +98,8 @@ async fn cluster_outlives_its_leader_after_all_nodes_got_certificates_without_cl
         "{check}"
     );
     let flags = cluster.tls_flags("node-1");
-    let file = |flag: &str| &flags[flags.iter().position(|it| it == flag).unwrap() + 1];
-    let [ca, cert, key] = ["--tls-ca", "--tls-cert", "--tls-key"].map(file);
+    let file = |flag| flags.iter().find_map(|it| it.strip_prefix(flag)).unwrap();
+    let [ca, cert, key] = ["--tls-ca=", "--tls-cert=", "--tls-key="].map(file);
     let gate = format!(
         "pool = 'ent'\nregion = 'a'\nnodes = {:?}\n\
          [tls]\nca = {ca:?}\ncert = {cert:?}\nkey = {key:?}",

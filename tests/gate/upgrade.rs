@@ -71,6 +71,11 @@ async fn upgrade(old: &Path, version: u8) {
     let report = Vec::from_iter(report.split(' '));
     let history = by_old(&site.cluster, &report);
     assert!(history.to_string().contains("normandie"), "{history}");
+    let by_new = |cluster: &Cluster| {
+        let flags = ["--output", "json", "--nodes", cluster.address(1)];
+        testkit::preau(&[&report[..], &flags].concat()).json()["regions"].take()
+    };
+    assert_eq!(by_new(&site.cluster), history["regions"]);
 
     // One node holds the version back, so that the way back stays open.
     let cluster = &mut site.cluster;
@@ -84,6 +89,7 @@ async fn upgrade(old: &Path, version: u8) {
     wait_for_version(cluster, quota::NEWEST_VERSION).await;
     assert_eq!(stored(cluster), before);
     assert_eq!(by_old(cluster, &report)["regions"], history["regions"]);
+    assert_eq!(by_new(cluster), history["regions"]);
     let lease = cluster.leases(POOL).await[0].lease_id;
 
     site.kill_gate(0);
