@@ -80,7 +80,15 @@ impl Budget {
     /// The first such booking.
     pub fn check_bookings(&self) -> Result<(), String> {
         // In a lowered pool, not even the nominals fit.
-        let pools = self.pools.iter().filter(|it| it.lowering().is_none());
+        self.check_bookings_of(self.pools.iter().filter(|it| it.lowering().is_none()))
+    }
+
+    /// Describes such a booking, also in a pool whose capacity was lowered.
+    pub fn misfit(&self) -> Option<String> {
+        self.check_bookings_of(self.pools.iter()).err()
+    }
+
+    fn check_bookings_of<'a>(&self, pools: impl Iterator<Item = &'a Pool>) -> Result<(), String> {
         let has_bookings = |pool: &&Pool| {
             let mut regions = self.settings.0.get(&pool.name).into_iter().flatten();
             regions.any(|(_, it)| !it.bookings.is_empty())

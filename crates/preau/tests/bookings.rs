@@ -93,7 +93,9 @@ async fn booking_that_does_not_fit_is_refused_and_a_backup_keeps_the_others() {
         said.contains("no longer fits") && said.contains("at most 40"),
         "{said}"
     );
+    cluster.run(&words("pool capacity ent 60"));
     cluster.wait_for_finding("no longer fits").await;
+    cluster.run(&words("pool capacity ent 100"));
     let rate = words("region set ent corse --new-users-per-minute 90 --lending-limit unlimited");
     cluster.run(&rate);
     assert!(cluster.run(&rate).starts_with("nothing to change"));

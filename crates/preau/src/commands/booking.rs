@@ -170,11 +170,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Warns if a change of nominals, ceilings or the capacity has left too few slots for a booking.
 pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
-    if let Ok(Err(why)) = cluster
-        .usual_budget(pool)
-        .await
-        .map(|it| it.check_bookings())
-    {
+    if let Ok(Some(why)) = cluster.usual_budget(pool).await.map(|it| it.misfit()) {
         warn(&format!(
             "a booking no longer fits, and gets fewer slots: {why}"
         ));

@@ -41,7 +41,7 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         );
     }
     if !outcome.limits.iter().all(|it| it.bookings.is_empty())
-        && let Ok(Err(why)) = cluster.usual_budget("").await.map(|it| it.check_bookings())
+        && let Ok(Some(why)) = cluster.usual_budget("").await.map(|it| it.misfit())
     {
         let action = "Raise the capacity or the ceiling, or book fewer: preau booking set --help";
         report.warning(format!("A booking no longer fits: {why}."), action);
