@@ -91,6 +91,7 @@ async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
         run(&cluster, line, input);
         assert_eq!(limits(&cluster), [20, 9, 60].map(Some), "{line}");
     }
+    assert!(!cluster.run(&["audit"]).contains("minute 60 →"));
     run(&cluster, "pool reset ent --all", "");
     assert_eq!(limits(&cluster), [Some(1_200), None, Some(9_000)]);
 }

@@ -218,6 +218,10 @@ impl Draft {
             other => other,
         };
         let region = pool.region(&edit.pool, &edit.region)?;
+        if setting != edit.setting {
+            // An override stays in force, so the audit trail has no change to record.
+            return Ok(edit.setting.clone());
+        }
         let before = region.settings.set(setting);
         if region.settings.bookings.len() > MAX_BOOKINGS {
             return Err(Refusal::TooMany {
