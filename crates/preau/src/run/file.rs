@@ -10,17 +10,17 @@ use budget_file::{Budget, Pool};
 
 use crate::commands::apply::Update;
 
-/// Reads a file, which must have the gate's pool.
+/// Reads a file, which must have the gate's region.
 pub fn read(path: &str, gate: &gate::Config) -> Result<Budget, Failure> {
     let file = Budget::read(path)?;
     file.check_bookings()
         .map_err(|why| Failure::usage(format!("{path}: {why}")))?;
-    if file.pools.iter().all(|it| it.name != gate.pool) {
-        let why = format!(
-            "--budget: {path:?} given, expected a file with the pool {:?}",
-            gate.pool
-        );
-        return Err(Failure::usage(why).hint("`preau export` writes one."));
+    let (pool, region) = (&gate.pool, &gate.region);
+    let own = file.pools.iter().filter(|it| it.name == *pool);
+    if own.flat_map(|it| &it.regions).all(|it| it.name != *region) {
+        return Err(Failure::usage(format!(
+            "--budget: {path:?} given, expected a file with the region {region:?} of pool {pool:?}"
+        )));
     }
     Ok(file)
 }

@@ -203,9 +203,6 @@ async fn start(
         .as_ref()
         .is_none_or(|last| last.capacity != args.capacity);
     let mut capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
-    if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
-        budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
-    }
     if let Some(mut file) = file {
         if args.new_users_per_minute.is_some() {
             file.settings.set(quota::EditRegion::rate(
@@ -221,6 +218,8 @@ async fn start(
             .pools
             .first()
             .map_or(capacity, usual_capacity);
+    } else if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
+        budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
     }
     data.save(&LastStart {
         new_users_per_minute: args.new_users_per_minute,
