@@ -68,6 +68,7 @@ async fn report_says_when_a_region_was_short_and_why() {
         cluster.file("all").to_str().unwrap(),
     ]);
     let page = std::fs::read_to_string(cluster.file("all")).unwrap();
+    assert!(page.contains("1 région a manqué de places"));
     assert!(page.contains("r001, entrées par minute\u{a0}: 90"));
 
     let [page, csv] = ["page", "csv"].map(|it| cluster.file(it).display().to_string());

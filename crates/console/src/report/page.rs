@@ -81,6 +81,14 @@ impl Page<'_> {
         Vec::from_iter(reasons).join(", ")
     }
 
+    /// The number of regions that were short at some time.
+    fn short_regions(&self) -> u64 {
+        self.sharing
+            .iter()
+            .filter(|it| it.0.minutes_short > 0)
+            .count() as u64
+    }
+
     fn title(&self) -> String {
         let what = match self.figures.regions.len().max(self.sharing.len()) {
             0 | 1 => self.t("Accès au portail", "Access to the portal"),
