@@ -28,10 +28,9 @@ const RAFT_CALLERS: [&str; 2] = [
 ];
 
 /// These warn of each attempt to reach a member that is down.
-const RAFT_RETRIES: [&str; 3] = [
+const RAFT_RETRIES: [&str; 2] = [
     "openraft::replication",
     "openraft::engine::handler::replication_handler",
-    "openraft::core::heartbeat",
 ];
 /// Time before such a warning is logged again.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
