@@ -100,6 +100,8 @@ async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
 async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
     let cluster = Cluster::start(1).await;
     cluster.run(&["apply", "-f", FRANCE]);
+    // In the morning, the leader now begins the bookings, which changes the revision.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     assert!(
         cluster
             .preau(&["budget", "undo"])
