@@ -31,7 +31,7 @@ pub struct Slots {
 }
 
 impl Slots {
-    /// New users who may enter now under the rate. While a node answers, the cluster keeps the rate.
+    /// New users who may enter now. While a node answers, the cluster keeps the rate.
     pub fn tokens(&self, now: Duration) -> u64 {
         let pace = self.pace.filter(|_| self.is_cut_off);
         pace.map_or(u64::MAX, |pace| self.tokens.tokens(now, pace))
