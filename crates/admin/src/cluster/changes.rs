@@ -61,7 +61,7 @@ impl Cluster {
         self.edit(changes, &[], expected_revision).await
     }
 
-    /// Like [`Cluster::configure`], with the regions' details, and edits that follow the changes.
+    /// Like [`Cluster::configure`], with edits that follow the changes.
     pub async fn edit(
         &self,
         changes: Vec<Change>,
