@@ -22,7 +22,7 @@ use client::keys::KeyFile;
 use client::tokens::{Scope, Token};
 use futures_util::stream;
 use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
+use tokio::runtime::{Builder, Runtime};
 use tokio::time::sleep;
 
 use crate::site::{COOKIE_NAME, POOL, REGION};
@@ -51,7 +51,8 @@ type Part = std::io::Result<Bytes>;
 pub struct Portal {
     pub port: u16,
     recorder: Arc<Recorder>,
-    server: JoinHandle<()>,
+    /// Its own, or it would be slow whenever the test's crowd is busy, and gates would limit it.
+    runtime: Option<Runtime>,
 }
 
 /// Requests that reached the portal.
@@ -121,11 +122,18 @@ impl Portal {
             .route("/status/{code}", any(status))
             .fallback(page)
             .layer(from_fn_with_state(Arc::clone(&recorder), record));
-        let server = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
+        let listener = listener.into_std().unwrap();
+        runtime
+            .spawn(async { axum::serve(TcpListener::from_std(listener).unwrap(), router).await });
         Self {
             port,
             recorder,
-            server,
+            runtime: Some(runtime),
         }
     }
 
@@ -151,7 +159,7 @@ impl Portal {
 
 impl Drop for Portal {
     fn drop(&mut self) {
-        self.server.abort();
+        self.runtime.take().unwrap().shutdown_background();
     }
 }
 
