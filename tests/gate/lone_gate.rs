@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use rustix::process::Signal;
 use testkit::http::Browser;
 use testkit::{Cluster, until};
 use tokio::time::sleep;
 
 use crate::site::{POOL, REGION, Site};
+use crate::user::User;
 
 /// Starts the first of two gates, and fills its two slots.
 async fn full_portal() -> (Site, [Browser; 2]) {
@@ -42,6 +44,8 @@ async fn gate_with_a_new_name_gets_the_slots_of_its_old_one() {
     site.spawn_gate(0);
     enter(&site, &mut users).await;
 
+    // A silent gate may still have its users.
+    site.signal_gate(0, Signal::STOP);
     std::fs::copy(site.gate_file(0, "lease"), site.gate_file(1, "lease")).unwrap();
     let own = site.cluster.leases(POOL).await[0].lease_id;
     site.spawn_gate(1);
@@ -54,24 +58,57 @@ async fn gate_with_a_new_name_gets_the_slots_of_its_old_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: a copy runs for 8 s, and is then silent for 10 s"]
-async fn gate_goes_on_after_a_copy_of_it_has_run() {
+#[ignore = "long: two copies run for 8 s each"]
+async fn users_of_a_gate_never_notice_a_copy_of_it() {
+    let (mut site, mut users) = full_portal().await;
+    let (port, mut waiting) = (site.gate(0).port, User::new(site.gate(0).port));
+    waiting.queue().await;
+    until("the cluster knows of the users", async || {
+        site.cluster.leases(POOL).await[0]
+            .report
+            .is_some_and(|it| it.in_use == 2)
+    })
+    .await;
+    site.rename_gate(1, 0);
     for has_file in [false, true] {
-        let (mut site, mut users) = full_portal().await;
         if has_file {
             std::fs::copy(site.gate_file(0, "lease"), site.gate_file(1, "lease")).unwrap();
         }
-        site.rename_gate(1, 0);
         site.spawn_gate(1);
-        site.wait_for_readyz(usize::from(has_file), 503).await;
-        sleep(Duration::from_secs(8)).await;
+        for _ in 0..8 {
+            sleep(Duration::from_secs(1)).await;
+            for user in &mut users {
+                assert!(user.visit(&format!("127.0.0.1:{port}")).await, "{has_file}");
+            }
+            assert_eq!(waiting.state().await, "waiting");
+        }
+        site.wait_for_readyz(1, 503).await;
         site.kill_gate(1);
-        enter(&site, &mut users).await;
-        // A gate reports a problem once it has lasted for 5 s.
-        sleep(Duration::from_secs(10)).await;
-        let said = site.cluster.preau(&["doctor"]).out;
-        assert!(!said.contains("out of reach"), "{said}");
+        assert_eq!(site.cluster.leases(POOL).await.len(), 1);
     }
+    site.spawn_gate(1);
+    site.wait_for_readyz(1, 503).await;
+    site.kill_gate(0);
+    site.wait_until_ready(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a copy runs for 8 s, and is then silent for 10 s"]
+async fn gate_goes_on_after_a_copy_has_taken_it_for_dead() {
+    let (mut site, mut users) = full_portal().await;
+    site.rename_gate(1, 0);
+    site.signal_gate(0, Signal::STOP);
+    site.spawn_gate(1);
+    site.wait_until_ready(1).await;
+    site.signal_gate(0, Signal::CONT);
+    site.wait_for_readyz(0, 503).await;
+    sleep(Duration::from_secs(8)).await;
+    site.kill_gate(1);
+    enter(&site, &mut users).await;
+    // A gate reports a problem once it has lasted for 5 s.
+    sleep(Duration::from_secs(10)).await;
+    let said = site.cluster.preau(&["doctor"]).out;
+    assert!(!said.contains("out of reach"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

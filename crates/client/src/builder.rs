@@ -11,7 +11,7 @@ use tls::TlsError;
 
 use crate::error::ConnectError;
 use crate::holder::{Holder, Seats};
-use crate::lease::return_renamed;
+use crate::lease::last_run;
 use crate::lease::{LeaseFile, POLL_EVERY, SharedAdmitter, Task};
 use crate::nodes::{AddressError, Nodes, Options};
 use crate::queue;
@@ -213,7 +213,8 @@ impl Builder {
         self
     }
 
-    /// Lets a lone front-end that another run supersedes go on once that run has stopped.
+    /// Lets a front-end wait while another run of its name serves users. A lone one that is
+    /// superseded goes on once the other run has stopped.
     #[doc(hidden)]
     #[must_use]
     pub fn comes_back(mut self) -> Self {
@@ -248,15 +249,7 @@ impl Builder {
                 gate.use_fence(fencing);
             }
         }
-        let run = lease_file.as_ref().and_then(LeaseFile::run);
-        if let Some(run) = &run
-            && !run.is_of(&names)
-            && run.lease.or(run.unconfirmed).is_some()
-            && !run.gates.promises.has_partners()
-        {
-            return_renamed(&nodes, run).await?;
-        }
-        if let Some(run) = run.filter(|run| run.is_of(&names)) {
+        if let Some(run) = last_run(&nodes, &names, lease_file.as_ref(), comes_back).await? {
             let run = run.resumed();
             let now = run.saved.own;
             keeper = keeper.resume(run.epoch, run.seq, run.lease, now);

@@ -52,6 +52,9 @@ pub struct Run {
     pub seats: Option<SavedSeats>,
     pub rules: KnownRules,
     pub saved: Moment,
+    /// Of the file that the run has locked. A copy of that file has another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub inode: Option<u64>,
 }
 
 /// A moment, on three clocks.
@@ -143,6 +146,7 @@ pub enum LeaseFileError {
 pub struct LeaseFile {
     stored: Arc<Stored>,
     pub(super) writes: Errands,
+    pub(super) inode: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -192,7 +196,16 @@ impl LeaseFile {
         read.map_err(unusable)?;
         let run = parse(&bytes).map_err(|Foreign| LeaseFileError::Foreign { path: shown })?;
         let inner = Mutex::new(Inner { run, failure: None });
+        #[cfg(unix)]
+        let inode = file
+            .metadata()
+            .ok()
+            .as_ref()
+            .map(std::os::unix::fs::MetadataExt::ino);
+        #[cfg(not(unix))]
+        let inode = None;
         Ok(Self {
+            inode,
             stored: Arc::new(Stored { file, inner }),
             writes: Errands::default(),
         })
@@ -213,6 +226,11 @@ impl LeaseFile {
     /// The last run that was saved.
     pub(crate) fn run(&self) -> Option<Run> {
         self.stored.lock().run.clone()
+    }
+
+    /// Whether a run has written another file than this one.
+    pub(super) fn is_copy_of(&self, run: &Run) -> bool {
+        run.inode.is_some() && run.inode != self.inode
     }
 
     /// Returns for how long a write has been under way.

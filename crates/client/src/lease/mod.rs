@@ -13,7 +13,7 @@ mod wire;
 
 pub use file::{LeaseFile, LeaseFileError};
 pub use known::Known;
-pub use other_runs::return_renamed;
+pub use other_runs::last_run;
 pub use queue_reports::{request, response};
 pub use task::{POLL_EVERY, Running, SharedAdmitter, Task};
 pub use wire::{granted, refused};

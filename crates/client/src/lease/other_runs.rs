@@ -1,4 +1,4 @@
-//! The leases of a lone front-end's other runs, for which no heir cares.
+//! A front-end's other runs: a namesake that still serves, and leases for which no heir cares.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use quota::LeaseId;
 use tokio::time::sleep;
 use tonic::Status;
 
-use super::file::{Moment, Run};
+use super::file::{LeaseFile, Moment, Run};
 use super::known::Known;
 use super::wire::{self, Outcome, is_unanswered};
 use crate::clock;
@@ -25,10 +25,73 @@ const SILENT: Duration = Duration::from_secs(10);
 /// A newer run that lasts this long is no short trial.
 const STAYS: Duration = Duration::from_secs(60);
 
+/// Returns the run to resume. A gate first lets a running one of its name finish.
+pub async fn last_run(
+    nodes: &Nodes,
+    names: &Names,
+    file: Option<&LeaseFile>,
+    is_gate: bool,
+) -> Result<Option<Run>, ConnectError> {
+    let run = file.and_then(LeaseFile::run);
+    let is_copy = file
+        .zip(run.as_ref())
+        .is_some_and(|(file, run)| file.is_copy_of(run));
+    // The file's lock proves that its run has stopped, unless the whole machine is a clone.
+    let has_stopped = |run: &Run| run.is_of(names) && !is_copy && run.saved.clock == clock::id();
+    if is_gate && !run.as_ref().is_some_and(has_stopped) && await_namesake(nodes, names).await {
+        return Ok(None);
+    }
+    if let Some(run) = &run
+        && !run.is_of(names)
+        && !is_copy
+        && run.lease.or(run.unconfirmed).is_some()
+        && !run.gates.promises.has_partners()
+    {
+        return_renamed(nodes, run).await?;
+    }
+    Ok(run.filter(|it| it.is_of(names)))
+}
+
+/// Waits while another run of this name serves users, because a new epoch would end their
+/// sessions. Returns whether there was one. Without a node's answer, a gate must still start.
+async fn await_namesake(nodes: &Nodes, names: &Names) -> bool {
+    let (mut first_seen, mut is_running) = (None, false);
+    loop {
+        match leases(nodes, names).await {
+            Ok(list) => {
+                let live = list
+                    .leases
+                    .iter()
+                    .filter(|it| it.state() == v1::LeaseState::Live);
+                let reports = live.filter_map(|it| it.report.as_ref());
+                let serving = reports.filter(|it| it.in_use > 0 || it.waiting > 0);
+                let Some(reported_ms) = serving.map(|it| it.reported_ms).max() else {
+                    return is_running;
+                };
+                if *first_seen.get_or_insert(reported_ms) != reported_ms && !is_running {
+                    is_running = true;
+                    tracing::error!(
+                        name = names.holder,
+                        "another gate with the same name serves users, so this one waits; give \
+                         each gate its own name"
+                    );
+                }
+                let age = Duration::from_millis(list.cluster_time_ms.saturating_sub(reported_ms));
+                if age >= if is_running { SILENT } else { RENEWS_WITHIN } {
+                    return is_running;
+                }
+            }
+            Err(_) if is_running => {}
+            Err(_) => return false,
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
 /// Returns the lease that a lease file has under another name or region.
 ///
-/// If the file is a copy and its front-end still runs, the cluster refuses the request's number.
-pub async fn return_renamed(nodes: &Nodes, run: &Run) -> Result<(), ConnectError> {
+/// If the machine is a clone whose original still renews, the cluster refuses the request's number.
+async fn return_renamed(nodes: &Nodes, run: &Run) -> Result<(), ConnectError> {
     let age = Moment::now(Duration::ZERO)
         .wall
         .saturating_sub(run.saved.wall);
@@ -39,7 +102,7 @@ pub async fn return_renamed(nodes: &Nodes, run: &Run) -> Result<(), ConnectError
         give_back(
             nodes,
             &names,
-            &leases(nodes, &names).await?,
+            &leases(nodes, &names).await?.leases,
             (run.epoch, next),
         )
         .await
@@ -62,7 +125,7 @@ pub async fn outlast(nodes: &Nodes, names: &Names, (epoch, seq): (u64, u64)) -> 
     let (mut last, mut renewed) = (None, began);
     loop {
         sleep(LOOK_EVERY).await;
-        let Ok(all) = leases(nodes, names).await else {
+        let Ok(all) = leases(nodes, names).await.map(|it| it.leases) else {
             renewed = clock::now();
             continue;
         };
@@ -83,7 +146,7 @@ pub async fn outlast(nodes: &Nodes, names: &Names, (epoch, seq): (u64, u64)) -> 
     }
 }
 
-async fn leases(nodes: &Nodes, names: &Names) -> Result<Vec<v1::Lease>, Status> {
+async fn leases(nodes: &Nodes, names: &Names) -> Result<v1::ListLeasesResponse, Status> {
     let request = v1::ListLeasesRequest {
         pool: names.pool.clone(),
         holder: names.holder.clone(),
@@ -97,8 +160,7 @@ async fn leases(nodes: &Nodes, names: &Names) -> Result<Vec<v1::Lease>, Status> 
     Ok(nodes
         .call_patiently(CALL_TIME.0, CALL_TIME.1, call)
         .await?
-        .into_inner()
-        .leases)
+        .into_inner())
 }
 
 async fn give_back(

@@ -114,6 +114,7 @@ impl Saver {
                 holder: names.holder.clone(),
                 epoch: keeper.epoch(),
                 seq,
+                inode: file.inode,
                 lease,
                 unconfirmed: inner.gate.unconfirmed_lease(now),
                 seats: list(&mut inner.gate),
