@@ -65,15 +65,16 @@ pub struct Shortage {
     pub guaranteed: u64,
     /// Time for which the region has asked for those, in seconds.
     pub asked_s: u32,
-    /// The region that owes the most. Empty unless slots are owed.
+    /// The other region that owes the most. Empty unless slots are owed.
     pub owed_by: String,
     /// Time within which all borrowers have given them back, in milliseconds.
     pub owed_within_ms: u64,
 }
 
-/// A region that holds more slots than it may keep.
-pub(crate) struct Debtor<'a> {
-    name: &'a str,
+/// The regions that hold more slots than they may keep.
+pub(crate) struct Debtors<'a> {
+    /// The largest debt comes last. A region can owe reclaimed slots, and still be short itself.
+    names: Vec<&'a str>,
     /// When the last debtor's slots are back.
     back_at: ClusterTime,
 }
@@ -90,30 +91,36 @@ impl Region {
 }
 
 impl Pool {
-    /// Returns the region that owes the most.
-    pub fn debtor(&self, now: ClusterTime) -> Option<Debtor<'_>> {
+    pub fn debtors(&self, now: ClusterTime) -> Debtors<'_> {
         let debt = |it: &Region| it.leases.held.saturating_sub(self.lasting_target(it));
         let debtors = self.regions_by_name().filter(|it| debt(it) > 0);
         let due = debtors.clone().filter_map(|it| self.debt_due(it)).max();
         let back_at = due.map(|it| it.plus_ms(self.ttl_ms)).filter(|&it| it > now);
-        Some(Debtor {
-            name: &debtors.max_by_key(|it| debt(it))?.name,
+        let mut debtors = Vec::from_iter(debtors);
+        debtors.sort_by_cached_key(|it| debt(it));
+        Debtors {
+            names: debtors.into_iter().map(|it| &*it.name).collect(),
             // Slots that were reclaimed since then expire within a lease lifetime.
             back_at: back_at.unwrap_or(now.plus_ms(self.ttl_ms)),
-        })
+        }
     }
 
     /// Returns `None` if the region has slots for all its users, or may take them now.
     pub fn shortage(
         &self,
         region: &Region,
-        debtor: Option<&Debtor<'_>>,
+        debtors: &Debtors<'_>,
         now: ClusterTime,
     ) -> Option<Shortage> {
         let (users, own) = (region.users(), region.leases.own());
         let (lacks, reach) = (users.saturating_sub(own), own + self.may_take(region, 0));
         let owed = users.min(self.target(region)).saturating_sub(reach);
-        let debtor = debtor.filter(|it| owed > 0 && it.name != region.name);
+        let debtor = debtors
+            .names
+            .iter()
+            .copied()
+            .rfind(|&it| it != region.name)
+            .filter(|_| owed > 0);
         let is_reached = |limit: Option<u64>| limit.is_some_and(|it| reach >= it);
         let reason = if !region.admits {
             LimitedBy::Mode
@@ -144,8 +151,8 @@ impl Pool {
             owed,
             guaranteed: owed.min(self.guarantee(region).saturating_sub(reach)),
             asked_s: asked.map_or(0, |it| now.second().saturating_sub(it.0)),
-            owed_by: debtor.map_or("", |it| it.name).into(),
-            owed_within_ms: debtor.map_or(0, |it| it.back_at.0 - now.0),
+            owed_by: debtor.unwrap_or_default().into(),
+            owed_within_ms: debtor.map_or(0, |_| debtors.back_at.0 - now.0),
         };
         (shortage.slots > 0).then_some(shortage)
     }

@@ -76,7 +76,7 @@ impl State {
             weight: region.weight,
         }));
         // Earlier versions have no allocator to ask.
-        let debtor = (self.version() >= 5).then(|| pool.debtor(self.now));
+        let debtors = (self.version() >= 5).then(|| pool.debtors(self.now));
         let mut overrides = self.rate_overrides(&pool.name).into_iter().peekable();
         let regions = pool.regions_by_name().zip(share(pool.usable(), &requests));
         Vec::from_iter(regions.map(|(region, share)| {
@@ -89,9 +89,9 @@ impl State {
                 may_admit: region.tokens(self.now, 0),
                 desired: share.min(region.need().max(region.settings.booked)),
                 demand: region.users(),
-                shortage: debtor
+                shortage: debtors
                     .as_ref()
-                    .and_then(|it| pool.shortage(region, it.as_ref(), self.now)),
+                    .and_then(|it| pool.shortage(region, it, self.now)),
             }
         }))
     }
