@@ -14,7 +14,6 @@ use tonic::{Code, Response};
 use super::connection::Cluster;
 use super::services::{budget, cluster, maintenance};
 use crate::failure::Failure;
-use crate::output::overrides::Override;
 use crate::output::pools::Pools;
 
 /// A read of several pages starts over this many times if the budget changes meanwhile.
@@ -169,13 +168,7 @@ impl Cluster {
     /// Returns the [pools](Cluster::pools) for output, with their regions' overridden rates.
     pub async fn budget(&self, pool: &str, stale: bool) -> Result<Pools, Failure> {
         let (pools, regions) = tokio::join!(self.pools(pool, stale), self.regions(pool, stale));
-        let (mut budget, mut regions) = (Pools::from(pools?), regions?);
-        regions.retain(|it| it.rate_override.is_some());
-        for pool in &mut budget.pools {
-            let own = regions.iter().filter(|it| it.pool == pool.name);
-            pool.overrides.extend(own.filter_map(Override::of_rate));
-        }
-        Ok(budget)
+        Ok(Pools::with_rates(pools?, &regions?))
     }
 
     /// Returns the budget of one pool, or of all, without what operators override.

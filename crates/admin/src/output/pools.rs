@@ -235,6 +235,19 @@ impl From<v1::ClassMode> for ClassMode {
     }
 }
 
+impl Pools {
+    /// Like `from`, with the rates that operators override in these regions.
+    pub fn with_rates(pools: v1::ListPoolsResponse, regions: &[v1::RegionDetails]) -> Self {
+        let mut budget = Self::from(pools);
+        let regions = Vec::from_iter(regions.iter().filter(|it| it.rate_override.is_some()));
+        for pool in &mut budget.pools {
+            let own = regions.iter().copied().filter(|it| it.pool == pool.name);
+            pool.overrides.extend(own.filter_map(Override::of_rate));
+        }
+        budget
+    }
+}
+
 impl From<v1::ListPoolsResponse> for Pools {
     fn from(response: v1::ListPoolsResponse) -> Self {
         let now_s = response.cluster_time_ms / 1_000;

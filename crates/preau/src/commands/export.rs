@@ -2,6 +2,7 @@
 
 use admin::cluster;
 use admin::failure::Failure;
+use admin::output::pools::Pools;
 use admin::output::{Output, note, warn};
 use api::v1;
 use budget_file::diff::Diff;
@@ -57,7 +58,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             "# Only an admin's export has all roles. This one may lack some.\n",
         );
     }
-    let pools = cluster.budget("", false).await?.pools.into_iter();
+    let pools = Pools::with_rates(now.clone(), &regions).pools.into_iter();
     let overridden = pools.filter(|pool| pool.overrides.iter().any(|it| it.setting != "mode"));
     for name in overridden.filter(|_| !args.usual).map(|pool| pool.name) {
         warn(&format!(
