@@ -21,8 +21,8 @@ data:
     upstream = "http://portal.default.svc"
     # Addresses of your Ingress controller, whose X-Forwarded-For the gate believes.
     trusted_proxies = ["10.0.0.0/8"]
-    # The Ingress must close an idle connection first. ingress-nginx does so after 60 s.
-    limits.header_s = 75
+    # The Ingress must close an idle connection first. Traefik does so after 90 s.
+    limits.header_s = 120
 
     [tls]
     ca = "/etc/preau/ca.pem"
@@ -79,6 +79,13 @@ spec:
       # A gate stops within drain_s + fence_s + 25 s, and each may be 300.
       terminationGracePeriodSeconds: 630
       topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          minDomains: 3
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app: preau-gate
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
@@ -95,8 +102,15 @@ spec:
       containers:
         - name: gate
           image: registry.example/preau:0.4.0   # ← your own
-          args: [gate, --config, /etc/preau/gate.toml, --name, $(POD_NAME), --advertise, $(POD_IP)]
+          args: [gate, --name, $(POD_NAME), --advertise, $(POD_IP), --site=$(ZONE)]
           env:
+            - name: PREAU_GATE_CONFIG
+              value: /etc/preau/gate.toml
+            # Pods have this label from Kubernetes 1.35 on. Before that, the gate has no site.
+            - name: ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: POD_NAME
               valueFrom:
                 fieldRef:

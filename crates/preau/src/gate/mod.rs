@@ -59,6 +59,9 @@ pub struct Args {
     /// Name of this gate, the same after a restart.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    /// Server room or zone of this gate. An empty name counts as none.
+    #[arg(long, value_name = "NAME")]
+    site: Option<String>,
     /// Nodes of the cluster, as HOST:PORT, comma separated.
     #[arg(
         long,
@@ -157,7 +160,7 @@ pub fn read_config(path: Option<&str>) -> Result<(Config, Options), Failure> {
 impl Args {
     /// Reads the file, and applies the flags.
     fn config(&self) -> Result<(Config, Options), Failure> {
-        let (mut config, options) = read_config(self.config.as_deref())?;
+        let (mut config, mut options) = read_config(self.config.as_deref())?;
         if let Some(pool) = &self.pool {
             config.pool.clone_from(pool);
         }
@@ -170,6 +173,11 @@ impl Args {
             config.nodes.clone_from(&self.nodes);
         }
         config.name = self.name.clone().or(config.name);
+        options.site = self
+            .site
+            .clone()
+            .filter(|it| !it.is_empty())
+            .or(options.site);
         config.keys = self.keys.clone().or(config.keys);
         config.lease_file = self.lease_file.clone().or(config.lease_file);
         config.listen = self.listen.unwrap_or(config.listen);
@@ -180,6 +188,9 @@ impl Args {
         config.admin = self.admin.unwrap_or(config.admin);
         config.ext_authz = self.ext_authz.or(config.ext_authz);
         config.upstream = self.upstream.clone().or(config.upstream);
+        options
+            .validate()
+            .map_err(|why| Failure::usage(why.to_string()))?;
         Ok((config, options))
     }
 }

@@ -82,3 +82,20 @@ fn containers_let_a_gate_stop_and_the_image_gets_its_files() {
         }
     }
 }
+
+#[test]
+fn kubernetes_gates_outlast_a_zone_traefiks_idle_time_and_their_certificate() {
+    let manifest = read("kubernetes/gate.yaml");
+    assert!(manifest.contains("topologyKey: topology.kubernetes.io/zone"));
+    assert!(manifest.contains("--site=$(ZONE)"));
+    check_command("preau gate --site=").unwrap();
+    let idle = manifest
+        .lines()
+        .find_map(|it| it.trim().strip_prefix("limits.header_s = "));
+    assert!(idle.unwrap().parse::<u32>().unwrap() > 90);
+    let guide = read("../docs/src/how-to/containers.md");
+    let (set_up, renewal) = guide.split_once("### Renew").unwrap();
+    for line in set_up.lines().filter(|it| it.starts_with("preau cert new")) {
+        assert!(renewal.contains(line), "{line}");
+    }
+}
