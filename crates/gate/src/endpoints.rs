@@ -123,7 +123,8 @@ async fn pass_on(
             .map_or("/", |it| it.as_str())
             .as_bytes(),
     };
-    let (mut user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
+    let (mut user, wanted) =
+        room.portal_request(EntryPoint::Proxy, peer(&parts), Some(&target), headers);
     if wanted.kind == RequestKind::Page {
         room.watch_balancer(peer(&parts), headers);
     }

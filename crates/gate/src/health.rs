@@ -125,6 +125,11 @@ impl Health {
             (Warning, "certificate_expires", expiring),
             (Warning, "unfit_certificate", unfit),
             (Warning, "file_unusable", self.unusable_file()),
+            (
+                Warning,
+                "polled_paths",
+                self.secrets.room.polled_paths.problem(),
+            ),
             (Warning, "endless_sessions", self.endless_sessions()),
         ]
     }

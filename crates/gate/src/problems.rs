@@ -156,6 +156,7 @@ impl Problems {
             "pages_bypass",
             "untrusted_proxy",
             "program_refused",
+            "health_check",
             "unknown_class",
             "access_log",
         ];

@@ -148,6 +148,7 @@ impl Settings {
         room.requests.store(reader.into());
         room.admission.apply(&config);
         room.admission.problems.forget_settings();
+        room.polled_paths.clear();
         room.open_access_log(&options);
         room.region.strangers.set(&config.limits.rates);
         self.proxy.iter().for_each(|it| it.apply(&config));

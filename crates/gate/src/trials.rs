@@ -16,6 +16,8 @@ use crate::request::{User, cookie_values};
 
 /// Name of the cookie with the secret, and of the header in which visit and gate talk.
 pub const TRIAL: &str = "preau-trial";
+/// Header with the secret, for a request that must have no cookie.
+const KEY: &str = "preau-trial-key";
 /// Time for which a secret is good.
 pub const TRIAL_LIFE: Duration = Duration::from_secs(15 * 60);
 /// Most trials at a time. A further one ends the oldest.
@@ -63,7 +65,10 @@ impl Trials {
         if self.0.load().is_empty() {
             return None;
         }
-        cookie_values(headers, TRIAL).find_map(|it| self.open(it))
+        let named = headers.get(KEY).and_then(|it| it.to_str().ok());
+        cookie_values(headers, TRIAL)
+            .chain(named)
+            .find_map(|it| self.open(it))
     }
 
     /// Notes a fault of a trial's request, and returns the trial's first one.

@@ -61,6 +61,9 @@ seated-then = When you have finished, please log out or give up your place, so t
 ending-title = Your session ends soon
 ending-what = Save what you are doing on { $service } now.
 ending-then = When it is over you can join the queue again. If there is room, you will get in at once.
+last-page-title = Your time is up
+last-page = Save now: your next page ends the session.
+last-call = Save now: your next page ends the session. It ends in { $time } at the latest.
 
 reason = Message from the team: { $reason }
 fewer = At the moment, { $service } is taking in fewer people than usual, so the wait is longer.

@@ -64,6 +64,9 @@ seated-then = Quand vous aurez fini, déconnectez-vous ou libérez votre place 
 ending-title = Votre session se termine bientôt
 ending-what = Enregistrez dès maintenant ce que vous faites sur { $service }.
 ending-then = Quand elle sera terminée, vous pourrez reprendre la file. S’il reste de la place, vous entrerez tout de suite.
+last-page-title = Votre temps est écoulé
+last-page = Enregistrez maintenant : la prochaine page terminera votre session.
+last-call = Enregistrez maintenant : la prochaine page terminera votre session. Elle se termine dans { $time } au plus tard.
 
 reason = Message de l’équipe : { $reason }
 fewer =

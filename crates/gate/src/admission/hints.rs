@@ -28,6 +28,12 @@ pub enum Hint<'a> {
     Delivered { seat: &'a str },
     /// A logout of the user with this id has reached the portal, without a session.
     LoggedOut { id: u64 },
+    /// The rhythm in which a device or a session asks for a path.
+    Rhythm { sender: u64, path: &'a str },
+    /// The second of a balancer's last health check at a path.
+    HealthCheck { device: u64, path: &'a str },
+    /// The second in which the session with this id last opened a page.
+    Page { id: u64 },
 }
 
 impl Hint<'_> {

@@ -7,6 +7,7 @@ mod hints;
 mod observing;
 mod polls;
 mod proof_of_work;
+mod rhythm;
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -29,6 +30,7 @@ use crate::request::identity::Person;
 use crate::user_status::{State, UserStatus};
 use deciding::invitations::RedeemedInvitations;
 use deciding::lending::Lender;
+use deciding::logout_links::LogoutLinks;
 use deciding::places::PersonPlaces;
 use deciding::token_map::TokenMap;
 use deciding::unseen_places::UnseenPlaces;
@@ -54,6 +56,8 @@ const CONFIRM_WITHIN: Duration = Duration::from_millis(1_500);
 const CONFIRM_EVERY: Duration = Duration::from_millis(50);
 /// Requests without cookies that pass on one session: per second, and at once.
 const PARTS: (u32, u32) = (10, 200);
+/// The same for the health checks of one address.
+const CHECKS: (u32, u32) = (5, 10);
 
 /// Decides who may use the portal.
 #[derive(Debug)]
@@ -74,6 +78,9 @@ pub struct Admission {
     places: PersonPlaces,
     /// Limits the requests without cookies that pass on each session.
     parts: RateLimiter,
+    /// Limits the health checks of each address.
+    checks: RateLimiter,
+    logout_links: LogoutLinks,
     /// The new token of each user whose place was gone, by the old id.
     successors: TokenMap,
     /// The ended seat that each such ticket has replaced, by the new id.
@@ -168,6 +175,8 @@ impl Admission {
             invitations: RedeemedInvitations::default(),
             places: PersonPlaces::default(),
             parts: RateLimiter::new(PARTS.0, PARTS.1),
+            checks: RateLimiter::new(CHECKS.0, CHECKS.1),
+            logout_links: LogoutLinks::default(),
             successors: TokenMap::default(),
             ended_seats: TokenMap::default(),
             by_credential: TokenMap::default(),

@@ -127,6 +127,10 @@ pub struct Options {
     /// File that gets a line for each decision about a request to the portal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access_log: Option<PathBuf>,
+    /// Whether a gate with an `upstream` adds `session.js` to the portal's pages. By default, only
+    /// that of `preau run` does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub add_script: Option<bool>,
 }
 
 impl Options {
@@ -139,6 +143,7 @@ impl Options {
         "work_s",
         "drain_s",
         "access_log",
+        "add_script",
     ];
 
     /// Checks the settings.
@@ -166,6 +171,7 @@ impl Default for Options {
             // By default, HAProxy needs three checks that are 2 s apart.
             drain_s: 7,
             access_log: None,
+            add_script: None,
         }
     }
 }

@@ -53,6 +53,9 @@ impl Config {
                 .filter(|it| *it != "" && !it.is_dir())
                 .map(|it| format!("access_log: the directory {it:?} doesn't exist; create it")),
         );
+        if options.add_script == Some(true) && self.upstream.is_none() {
+            all.push("add_script: only a gate with an `upstream` sees pages; remove it".into());
+        }
         let needs_fence = options.site.is_some() || options.fence_s != Options::default().fence_s;
         if needs_fence && !options.fencing {
             all.push("fencing: false leaves `site` and `fence_s` without effect; remove it".into());

@@ -23,6 +23,8 @@ pub struct Assets {
     pub links_js: String,
     /// Script of the page for a portal that doesn't answer.
     pub outage_js: String,
+    /// Script that turns the page's reloads off.
+    pub refresh_js: String,
     /// Value of `Content-Security-Policy`.
     pub csp: HeaderValue,
 }
@@ -40,11 +42,12 @@ impl Assets {
         let work_js = minified(include_str!("work.js"));
         let links_js = minified(include_str!("links.js"));
         let outage_js = minified(include_str!("outage.js"));
+        let refresh_js = minified(include_str!("refresh.js"));
         // Forms may lead to any host with HTTPS: browsers apply `form-action` to all redirects that follow, and a portal
         // may redirect an admitted user to its login.
         let csp = format!(
             "default-src 'none'; style-src 'sha256-{}'; \
-             script-src 'sha256-{}' 'sha256-{}' 'sha256-{}' 'sha256-{}'; \
+             script-src 'sha256-{}' 'sha256-{}' 'sha256-{}' 'sha256-{}' 'sha256-{}'; \
              img-src data:; connect-src 'self'; \
              form-action 'self' https:; base-uri 'none'; frame-ancestors 'self'",
             STANDARD.encode(digest(&SHA256, css.as_bytes())),
@@ -52,6 +55,7 @@ impl Assets {
             STANDARD.encode(digest(&SHA256, work_js.as_bytes())),
             STANDARD.encode(digest(&SHA256, links_js.as_bytes())),
             STANDARD.encode(digest(&SHA256, outage_js.as_bytes())),
+            STANDARD.encode(digest(&SHA256, refresh_js.as_bytes())),
         );
         // The policy is ASCII, so that this never fails.
         let csp = HeaderValue::from_str(&csp);
@@ -62,6 +66,7 @@ impl Assets {
             work_js,
             links_js,
             outage_js,
+            refresh_js,
             csp,
         }
     }

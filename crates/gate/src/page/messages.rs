@@ -2,9 +2,12 @@
 
 use serde::Serialize;
 
-use super::Page;
 use super::texts::Language;
-use crate::user_status::State;
+use super::{Page, StatusText};
+use crate::user_status::{State, UserStatus};
+
+/// The time that a last page has left shows from here on, in seconds. More would seem a promise.
+const LAST_CALL_S: u32 = 120;
 
 /// Fate of a form that a user submitted without a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,13 +26,15 @@ pub enum Submission {
     Unfinished,
     /// It is a logout, which has reached the portal.
     DeliveredLogout,
+    /// It can still be saved, but the user's next page ends their session.
+    LastPage,
 }
 
 impl Submission {
     /// Returns the name of the text for a page that keeps no form.
     pub(super) fn news(self) -> Option<&'static str> {
         match self {
-            Self::Kept | Self::KeptFromElsewhere => None,
+            Self::Kept | Self::KeptFromElsewhere | Self::LastPage => None,
             Self::Delivered => Some("delivered"),
             Self::RefusedLogout => Some("logout-refused"),
             Self::Unfinished => Some("unfinished"),
@@ -77,6 +82,25 @@ impl Page {
             without_script: text("kept-without-script"),
             queue_link: text("kept-queue"),
         })
+    }
+
+    /// Corrects the status of a session whose time limit only waits for the next page.
+    pub(crate) fn say_last_page(
+        &self,
+        text: &mut StatusText,
+        status: &UserStatus,
+        language: &Language,
+    ) {
+        let translator = self.translator(language);
+        text.title = translator.text("last-page-title", &[]);
+        text.left = match status.left_s.filter(|&it| it <= LAST_CALL_S) {
+            Some(left_s) => {
+                translator.text("last-call", &[("time", translator.duration(left_s).into())])
+            }
+            None => translator.text("last-page", &[]),
+        };
+        // The link would lead away from the text.
+        text.more = None;
     }
 
     /// Returns the message for a user who is idle or no longer in. `idle` has the seconds that an

@@ -85,6 +85,7 @@ struct PageTemplate<'a> {
     rtl: bool,
     css: &'a str,
     js: &'a str,
+    refresh_js: &'a str,
     links_js: &'a str,
     /// Set if the page keeps a form. Nothing may then lead away from it.
     kept: Option<KeptTexts>,
@@ -109,6 +110,8 @@ struct PageTemplate<'a> {
     is_in: bool,
     ask_in_s: Option<u32>,
     reload_in_s: Option<u32>,
+    /// Address of this page.
+    address: String,
     failed: String,
     /// Labels of the button that asks for a signal when it is the user's turn, before and after.
     signal: Option<[String; 2]>,
@@ -270,6 +273,10 @@ impl Page {
             submission.and_then(Submission::news),
             may_mislead.then_some("no-logout"),
         ];
+        let mut status_text = translator.status(status);
+        if submission == Some(Submission::LastPage) {
+            self.say_last_page(&mut status_text, status, language);
+        }
         let template = PageTemplate {
             offset_min: self
                 .follows_user
@@ -291,6 +298,7 @@ impl Page {
             },
             rtl: language.is_rtl(),
             css: &self.assets.css,
+            refresh_js: &self.assets.refresh_js,
             js: &self.assets.js,
             work: status
                 .work
@@ -310,12 +318,13 @@ impl Page {
                 Some(PassForm::Field | PassForm::Wrong) => self.kept_s(),
                 _ => ask.max(self.min_reload_s()),
             }),
+            address: here(state, to, &[("lang", &lang)]),
             failed: text("failed"),
             signal: state
                 .is_queued_here()
                 .then(|| [text("signal"), text("signal-on")]),
             to,
-            text: translator.status(status),
+            text: status_text,
             then: self.then(status, &translator),
             onward: match state {
                 State::Seated | State::Ending => Some(text("onward")),

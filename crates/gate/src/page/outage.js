@@ -16,6 +16,7 @@
     }
   }
   poll();
+  document.body.setAttribute('data-polls', '');
   // A page that keeps a form has no such link. Only its user may send the form again.
   if (document.getElementById('retry')) {
     setTimeout(function () { location.reload(); }, 15000 + Math.random() * 15000);

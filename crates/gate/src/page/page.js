@@ -190,11 +190,18 @@
     later(Math.max(1, pause));
   }
 
+  // A policy or a filter stops the polls, but may let the page through.
+  function blocked() {
+    if (kept) document.getElementById('by-hand').hidden = false;
+    else setTimeout(function () { location.reload(); }, 8000);
+  }
+
   // Backoff with jitter, so that users who lost the connection together don't come back together.
   function failed(request) {
     var asked = 0;
     try { asked = Number(request.getResponseHeader('Retry-After')) || 0; } catch (none) { asked = 0; }
     failures += 1;
+    if (failures > 1 && request.status >= 200 && request.status < 429) blocked();
     var pause = Math.min(40, 5 * Math.pow(2, failures - 1));
     later(Math.max(pause, Math.min(asked, 60)) * (0.75 + Math.random() / 2));
     say('failed', data('failed'));
@@ -229,10 +236,7 @@
   // Polls as soon as a telephone wakes up.
   function awake() { if (!document.hidden && (enterBefore || Date.now() >= due)) poll(); }
 
-  if (!window.XMLHttpRequest || !window.JSON) {
-    if (!kept) setTimeout(function () { location.reload(); }, data('in') * 1000);
-    return;
-  }
+  if (!window.XMLHttpRequest || !window.JSON) return;
   announced = summary();
   document.addEventListener('visibilitychange', awake, false);
   window.addEventListener('online', function () { if (failures > 0) poll(); }, false);
@@ -240,4 +244,9 @@
   later(Number(data('in')));
   attempt(useOwnZone);
   offerSignal();
+  document.addEventListener('securitypolicyviolation', function (event) {
+    if (/^connect/.test(event.violatedDirective)) blocked();
+  }, false);
+  if (kept) document.getElementById('by-hand').hidden = true;
+  document.body.setAttribute('data-polls', '');
 }());

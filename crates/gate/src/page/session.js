@@ -15,6 +15,8 @@
   var isOut = false;
   var typed = false;
   var askedAt = 0;
+  var usedAt = 0;
+  var warnedAt = 0;
 
   function later(seconds) {
     clearTimeout(timer);
@@ -82,20 +84,49 @@
     wasIn = wasIn || isIn;
     isOut = !isIn;
     failures = 0;
-    if (words && wasIn) show(turn.state, words, turn.page.lang);
+    warnedAt = turn.state === 'seated' && words ? warnedAt || Date.now() : 0;
+    // The limit has passed. That is news also for a user who has closed the warning.
+    var kind = turn.state === 'ending' && !words.more ? 'last-page' : turn.state;
+    if (words && wasIn) show(kind, words, turn.page.lang);
     else { clear(); closed = ''; }
-    var soonest = Math.min(turn.left_s || 180, turn.idle_left_s || 180);
+    var soonest = Math.min(turn.left_s || 180, turn.idle_left_s || (warnedAt ? 15 : 180));
     if (isIn) later(Math.max(1, Math.min(turn.ask_in_s || 60, soonest / 3)));
     // The user asked for a place without leaving this page, and it is their turn.
     else if (turn.state === 'called' && !document.hidden) stay();
-    // After the end, there is nothing to poll for.
-    else if (!isGone) later(turn.banner ? turn.ask_in_s : 60);
+    // While there is room, the page's own requests may begin another session.
+    else later(turn.banner && !isGone ? turn.ask_in_s : 60);
   }
 
-  function stay() { typed = true; ask(); }
+  // All tabs share one session, and so the time of its last use.
+  function used() {
+    warnedAt = 0;
+    if (Math.abs(Date.now() - usedAt) < 1000) return;
+    usedAt = Date.now();
+    try { localStorage.setItem('preau-used', usedAt); } catch (refused) { return; }
+  }
+  // The user may watch a film, or type in another site's frame.
+  function mayBeInUse() {
+    var focus = document.activeElement;
+    var media = [].slice.call(document.querySelectorAll('video, audio'));
+    var isElsewhere = focus && /^(IFRAME|EMBED|OBJECT)$/.test(focus.tagName) &&
+      !focus.contentDocument && !document.hidden;
+    return isElsewhere || document.fullscreenElement ||
+      media.some(function (it) { return !it.paused && !it.loop; });
+  }
+  function tellUse(request) {
+    if (mayBeInUse()) used();
+    var last = 0;
+    try { last = Number(localStorage.getItem('preau-used')); } catch (refused) { return; }
+    if (last < usedAt) return;
+    request.setRequestHeader('Preau-Unused', Math.floor((Date.now() - last) / 1000));
+    if (warnedAt && Date.now() - warnedAt >= 20000) request.setRequestHeader('Preau-Warned', '1');
+  }
+
+  function stay() { typed = true; used(); ask(); }
   // Usually the next poll reports the activity.
   function active() {
     typed = true;
+    used();
     var isUrgent = !askedAt || isOut || shown === 'seated';
     if (isUrgent && Date.now() - askedAt > (isOut ? 5000 : 500)) ask();
   }
@@ -104,17 +135,26 @@
     try {
       frame.document.addEventListener('keydown', active, true);
       frame.document.addEventListener('input', active, true);
+      ['mousedown', 'mousemove', 'touchstart', 'wheel'].forEach(function (name) {
+        frame.document.addEventListener(name, used, { capture: true, passive: true });
+      });
     } catch (foreign) { return; }
     for (var i = 0; i < frame.length; i += 1) listen(frame[i]);
   }
 
+  // One banner is enough for a page and its frames.
+  function hasParent() {
+    try { return parent !== window && parent.preauSession; } catch (foreign) { return false; }
+  }
+
   function ask() {
-    if (asking) return;
+    if (asking || hasParent()) return;
     asking = true;
     var request = new XMLHttpRequest();
     var lang = encodeURIComponent(document.documentElement.lang || '');
     var how = typed && wasIn ? 'join=1&' : typed || !askedAt ? '' : 'look=1&';
     request.open('GET', '/preau/turn?' + how + 'banner=1&lang=' + lang, true);
+    tellUse(request);
     typed = false;
     askedAt = Date.now();
     listen(window);
@@ -137,7 +177,7 @@
   window.addEventListener('blur', function () { listen(window); }, false);
   listen(window);
   // A user who opens a page is there. The first poll turns a borrowed slot into their session.
-  function begin() { later(1 + Math.random() * 2); }
+  function begin() { used(); later(1 + Math.random() * 2); }
   if (document.prerendering) document.addEventListener('prerenderingchange', begin, false);
   else begin();
 }());

@@ -114,6 +114,13 @@ fn every_built_in_text_is_used() {
         page.html(&status, page.language(None, ""), TO);
     }
     let language = page.language(None, "");
+    for left_s in [Some(60), Some(600)] {
+        let status = UserStatus {
+            left_s,
+            ..UserStatus::new(State::Ending)
+        };
+        page.html_after(Some(Submission::LastPage), &status, language, TO);
+    }
     for submission in [
         Submission::Kept,
         Submission::KeptFromElsewhere,

@@ -80,6 +80,7 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
     // A logout or a page counts once, however long the portal takes for it.
     wanted.action = wanted.action.map(|_| Action::Background);
     wanted.step = None;
+    let is_of_script = wanted.kind == RequestKind::Other && wanted.is_read;
     (wanted.kind, wanted.is_submission) = (RequestKind::Other, false);
     tokio::spawn(async move {
         // An heir may get the slot of a gate that is out of service, long before the next look.
@@ -100,6 +101,9 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
             };
             if goes_on {
                 continue;
+            }
+            if is_of_script {
+                room.watch_script(&user, &wanted);
             }
             let (wanted, explains) = (wanted.clone(), false);
             let question = Question::Decide { wanted, explains };

@@ -12,6 +12,7 @@ mod hop_headers;
 mod login;
 mod pool;
 mod probe;
+mod script;
 #[cfg(test)]
 mod tests;
 mod tunnel;
@@ -26,7 +27,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use axum::body::Body;
-use axum::http::header::{CONNECTION, EXPECT, HeaderValue};
+use axum::http::header::{CONNECTION, EXPECT, HeaderValue, LOCATION};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, Version};
 use axum::response::{IntoResponse as _, Response};
@@ -38,7 +39,7 @@ use crate::admission::Basis;
 use crate::config::Config;
 use crate::page::Unanswered;
 use crate::request::{PortalRequest, RequestKind};
-use crate::responses::no_store;
+use crate::responses::{no_store, see_other};
 use crate::server::{HangUp, ObservedBody};
 use crate::waiting_room::WaitingRoom;
 use activity::InProgress;
@@ -107,6 +108,10 @@ impl Proxy {
         // Forms don't count, because an upload also fails if its user gives up.
         let is_watched = self.watches && kind == RequestKind::Page && !admitted.user.is_trial;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
+        // A page that needs no slot, such as a public one, has no session to speak of.
+        let is_free = matches!(admitted.basis, Basis::Bypass);
+        let hides_page = is_free && admitted.wanted.hides_page;
+        let gets_script = self.room.adds_script && !is_free && script::prepare(&mut parts);
         let turn = downstream.turn(&parts, kind).await;
         let upstream = self.upstream.load();
         let (timer, timeout) = (UpstreamTimer::start(), upstream.timeout);
@@ -140,6 +145,7 @@ impl Proxy {
             Err(failure) => Some(failure.explain()),
         });
         match answer {
+            Ok(answer) if hides_page => without_page(&answer),
             Ok(Answer::Plain(mut answer)) => {
                 // Browsers make such a login only over HTTP/1.1 (RFC 9113, section 7).
                 if parts.version == Version::HTTP_2
@@ -149,7 +155,12 @@ impl Proxy {
                 {
                     answer.extensions_mut().insert(HangUp::NeedsHttp1);
                 }
-                answer.map(|body| Body::new(ObservedBody::new(body, in_progress)))
+                let answer = answer.map(|body| Body::new(ObservedBody::new(body, in_progress)));
+                if gets_script {
+                    script::add(answer)
+                } else {
+                    answer
+                }
             }
             Ok(Answer::WebSocket(answer, tunnel)) => {
                 if let Some((close, guard)) = in_progress.into_tunnel() {
@@ -192,6 +203,22 @@ impl Proxy {
         close_if_offered(headers, &mut response);
         response
     }
+}
+
+/// Keeps of an answer only what a logout needs. The front page tells the user how they stand.
+fn without_page(answer: &Answer) -> Response {
+    let Answer::Plain(answer) = answer else {
+        return see_other("/");
+    };
+    let headers = answer.headers();
+    let next = headers.get(LOCATION).and_then(|it| it.to_str().ok());
+    let mut response = see_other(next.unwrap_or("/"));
+    for name in ["set-cookie", "clear-site-data"] {
+        for value in headers.get_all(name) {
+            response.headers_mut().append(name, value.clone());
+        }
+    }
+    response
 }
 
 /// Whether the portal failed under its load. A page with an error of its own answers 500, however

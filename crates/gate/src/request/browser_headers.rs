@@ -3,7 +3,7 @@
 use axum::http::Uri;
 use axum::http::header::{
     ACCEPT, ACCEPT_LANGUAGE, AUTHORIZATION, COOKIE, HOST, HeaderMap, HeaderName, HeaderValue,
-    ORIGIN, REFERER, USER_AGENT,
+    ORIGIN, REFERER, UPGRADE_INSECURE_REQUESTS, USER_AGENT,
 };
 
 // A name that is looked up as text is parsed again for every request.
@@ -92,6 +92,15 @@ pub fn is_navigation(headers: &HeaderMap) -> bool {
     match text(headers, &FETCH_MODE) {
         Some(mode) => mode.contains("navigate"),
         None => text(headers, &ACCEPT).is_some_and(|types| types.contains("text/html")),
+    }
+}
+
+/// Whether a browser will show the answer. Over plain HTTP, a script that asks for HTML differs
+/// only by the second header.
+pub fn opens_document(headers: &HeaderMap) -> bool {
+    match headers.get(&FETCH_DEST) {
+        Some(dest) => dest == "document",
+        None => headers.contains_key(UPGRADE_INSECURE_REQUESTS),
     }
 }
 

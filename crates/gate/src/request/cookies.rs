@@ -68,6 +68,18 @@ impl Cookies {
         best.map(|(_, value)| value.to_owned()).collect()
     }
 
+    /// Whether a request has a cookie that may be the portal's.
+    pub fn has_others(&self, headers: &HeaderMap, secure: bool) -> bool {
+        let lines = headers.get_all(COOKIE).into_iter();
+        let mut pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        pairs.any(|it| !it.trim_ascii().starts_with(self.name(secure).as_bytes()))
+    }
+
+    /// Whether several hosts share the cookie.
+    pub fn has_domain(&self) -> bool {
+        self.domain.is_some()
+    }
+
     /// Returns the proof of a pass in a request's cookies.
     pub fn pass(&self, headers: &HeaderMap, secure: bool) -> Option<String> {
         values(headers, &self.pass_names[usize::from(secure)])

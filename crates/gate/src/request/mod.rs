@@ -3,6 +3,7 @@
 mod browser_headers;
 mod cookies;
 mod credentials;
+mod health_checks;
 pub mod identity;
 mod portal_request;
 mod robots;
@@ -21,15 +22,16 @@ use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use front_end::queue::Step;
 
 pub use browser_headers::{
-    accepted_languages, is_browser, is_cross_origin, is_office, is_speculation,
+    accepted_languages, is_browser, is_cross_origin, is_office, is_speculation, opens_document,
 };
 pub use cookies::{Cookies, across_sites, cookie_values};
+pub use health_checks::CheckSign;
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use robots::Robot;
 pub use rules::{Target, plain_path};
 pub use user::User;
 
-use crate::address::TrustedProxies;
+use crate::address::{TrustedProxies, is_near};
 use crate::config::{Action, ClassRule, Config, Rule};
 use browser_headers::{FETCH_SITE, is_cross_site_form, is_page_asset, text};
 use credentials::Credentials;
@@ -138,6 +140,7 @@ impl RequestReader {
             is_trial: false,
             drops_pass: false,
             skip_ticket: false,
+            is_script: false,
         }
     }
 
@@ -188,6 +191,25 @@ impl RequestReader {
             );
         }
         (user, wanted)
+    }
+
+    /// Returns how much a request looks like a balancer's health check.
+    pub fn check_sign(
+        &self,
+        user: &User,
+        wanted: &PortalRequest,
+        headers: &HeaderMap,
+    ) -> Option<CheckSign> {
+        let is_plain = user.tokens.is_empty()
+            && user.is_nameless()
+            && wanted.is_read
+            && wanted.kind == RequestKind::Other
+            && wanted.rule.is_none()
+            && wanted.is_browser != Some(true);
+        let address = user.address.filter(|_| is_plain)?;
+        let is_trusted = self.trusted_proxies.contains(address);
+        CheckSign::of(headers, is_trusted && !is_from_balancer(headers))
+            .filter(|_| is_trusted || is_near(address))
     }
 
     /// Whether a user who opens this path logs out.

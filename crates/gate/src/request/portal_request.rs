@@ -65,6 +65,9 @@ pub struct PortalRequest {
     /// The number of the rule that applies, from 1, and its own action.
     #[serde(skip)]
     pub rule: Option<(usize, Action)>,
+    /// Whether the user may get the portal's page only with a slot, although the request needs none.
+    #[serde(skip)]
+    pub hides_page: bool,
     /// Kind of client and request, in metrics.
     #[serde(skip)]
     pub label: &'static str,
@@ -99,6 +102,7 @@ impl PortalRequest {
             is_login: false,
             is_start: false,
             rule: None,
+            hides_page: false,
             is_browser: Some(is_browser(headers)),
             robot: Robot::of(headers),
             is_by_user: opens_page && !is_cross_site && is_typed(headers),

@@ -50,6 +50,9 @@ pub struct User {
     /// Whether the answer may set a seat, but no ticket.
     #[serde(skip)]
     pub skip_ticket: bool,
+    /// Whether a page's script asks, perhaps in a tab that no one uses.
+    #[serde(skip)]
+    pub is_script: bool,
 }
 
 impl User {

@@ -59,7 +59,8 @@ async fn auth(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Re
 pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
     let headers = &parts.headers;
     let target = target(room, parts, &ORIGINAL);
-    let (mut user, wanted) = room.portal_request(peer(parts), target.as_ref(), headers);
+    let (mut user, wanted) =
+        room.portal_request(EntryPoint::Auth, peer(parts), target.as_ref(), headers);
     let answer = room
         .decide(EntryPoint::Auth, &mut user, &wanted)
         .await
@@ -80,7 +81,8 @@ pub async fn check(room: &WaitingRoom, parts: &request::Parts) -> Response {
 
 /// Answers a user who isn't in.
 async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
-    let Some((mut user, wanted, parts)) = read(&room, request, &ORIGINAL).await else {
+    let Some((mut user, wanted, parts)) = read(&room, EntryPoint::Wait, request, &ORIGINAL).await
+    else {
         return missing(&ORIGINAL.uri);
     };
     let reply = room.explain(&mut user, &wanted).await;
@@ -89,7 +91,9 @@ async fn wait(State(room): State<Arc<WaitingRoom>>, request: Request) -> Respons
 
 /// Answers 200 if the request may pass. Otherwise, the answer is for the user.
 async fn forward(State(room): State<Arc<WaitingRoom>>, request: Request) -> Response {
-    let Some((mut user, wanted, parts)) = read(&room, request, &FORWARDED).await else {
+    let Some((mut user, wanted, parts)) =
+        read(&room, EntryPoint::Forward, request, &FORWARDED).await
+    else {
         return missing(&FORWARDED.uri);
     };
     let entry = EntryPoint::Forward;
@@ -111,6 +115,7 @@ fn let_through(room: &WaitingRoom, code: StatusCode, answer: &Answer, user: &Use
 /// isn't a trusted proxy.
 async fn read(
     room: &WaitingRoom,
+    entry: EntryPoint,
     request: Request,
     names: &TargetHeaders,
 ) -> Option<(User, PortalRequest, request::Parts)> {
@@ -120,7 +125,7 @@ async fn read(
         room.watch_newcomer(&room.user(&parts), headers, Some("bad-request"));
         return None;
     };
-    let (user, wanted) = room.portal_request(peer(&parts), Some(&target), headers);
+    let (user, wanted) = room.portal_request(entry, peer(&parts), Some(&target), headers);
     discard_body(headers, body).await;
     Some((user, wanted, parts))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
-use axum::http::{Method, StatusCode, request};
+use axum::http::{HeaderMap, Method, StatusCode, request};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
@@ -37,6 +37,10 @@ const BACK_PATH: &str = "/preau/pass/back";
 const REDIRECT_S: u64 = 10;
 /// Time for which the page of a trial visit shows, in seconds.
 const TRIAL_WAIT_S: u32 = 8;
+/// Headers of `session.js`, which no other site can send: the seconds since the last key or click,
+/// and that its question has gone unanswered.
+const UNUSED: &str = "preau-unused";
+const WARNED: &str = "preau-warned";
 
 pub fn router() -> Router<Arc<WaitingRoom>> {
     Router::new()
@@ -162,7 +166,15 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
         true => Question::Rejoin { form_path },
         false => Question::Check(activity),
     };
-    let Reply { answer, idle, .. } = link::ask(&room, parameters.to(), &mut user, question).await;
+    let mut reply = link::ask(&room, parameters.to(), &mut user, question).await;
+    if let Some(idle) = unused_left(&room, &user, &reply, &parts.headers) {
+        reply.idle = Some(idle);
+        // Others may have only just begun to wait, and the user must have been asked.
+        if idle.0 == 0 && parts.headers.contains_key(WARNED) {
+            reply = room.region.ask(&mut user, Question::Leave).await;
+        }
+    }
+    let Reply { answer, idle, .. } = reply;
     room.record(EntryPoint::Page, &answer, &user);
     let status = match &answer {
         Answer::Status(status, _) => status.clone(),
@@ -177,12 +189,16 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
     let accepted = accepted_languages(&parts.headers);
     let page = room.page.load();
     let language = page.language(parameters.lang.as_deref(), accepted);
+    let mut text = page.status_text_in(parameters.zone.as_deref(), &status, language);
+    if room.admission.is_on_last_page(&status, answer.id_of(&user)) {
+        page.say_last_page(&mut text, &status, language);
+    }
     let body = PollBody {
         state: answer.state_name(),
         ask_in_s: status.ask_in_s,
         left_s: status.left_s,
         idle_left_s: idle.map(|(left_s, _)| left_s),
-        page: page.status_text_in(parameters.zone.as_deref(), &status, language),
+        page: text,
         banner: parameters
             .banner
             .and_then(|_| page.banner(status.state, idle, language)),
@@ -190,6 +206,22 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
     let mut response = Json(body).into_response();
     room.set_cookie(&mut response, &answer, &user);
     no_store(response)
+}
+
+/// Returns the idle time that is left by the word of `session.js`, if that sees all of a session's
+/// use. It sees neither a person's other devices, nor the tabs of another host.
+fn unused_left(
+    room: &WaitingRoom,
+    user: &User,
+    reply: &Reply,
+    headers: &HeaderMap,
+) -> Option<(u32, bool)> {
+    if !room.adds_script || user.is_named() || room.requests.load().cookies.has_domain() {
+        return None;
+    }
+    let unused_s = headers.get(UNUSED)?.to_str().ok()?.parse().ok()?;
+    room.admission
+        .unused_left(reply.answer.id_of(user)?, reply.idle?.0, unused_s)
 }
 
 /// Gives up the user's place or session.
@@ -297,7 +329,8 @@ async fn take_pass(
 
 /// Refuses a request that another site makes in the user's name.
 fn cross_origin() -> Response {
-    let why = "this request comes from another site; expected one from the gate's own page\n";
+    let why = "Cette demande vient d’un autre site. Revenez en arrière, et rechargez la page.\n\
+               This request comes from another site. Go back, and reload the page.\n";
     no_store((StatusCode::FORBIDDEN, why).into_response())
 }
 

@@ -161,7 +161,8 @@ impl Authorization for ExtAuthz {
             uri: http.path.as_bytes(),
         };
         let peer = peer.map(|ip| (ip, 0).into());
-        let (mut user, wanted) = room.portal_request(peer, Some(&target), &headers);
+        let (mut user, wanted) =
+            room.portal_request(EntryPoint::Envoy, peer, Some(&target), &headers);
         let reply = room.decide(EntryPoint::Envoy, &mut user, &wanted).await;
         let (code, verdict) = if reply.answer.is_in() {
             let mut response = HttpResponse::default();

@@ -1,6 +1,7 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
 mod balancer;
+mod polled_paths;
 mod stamp;
 mod watch;
 
@@ -11,8 +12,8 @@ use std::time::Instant;
 use api::reference::Reference;
 use arc_swap::{ArcSwap, ArcSwapOption};
 use axum::http::header::{
-    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue, REFERRER_POLICY, SET_COOKIE,
-    VARY, X_CONTENT_TYPE_OPTIONS,
+    CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HeaderMap, HeaderValue, REFERRER_POLICY,
+    SET_COOKIE, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{StatusCode, request};
 use axum::response::{IntoResponse as _, Response};
@@ -39,6 +40,7 @@ use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_af
 use crate::server::HangUp;
 use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
+use polled_paths::PolledPaths;
 
 /// Everything that the endpoints share.
 #[derive(Debug)]
@@ -63,6 +65,9 @@ pub struct WaitingRoom {
     pub readiness: Readiness,
     pub newcomers: Newcomers,
     pub trials: Trials,
+    pub polled_paths: PolledPaths,
+    /// Whether every page of the portal gets `session.js`.
+    pub adds_script: bool,
     access_log: ArcSwapOption<AccessLog>,
     refused_paths: PathLog,
     started: Instant,
@@ -91,6 +96,10 @@ impl WaitingRoom {
             readiness: Readiness::new(options.drain_s),
             newcomers: Newcomers::default(),
             trials: Trials::default(),
+            polled_paths: PolledPaths::default(),
+            adds_script: options.add_script == Some(true)
+                && config.upstream.is_some()
+                && !config.observe,
             access_log: ArcSwapOption::empty(),
             refused_paths: PathLog::default(),
             started: Instant::now(),
@@ -114,12 +123,31 @@ impl WaitingRoom {
     /// Reads a request to the portal: who makes it, and for what.
     pub fn portal_request(
         &self,
+        entry: EntryPoint,
         peer: Option<SocketAddr>,
         target: Option<&Target<'_>>,
         headers: &HeaderMap,
     ) -> (User, PortalRequest) {
-        let (mut user, wanted) = self.requests.load().portal_request(peer, target, headers);
-        self.trials.mark(&mut user, headers, wanted.action);
+        let (reader, admission) = (self.requests.load(), &self.admission);
+        let (mut user, mut wanted) = reader.portal_request(peer, target, headers);
+        self.trials
+            .mark(&mut user, headers, wanted.rule.map(|it| it.1));
+        if user.is_trial {
+            // The visit has a seat meanwhile, and only leaves its cookies out.
+            if !headers.contains_key(COOKIE) {
+                wanted.action = Some(Action::Bypass);
+            }
+        } else if wanted.action == Some(Action::Logout) && !wanted.is_logout_page {
+            // Only the portal's own proxy can keep a page from a user who has never been in.
+            let has_others =
+                entry == EntryPoint::Proxy && reader.cookies.has_others(headers, user.over_https);
+            admission.allow_logout(&user, &mut wanted, has_others);
+        } else if let Some(sign) = target.and_then(|_| reader.check_sign(&user, &wanted, headers))
+            && admission.passes_as_check(&user, &wanted, sign)
+            && self.can_serve().is_ok()
+        {
+            wanted.action = Some(Action::Bypass);
+        }
         (user, wanted)
     }
 
@@ -158,6 +186,13 @@ impl WaitingRoom {
 
     fn note_decision(&self, entry: EntryPoint, user: &User, wanted: &PortalRequest, reply: &Reply) {
         self.watch_page(wanted, reply);
+        if reply.answer.is_in() && wanted.kind == RequestKind::Other {
+            self.watch_script(user, wanted);
+        } else if self.adds_script
+            && let Some(id) = reply.answer.id_of(user)
+        {
+            self.admission.note_page(id);
+        }
         if let Some(log) = &*self.access_log.load() {
             log.add(entry, user, wanted, reply);
         }
@@ -343,7 +378,10 @@ impl WaitingRoom {
         let page = self.page.load();
         let language = page.language(language, accepted_languages(headers));
         let is_logout = self.requests.load().is_logout(headers, path) && !status.state.is_in();
-        let news = is_logout.then_some(Submission::RefusedLogout);
+        let news = match self.admission.is_on_last_page(status, id) {
+            true => Some(Submission::LastPage),
+            false => is_logout.then_some(Submission::RefusedLogout),
+        };
         self.page_response(
             code,
             status.ask_in_s,
@@ -399,7 +437,12 @@ impl WaitingRoom {
             }
             // A trial checks at each step that a new cookie would arrive.
             Answer::Status(_, TokenChange::Keep) if user.is_trial => {
-                cookies.set(user.tokens.first()?, TOKEN_LIFE_S, user.over_https)
+                let token = user
+                    .tokens
+                    .first()
+                    .cloned()
+                    .or_else(|| self.admission.new_invitation())?;
+                cookies.set(&token, TOKEN_LIFE_S, user.over_https)
             }
             Answer::Invitation(Some(_)) | Answer::Status(_, TokenChange::Keep) => None,
         };

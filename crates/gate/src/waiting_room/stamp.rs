@@ -29,6 +29,7 @@ impl WaitingRoom {
         let fault = self
             .trials
             .keep_fault(secret, self.fault(peer, headers, question, opened));
+        let sessions = self.status_cache.get().map(|it| it.queue.lease.in_use);
         let mut stamp = form_urlencoded::Serializer::new(String::new());
         stamp
             .append_pair(
@@ -37,6 +38,7 @@ impl WaitingRoom {
             )
             .append_pair("pool", &self.pool)
             .append_pair("region", &self.region_name)
+            .extend_pairs(sessions.map(|it| ("sessions", it.to_string())))
             .append_pair("nonce", &fastrand::u64(..).to_string())
             .extend_pairs(fault.map(|it| ("fault", it)))
             .extend_keys_only::<_, &str>(is_from_balancer(headers).then_some("forwarded"))

@@ -282,7 +282,7 @@ impl Args {
 
     /// Reads the gate's file, if there is one, and applies the flags and the default names.
     fn gate_config(&self) -> Result<(gate::Config, gate::Options), Failure> {
-        let (mut config, options) = gate_command::read_config(self.config.as_deref())?;
+        let (mut config, mut options) = gate_command::read_config(self.config.as_deref())?;
         if !config.nodes.is_empty() || config.tls.is_some() || config.cluster.is_some() {
             let why = "--config: a file with nodes, cluster or tls given, expected none of them";
             return Err(Failure::usage(why).hint("For a gate of a cluster, use `preau gate`."));
@@ -294,6 +294,7 @@ impl Args {
         }
         config.name.get_or_insert_with(|| GATE.into());
         config.upstream = self.upstream.clone().or(config.upstream);
+        options.add_script.get_or_insert(config.upstream.is_some());
         config.listen = self.listen.unwrap_or(config.listen);
         config.admin = self.admin.unwrap_or(config.admin);
         Ok((config, options))

@@ -45,7 +45,8 @@ impl Admission {
             _ => None,
         };
         // A user with a name finds their place without a ticket.
-        let before = (!user.gets_ticket() && user.is_nameless()).then(|| found.clone());
+        let is_unseen = user.is_script || !user.gets_ticket() && user.is_nameless();
+        let before = is_unseen.then(|| found.clone());
         let mut unseen = None;
         let answer = self.arrive_with(user, found, |front_end, ticket| {
             unseen = before.and_then(|it| Some((self.unseen.add(front_end, ticket)?, it)));

@@ -122,6 +122,7 @@ impl Admission {
             return Decision::pass(Basis::Bypass);
         }
         let deadline = Instant::now() + HOLD;
+        user.is_script = is_script(user, wanted);
         let kept = self.add_kept_token(user, wanted);
         user.skip_ticket = self.skips_ticket(user, wanted);
         let found = self.find_for(user, wanted, activity(wanted)).await;
@@ -161,6 +162,7 @@ impl Admission {
 
     /// Returns the answer for a request that [`Admission::decide`] has just refused.
     pub async fn explain(&self, user: &mut User, wanted: &PortalRequest) -> Answer {
+        user.is_script = is_script(user, wanted);
         self.add_kept_token(user, wanted);
         user.skip_ticket = self.skips_ticket(user, wanted);
         match wanted.kind {
@@ -173,9 +175,10 @@ impl Admission {
         }
     }
 
-    /// The portal answers a logout page, and a script that hands in late keeps its ended seat.
+    /// The portal answers a logout page, and a script keeps its ended seat.
     fn skips_ticket(&self, user: &User, wanted: &PortalRequest) -> bool {
         wanted.is_logout_page
+            || user.is_script
             || wanted.kind == RequestKind::Other && self.may_submit_late(user, wanted)
     }
 
@@ -201,7 +204,8 @@ impl Admission {
         let has_room = front_end.may_have_room(&class) && !user.is_trial;
         let may_begin = activity(wanted) == Activity::User;
         // An app can't press the button that joins the queue.
-        let is_app = user.credential.is_some() && wanted.kind == RequestKind::Other;
+        let is_app =
+            user.credential.is_some() && wanted.kind == RequestKind::Other && !user.is_script;
         let answer = match found {
             Found::Place(..) if may_begin => self.enter(user, found, deadline).await,
             Found::Gone(..) | Found::Invitation(..) if may_begin && (has_room || is_app) => {
@@ -299,6 +303,15 @@ impl Admission {
             self.hints.set(Hint::Form { device, path }, id);
         }
     }
+}
+
+/// A script goes on when its user has left, so only a page or `session.js` may queue for them.
+fn is_script(user: &User, wanted: &PortalRequest) -> bool {
+    wanted.kind == RequestKind::Other
+        && wanted.is_browser == Some(true)
+        && !wanted.is_cross_site
+        && !user.skip_cookie
+        && user.shows_seat()
 }
 
 /// Another site must not send a user back to the queue.

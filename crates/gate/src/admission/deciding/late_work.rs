@@ -91,7 +91,7 @@ impl Admission {
         self.last_seat(user)
     }
 
-    fn last_seat(&self, user: &User) -> Option<String> {
+    pub(super) fn last_seat(&self, user: &User) -> Option<String> {
         let token = user.tokens.first()?;
         match Kind::of(token)? {
             Kind::Seat => Some(token.clone()),

@@ -73,6 +73,13 @@ impl Admission {
         }
     }
 
+    /// Whether the next page would end the session with this status and id.
+    pub fn is_on_last_page(&self, status: &UserStatus, id: Option<u64>) -> bool {
+        let both = self.front_end.get().zip(id);
+        status.state == State::Ending
+            && both.is_some_and(|(it, id)| it.phase(id) == Some(Phase::Overtime))
+    }
+
     /// Whether a page is the one that tells its user what has become of their form.
     fn answers_form(&self, id: u64) -> bool {
         let (hint, now_s) = (Hint::Submitted { id }, self.started.elapsed().as_secs());
