@@ -4,15 +4,20 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
+use admin::output::note;
 use axum::body::{Body, to_bytes};
 use axum::http::header::{AsHeaderName, HeaderMap};
 use axum::http::{Method, Request, StatusCode, Uri};
+use client::tokens::Kind;
+use cookie::Cookie;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
+use super::address::origin;
 use super::jar::Jar;
 
 /// Name of the cookie with the secret, and of the header in which visit and gate talk.
@@ -21,6 +26,12 @@ const TRIAL: &str = "preau-trial";
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// Largest page of a gate, in bytes.
 const MAX_PAGE_BYTES: usize = 2 << 20;
+/// Time for a body. A portal's page may never end.
+const BODY_TIME: Duration = Duration::from_secs(5);
+/// Pause before each request, in milliseconds. Each refusal by a rate limit moves on to the next.
+const PAUSES_MS: [u64; 5] = [0, 120, 250, 550, 1_100];
+/// Longest `Retry-After` that the visit obeys, in seconds.
+const MAX_RETRY_S: u64 = 15;
 
 /// The kind of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,13 +41,18 @@ pub enum Fetch {
     HeldPage,
     Form,
     Poll,
+    /// A page that a gate refuses with 503, without giving a place.
+    Prefetch,
+    /// A page without any cookie, as a browser's very first one.
+    FirstPage,
+    /// A page of another site, which must not learn the secret.
+    Foreign,
 }
 
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
     pub headers: HeaderMap,
-    /// Read only if it comes from a gate.
     pub body: String,
     /// The gate's notes on itself and on the request; empty if no gate answers.
     pub stamp: BTreeMap<String, String>,
@@ -47,7 +63,24 @@ impl Answer {
         self.headers
             .get_all(name)
             .into_iter()
-            .filter_map(|it| it.to_str().ok())
+            .filter_map(|it| std::str::from_utf8(it.as_bytes()).ok())
+    }
+
+    /// Returns the value of the gate's cookie.
+    pub fn token(&self) -> Option<String> {
+        let cookies = self
+            .all("set-cookie")
+            .filter_map(|it| Cookie::parse(it).ok());
+        cookies
+            .map(|it| it.value().to_owned())
+            .find(|it| Kind::of(it).is_some())
+    }
+
+    /// Whether a rate limit before the gates may have sent it. That of nginx answers 503.
+    pub fn may_be_limit(&self) -> bool {
+        [429, 503].contains(&self.status.as_u16())
+            && self.stamp.is_empty()
+            && self.token().is_none()
     }
 
     pub fn location(&self) -> Option<&str> {
@@ -63,6 +96,8 @@ const FORM: &str = "preau-trial=1";
 pub struct Browser {
     pub secret: u64,
     pub jar: Jar,
+    /// Position in [`PAUSES_MS`].
+    pace: AtomicUsize,
     /// For HTTP and for HTTPS. Only the second needs the system's authorities.
     clients: [OnceLock<Result<Client<gate::Connector, Body>, String>>; 2],
 }
@@ -72,12 +107,42 @@ impl Browser {
         Self {
             secret,
             jar: Jar::default(),
+            pace: 0.into(),
             clients: Default::default(),
         }
     }
 
-    /// Returns the answer, or the reason why there is none. It stores no cookie.
+    pub fn has_slowed(&self) -> bool {
+        self.pace.load(Relaxed) > 0
+    }
+
+    /// Like [`Browser::send_once`], but slows down and repeats the request at a rate limit.
     pub async fn send(&self, fetch: Fetch, url: &Uri) -> Result<Answer, String> {
+        loop {
+            let answer = self.send_once(fetch, url).await?;
+            let slower = |it| Some(it + 1).filter(|&it| it < PAUSES_MS.len());
+            if !answer.may_be_limit() || self.pace.fetch_update(Relaxed, Relaxed, slower).is_err() {
+                return Ok(answer);
+            }
+            note(&format!(
+                "trial visit: slowing down after {}",
+                answer.status
+            ));
+            if answer.status == StatusCode::TOO_MANY_REQUESTS {
+                let asked_s = answer.all("retry-after").find_map(|it| it.parse().ok());
+                // A limit that counts over a window may need some seconds to forget.
+                let usual_s = 1 << (self.pace.load(Relaxed) - 1);
+                sleep(Duration::from_secs(
+                    asked_s.unwrap_or(usual_s).min(MAX_RETRY_S),
+                ))
+                .await;
+            }
+        }
+    }
+
+    /// Returns the answer, or the reason why there is none. It stores no cookie.
+    pub async fn send_once(&self, fetch: Fetch, url: &Uri) -> Result<Answer, String> {
+        sleep(Duration::from_millis(PAUSES_MS[self.pace.load(Relaxed)])).await;
         let is_https = url.scheme_str() == Some("https");
         let client = self.clients[usize::from(is_https)].get_or_init(|| {
             let connector = gate::connector("--url", url).map_err(|why| why.to_string())?;
@@ -91,12 +156,8 @@ impl Browser {
             let (parts, body) = sent.map_err(|why| root_cause(&why))?.into_parts();
             let stamp = parts.headers.get(TRIAL).map_or(&[][..], |it| it.as_bytes());
             let stamp = BTreeMap::from_iter(form_urlencoded::parse(stamp).into_owned());
-            let body = match stamp.is_empty() {
-                true => Default::default(),
-                false => to_bytes(Body::new(body), MAX_PAGE_BYTES)
-                    .await
-                    .unwrap_or_default(),
-            };
+            let body = timeout(BODY_TIME, to_bytes(Body::new(body), MAX_PAGE_BYTES)).await;
+            let body = body.ok().and_then(Result::ok).unwrap_or_default();
             Ok(Answer {
                 status: parts.status,
                 headers: parts.headers,
@@ -127,8 +188,17 @@ impl Browser {
             )
             .header("accept", accept)
             .header("accept-language", "fr")
-            .header("cookie", cookies.join("; "))
             .header(TRIAL, format!("{} {wish}", url.host().unwrap_or_default()));
+        request = match fetch {
+            Fetch::Foreign => request,
+            Fetch::FirstPage => request.header("preau-trial-key", format!("{:x}", self.secret)),
+            _ => request.header("cookie", cookies.join("; ")),
+        };
+        request = match fetch {
+            Fetch::Poll => request,
+            Fetch::Prefetch => request.header("sec-purpose", "prefetch"),
+            _ => request.header("upgrade-insecure-requests", "1"),
+        };
         let mut body = Body::empty();
         if fetch == Fetch::Form {
             body = FORM.into();
@@ -147,11 +217,6 @@ impl Browser {
         }
         request.body(body)
     }
-}
-
-pub fn origin(url: &Uri) -> String {
-    let authority = url.authority().map_or("", |it| it.as_str());
-    format!("{}://{authority}", url.scheme_str().unwrap_or_default())
 }
 
 fn root_cause(error: &(dyn Error + 'static)) -> String {

@@ -3,7 +3,9 @@
 //! - `visit`: the steps, and the likely cause if one fails
 //! - `browser`: its requests
 //! - `jar`: a browser's rules for cookies
+//! - `address`: those for addresses
 
+mod address;
 mod browser;
 mod jar;
 mod visit;
@@ -14,22 +16,13 @@ use api::v1::gate_question::Kind;
 use axum::http::Uri;
 
 use super::Report;
+use address::origin;
+pub use address::parse_url;
 use visit::{Fault, Visitor};
 
 /// Most requests for the first page, and most whole visits, for each gate. A balancer that picks
 /// at random then misses one of three gates in fewer than one of a million trials.
 const TRIES_PER_GATE: (usize, usize) = (16, 8);
-
-pub fn parse_url(text: &str) -> Result<Uri, &'static str> {
-    let is_web = |it: &Uri| {
-        matches!(it.scheme_str(), Some("http" | "https"))
-            && it
-                .authority()
-                .is_some_and(|it| !it.as_str().contains('@') && !it.host().is_empty())
-    };
-    let url = text.trim().parse().ok().filter(is_web);
-    url.ok_or("expected the address that users open, such as https://ent.example")
-}
 
 /// Makes the visits, and returns the link for a browser unless no trial could start.
 pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<String> {
@@ -92,6 +85,15 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
                     "a trial visit at {names} (the balancer sent it to others)"
                 ));
             }
+            for what in &visitor.unchecked {
+                report.skipped(&input::echo::message(what));
+            }
+            report.not_checked.extend(
+                visitor
+                    .remarks
+                    .iter()
+                    .map(|it| input::echo::message(it).to_string()),
+            );
             if let Some(state) = &visitor.kept_out {
                 report.skipped(&format!(
                     "whether the visit enters (its state stayed {state:?})"
@@ -104,7 +106,11 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
 
 async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Result<(), Fault> {
     visitor.check_balancer().await?;
-    visitor.visit().await?;
+    let first = origin(visitor.url());
+    visitor.open_portal().await?;
+    if origin(visitor.url()) != first {
+        visitor.check_balancer().await?;
+    }
     let gates = gates
         .iter()
         .filter(|it| it.answer.is_some() && visitor.may_be_at(&it.pool, &it.region));
@@ -115,6 +121,7 @@ async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Resul
             visitor.open_portal().await?;
         }
     }
+    visitor.visit().await?;
     for _ in 0..TRIES_PER_GATE.1 * gates.len() {
         if !visitor.turned_away_by.is_subset(&visitor.served_by) {
             visitor.break_step().await?;
@@ -123,5 +130,7 @@ async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Resul
     }
     visitor.get_script().await?;
     visitor.send_form().await?;
-    visitor.wait_for_slot().await
+    visitor.wait_for_slot().await?;
+    // Last, because a balancer with this mistake then drops the gates for some seconds.
+    visitor.check_refusals().await
 }

@@ -1,27 +1,32 @@
 //! The steps of a trial visit. Each judges what a user would get, and names the likely cause.
 
+mod balancer;
+mod portal;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use admin::output::note;
 use axum::http::{StatusCode, Uri};
 use client::tokens::Kind;
 use cookie::Cookie;
 use tokio::time::sleep;
 
-use super::browser::{Answer, Browser, Fetch, origin};
+use super::address::{is_login, join, origin};
+use super::browser::{Answer, Browser, Fetch};
 use super::jar::Jar;
 
 const ENTER: &str = "/preau/enter?";
 const POLL: &str = "/preau/turn";
-/// Polls that look for a way around the gates. They find one server among 20 that take turns.
-const PROBES: u32 = 100;
-const MAX_REDIRECTS: usize = 5;
+/// As many as browsers follow.
+const MAX_REDIRECTS: usize = 20;
 /// Time for which the visit waits for its turn. A nearly full region takes about 2 s.
 const PATIENCE: Duration = Duration::from_secs(12);
 const POLL_EVERY: Duration = Duration::from_millis(600);
 
 const ROUTE: &str =
     "Let the proxy pass every path below /preau/ to the gates, as its shipped file does.";
+const REACH: &str = "Check that the proxy reaches the gates: their addresses, and the firewall.";
 const KEEP_PAGES: &str = "Let no proxy or balancer drop cookies, or replace pages with status 503.";
 const PASS_ANSWER: &str = "Let the proxy pass the gate's own answer on (in nginx, by \
                            `error_page 401`), and check that it reaches every gate. With Envoy, \
@@ -52,6 +57,12 @@ pub struct Visitor {
     is_proxied: bool,
     /// The last state of a visit that has not got its turn.
     pub kept_out: Option<String>,
+    /// What it could not check: first the things without which all may not be well.
+    pub unchecked: BTreeSet<String>,
+    pub remarks: BTreeSet<String>,
+    begun: BTreeSet<&'static str>,
+    /// The most sessions that a gate has had. Gates of 0.4.0 don't say.
+    sessions: Option<u64>,
 }
 
 impl Visitor {
@@ -66,7 +77,16 @@ impl Visitor {
             nonces: BTreeSet::new(),
             is_proxied: false,
             kept_out: None,
+            unchecked: BTreeSet::new(),
+            remarks: BTreeSet::new(),
+            begun: BTreeSet::new(),
+            sessions: Some(0),
         }
+    }
+
+    /// Returns the address that users open, after the redirects that come before the gates.
+    pub fn url(&self) -> &Uri {
+        &self.url
     }
 
     pub fn may_be_at(&self, pool: &str, region: &str) -> bool {
@@ -89,28 +109,9 @@ impl Visitor {
         )
     }
 
-    /// Polls many times, and fails if only some of the polls reach a gate.
-    pub async fn check_balancer(&mut self) -> Result<(), Fault> {
-        self.step = "pass the balancer";
-        let (url, mut around) = (self.own(POLL)?, 0);
-        for _ in 0..PROBES {
-            // The next step says more of that.
-            let Ok(answer) = self.browser.send(Fetch::Poll, &url).await else {
-                return Ok(());
-            };
-            around += u32::from(answer.stamp.is_empty());
-        }
-        if around == 0 || around == PROBES {
-            return Ok(());
-        }
-        let cure = "One of the balancer's servers goes around the gates, fails, or is a gate that \
-                    doesn't answer the cluster. Try each with --url.";
-        Err(self.fault(format!("{around} of {PROBES} requests reach no gate"), cure))
-    }
-
     /// Fetches the script for the portal's pages. The query keeps a cache from answering.
     pub async fn get_script(&mut self) -> Result<(), Fault> {
-        self.step = "get session.js";
+        self.begin("get session.js");
         let url = self.own(&format!(
             "/preau/session.js?{:x}",
             self.browser.secret >> 48
@@ -135,17 +136,21 @@ impl Visitor {
 
     /// Opens the portal as a newcomer, and returns the address of the waiting page.
     pub async fn open_portal(&mut self) -> Result<Uri, Fault> {
-        (self.step, self.browser.jar) = ("open the portal", Jar::default());
+        self.begin("open the portal");
+        self.browser.jar = Jar::default();
         let mut answer = self.send(Fetch::Page, &self.url.clone()).await?;
-        // A proxy may first send users to HTTPS.
+        // A proxy may first send users to HTTPS, to another name, or to the portal's folder.
         for _ in 0..MAX_REDIRECTS {
-            let next = answer.location().filter(|_| answer.stamp.is_empty());
-            let next = next
-                .and_then(|it| self.resolve(it))
-                .filter(|it| *it != self.url);
-            let Some(next) = next.filter(|it| it.scheme() != self.url.scheme()) else {
+            let next = answer.location().filter(|it| !it.contains(ENTER));
+            let Some(next) = next
+                .and_then(|it| join(&self.url, it))
+                .filter(|it| *it != self.url)
+            else {
                 break;
             };
+            if next.host() != self.url.host() && (is_login(&next) || !self.has_gate(&next).await) {
+                break;
+            }
             self.url = next;
             answer = self.send(Fetch::Page, &self.url.clone()).await?;
         }
@@ -171,7 +176,7 @@ impl Visitor {
     /// Polls or doesn't, at random. Otherwise a balancer that takes the gates in turn could give
     /// each step of every visit to the same gate.
     pub async fn break_step(&mut self) -> Result<(), Fault> {
-        self.step = "poll";
+        self.begin("poll");
         if getrandom::u32().is_ok_and(|it| it % 2 == 0) {
             self.ask_gate(Fetch::Poll, &self.own(POLL)?).await?;
         }
@@ -186,6 +191,9 @@ impl Visitor {
         let is_refusal =
             status.is_server_error() || [400, 401, 403, 404, 429].contains(&status.as_u16());
         let what = format!("{url} answers {status}{target}, and doesn't send it to the queue");
+        if status == StatusCode::GATEWAY_TIMEOUT && answer.stamp.is_empty() {
+            return self.fault(what, REACH);
+        }
         let poll = async {
             self.browser
                 .send(Fetch::Poll, &self.resolve(POLL)?)
@@ -218,14 +226,14 @@ impl Visitor {
 
     async fn queue_and_enter(&mut self, enter: &Uri) -> Result<(), Fault> {
         let began = Instant::now();
-        self.step = "get the waiting page";
+        self.begin("get the waiting page");
         let mut state = self.get_page(enter).await?;
         // A visit can't do a browser's proof of work, and gets its place a moment later.
         while state == "working" && began.elapsed() < PATIENCE {
             sleep(2 * POLL_EVERY).await;
             state = self.get_page(enter).await?;
         }
-        self.step = "poll";
+        self.begin("poll");
         while ["waiting", "called", "checking", "before", "paused"].contains(&&*state) {
             state = self.poll().await?;
             let is_open = !["before", "paused", "seated"].contains(&&*state);
@@ -260,7 +268,13 @@ impl Visitor {
                 "Let the proxy change neither the paths below /preau/ nor the gate's answers.",
             ));
         };
-        if answer.all("content-security-policy").any(blocks_script) {
+        // Without its script the page reloads itself, except in a sandbox and at a gate of 0.4.0.
+        let needs_script = answer.body.contains("<noscript><meta");
+        let stops_page = |it: &str| {
+            needs_script && blocks_script(it)
+                || it.contains("sandbox") && !it.contains("allow-scripts")
+        };
+        if answer.all("content-security-policy").any(stops_page) {
             let what = "a Content-Security-Policy keeps the page's script from polling";
             return Err(self.fault(what, "Let the proxy add no policy to the gate's answers."));
         }
@@ -287,34 +301,8 @@ impl Visitor {
         state.ok_or_else(|| self.fault("the gate's answer has been replaced", PASS_ANSWER))
     }
 
-    async fn enter_portal(&mut self) -> Result<(), Fault> {
-        self.step = "reach the portal";
-        let answer = self.send(Fetch::Page, &self.url.clone()).await?;
-        let status = answer.status;
-        let is_repeat =
-            status == StatusCode::TEMPORARY_REDIRECT && answer.stamp.contains_key("asked");
-        if is_repeat || answer.location().is_some_and(|it| it.contains(ENTER)) {
-            return Err(self.fault("it has a seat, and is turned away again", PASS_COOKIES));
-        }
-        // A portal may ask for a login with these two.
-        if status.as_u16() >= 400 && ![401, 403].contains(&status.as_u16()) {
-            let cure =
-                "Check --url and the portal, and its address in `upstream` or the proxy's file.";
-            return Err(self.fault(format!("{} answers {status}", self.url), cure));
-        }
-        self.keep_cookie(&answer)?;
-        let caching = String::from_iter(answer.all("cache-control")).to_ascii_lowercase();
-        let has = |words: &[&str]| words.iter().any(|it| caching.contains(it));
-        if has(&["public", "max-age"]) && !has(&["private", "no-store", "no-cache"]) {
-            let cure =
-                "Let the proxy mark an answer with a seat as private, as its shipped file does.";
-            return Err(self.fault("a cache may give its seat to other users", cure));
-        }
-        Ok(())
-    }
-
     async fn leave(&mut self) -> Result<(), Fault> {
-        self.step = "leave";
+        self.begin("leave");
         let answer = self
             .ask_gate(Fetch::Form, &self.own("/preau/leave")?)
             .await?;
@@ -333,7 +321,8 @@ impl Visitor {
 
     /// Sends a small form without a seat. The gate must keep it, and the portal never gets it.
     pub async fn send_form(&mut self) -> Result<(), Fault> {
-        (self.step, self.browser.jar) = ("send a form while it waits", Jar::default());
+        self.begin("send a form while it waits");
+        self.browser.jar = Jar::default();
         let answer = self.send(Fetch::Form, &self.url.clone()).await?;
         if answer.body.contains("id=\"kept\"") {
             return Ok(());
@@ -350,10 +339,13 @@ impl Visitor {
 
     /// Has the gate hold two requests, as it does while a slot is on its way.
     pub async fn wait_for_slot(&mut self) -> Result<(), Fault> {
-        self.step = "wait 4 s for a slot";
+        self.begin("wait 4 s for a slot");
         let (page, poll) = (self.url.clone(), self.own(POLL)?);
         let held = |url| self.browser.send(Fetch::HeldPage, url);
-        let answers = tokio::join!(held(&page), held(&poll));
+        let answers = match self.browser.has_slowed() {
+            true => (held(&page).await, held(&poll).await),
+            false => tokio::join!(held(&page), held(&poll)),
+        };
         for (url, answer) in [(&page, answers.0), (&poll, answers.1)] {
             let what = match answer {
                 Ok(answer) if !answer.stamp.is_empty() => continue,
@@ -396,14 +388,11 @@ impl Visitor {
 
     /// Makes a request, and fails on what the gate says of it.
     async fn send(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
-        let answer = self.browser.send(fetch, url).await.map_err(|why| {
-            let cure = "Check the address, and the proxy's certificate. SSL_CERT_FILE names a \
-                        private authority.";
-            self.fault(
-                format!("{}{} gives no answer: {why}", origin(url), url.path()),
-                cure,
-            )
-        })?;
+        let answer = self
+            .browser
+            .send(fetch, url)
+            .await
+            .map_err(|why| self.no_answer(url, &why))?;
         let said = |key| answer.stamp.get(key).cloned();
         if let Some((fault, gate)) = said("fault").zip(said("gate")) {
             let (what, cure) = fault.rsplit_once("; ").unwrap_or((&fault, "read its log"));
@@ -412,6 +401,10 @@ impl Visitor {
         if said("nonce").is_some_and(|it| !self.nonces.insert(it)) {
             let cure = "Let the proxy or the CDN obey Cache-Control: no-store.";
             return Err(self.fault("a cache repeats an earlier answer of the gate", cure));
+        }
+        if !answer.stamp.is_empty() {
+            let sessions = said("sessions").and_then(|it| it.parse().ok());
+            self.sessions = self.sessions.zip(sessions).map(|(most, new)| most.max(new));
         }
         self.is_proxied |= said("asked").is_some();
         self.place = self.place.take().or(said("pool").zip(said("region")));
@@ -456,6 +449,34 @@ impl Visitor {
         Ok(has_token)
     }
 
+    /// Whether a gate serves another origin. That one doesn't get the secret.
+    async fn has_gate(&self, url: &Uri) -> bool {
+        let Some(poll) = join(url, POLL) else {
+            return false;
+        };
+        let answer = self.browser.send_once(Fetch::Foreign, &poll).await;
+        answer.is_ok_and(|it| it.body.contains("\"ask_in_s\""))
+    }
+
+    /// Shows the progress, and returns whether the step is new.
+    fn begin(&mut self, step: &'static str) -> bool {
+        self.step = step;
+        let is_new = self.begun.insert(step);
+        if is_new {
+            note(&format!("trial visit: {step}"));
+        }
+        is_new
+    }
+
+    fn no_answer(&self, url: &Uri, why: &str) -> Fault {
+        let cure = "Check the address, the proxy's certificate, and that the proxy reaches the \
+                    gates. SSL_CERT_FILE names a private authority.";
+        self.fault(
+            format!("{}{} gives no answer: {why}", origin(url), url.path()),
+            cure,
+        )
+    }
+
     fn path(&self) -> &str {
         self.url.path_and_query().map_or("/", |it| it.as_str())
     }
@@ -467,13 +488,7 @@ impl Visitor {
 
     /// Returns the target of a redirect, unless it is on another host.
     fn resolve(&self, target: &str) -> Option<Uri> {
-        let start = if target.starts_with('/') {
-            origin(&self.url)
-        } else {
-            String::new()
-        };
-        let url = super::parse_url(&format!("{start}{target}")).ok()?;
-        (url.host() == self.url.host()).then_some(url)
+        join(&self.url, target).filter(|it| it.host() == self.url.host())
     }
 
     fn fault(&self, what: impl Into<String>, cure: impl Into<String>) -> Fault {
@@ -493,5 +508,7 @@ fn blocks_script(policy: &str) -> bool {
             .find(|it| it.trim_start().starts_with(name))
     };
     let scripts = directive("script-src").or_else(|| directive("default-src"));
-    scripts.is_some_and(|it| !it.contains("'sha256-") && !it.contains("'unsafe-inline'"))
+    scripts.is_some_and(|it| {
+        !it.contains("'sha256-") && (it.contains("'nonce-") || !it.contains("'unsafe-inline'"))
+    })
 }
