@@ -10,6 +10,7 @@
 
 mod accidents;
 mod api;
+mod applications;
 mod browser;
 mod chaos;
 mod connected_portal;
@@ -44,6 +45,7 @@ mod request_kinds;
 mod restore;
 mod room;
 mod session_api;
+mod set_ups;
 mod several_gates;
 mod sharing;
 mod shortages;
