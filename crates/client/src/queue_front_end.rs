@@ -425,7 +425,7 @@ impl FrontEnd {
 
     /// Returns the handle by which a [gate](crate::Builder::gate_address) talks to the others.
     pub fn peers(&self) -> Peers<'_> {
-        Peers(&self.queue)
+        Peers::new(&self.queue)
     }
 
     /// The front-end's name as a holder of leases.

@@ -19,7 +19,7 @@ pub use front_end::gates::{Changes, Owner, Pull};
 
 /// A gate's view of the other gates of its region. Each is named by its [`quota::issuer`].
 #[derive(Debug, Clone, Copy)]
-pub struct Peers<'a>(pub(crate) &'a SharedQueue);
+pub struct Peers<'a>(&'a SharedQueue);
 
 /// Another gate that is running, as far as the cluster knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,11 @@ pub struct PendingPull {
     sent: Duration,
 }
 
-impl Peers<'_> {
+impl<'a> Peers<'a> {
+    pub(crate) fn new(queue: &'a SharedQueue) -> Self {
+        Self(queue)
+    }
+
     /// Calls the gate's state machine, with the time. The queue is locked meanwhile.
     #[doc(hidden)]
     pub fn with<R>(self, f: impl FnOnce(&mut Gate, Duration) -> R) -> R {

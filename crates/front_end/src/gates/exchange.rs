@@ -95,7 +95,9 @@ impl Gate {
             return self.take_offered(now, &[]);
         };
         (peer.link, peer.pulled, peer.said) = (Link::Works, Some(sent), changes.said.clone());
-        pull.taken.iter().for_each(|id| _ = peer.taken.remove(id));
+        for id in &pull.taken {
+            peer.taken.remove(id);
+        }
         for Polled(id, _) in &pull.polled {
             peer.polled.remove(id);
         }
@@ -168,10 +170,16 @@ impl Gate {
 
     /// Answers the pull of another gate; `None` once this one has stopped.
     pub fn answer_pull(&mut self, now: Duration, pull: &Pull) -> Option<Changes> {
-        (!self.is_gone).then_some(())?;
+        if self.is_gone {
+            return None;
+        }
         if let Some(peer) = self.peers.get_mut(&pull.from).filter(|_| !pull.is_legacy()) {
             let (last, next) = (peer.last_pull, pull.version);
-            peer.last_pull = (last.run != next.run || last.number < next.number).then_some(next)?;
+            let is_overtaken = last.run == next.run && last.number >= next.number;
+            if is_overtaken {
+                return None;
+            }
+            peer.last_pull = next;
         }
         self.queue.expire_lease(now);
         for &id in pull.taken.iter().take(MAX_ROWS) {
@@ -271,7 +279,9 @@ impl Gate {
             reader.heard_ms = ms(now).min(pull.sent_ms.unwrap_or(u64::MAX));
         }
         reader.has_copy |= reader.sent_all;
-        ended.iter().for_each(|id| _ = reader.has.remove(id));
+        for id in &ended {
+            reader.has.remove(id);
+        }
         for id in seats.iter().chain(&ended) {
             reader.unconfirmed.remove(id);
         }
@@ -324,7 +334,10 @@ impl Gate {
     /// Returns a session for a copy, and the time by which it has expired there.
     pub(super) fn row(&self, now: Duration, id: u64) -> Option<(Row, u64)> {
         let (queue, limits) = (&self.queue, &self.queue.limits);
-        let user = Some(&queue.users[queue.find_seated(id)?]).filter(|it| !it.is_loan)?;
+        let user = &queue.users[queue.find_seated(id)?];
+        if user.is_loan {
+            return None;
+        }
         // A user who comes back at the last moment stays in until an heir has heard of that.
         let idle_end_s = limits.round_up(limits.idle_end(user));
         let heard_s = idle_end_s.saturating_add(self.takeover().as_secs() as u32);

@@ -53,7 +53,10 @@ impl Gate {
 
     /// Longest time until a lost gate has an heir. After a split, gates step aside in turn.
     pub(super) fn takeover(&self) -> Duration {
-        (2 * PROMISE + self.promises.length()) * self.fencing.is_some().into()
+        match self.fencing {
+            Some(_) => 2 * PROMISE + self.promises.length(),
+            None => Duration::ZERO,
+        }
     }
 
     /// Returns the reason why the gate isn't ready for users, if there is one.
@@ -157,7 +160,9 @@ impl Gate {
         let until = self.promise_end(sent, now, 0);
         self.promises.answered(sent, until, running);
         self.update_lapse();
-        self.joining.take_if(|_| all.is_empty());
+        if all.is_empty() {
+            self.joining = None;
+        }
         self.try_to_join(now);
         self.queue.is_joining = self.joining.is_some();
         self.must_step_aside(now, cluster_ms, all)

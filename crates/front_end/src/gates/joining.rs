@@ -142,10 +142,13 @@ impl Gate {
         (self.queue, self.reaches_portal) = (queue, old.reaches_portal);
         (self.stopping, self.is_retiring, self.is_gone) =
             (old.stopping, old.is_retiring, old.is_gone);
-        old.address.into_iter().for_each(|it| self.become_gate(it));
+        if let Some(address) = old.address {
+            self.become_gate(address);
+        }
         if let Some(fencing) = old.fencing {
             self.use_fence(fencing);
-            (self.joining, self.queue.is_joining) = (Some(joining), true);
+            self.joining = Some(joining);
+            self.queue.is_joining = true;
         }
     }
 }

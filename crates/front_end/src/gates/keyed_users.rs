@@ -46,7 +46,7 @@ impl Gate {
 
     /// Ends this gate's places and older sessions of the user who has a session. Gates that were
     /// cut from each other may each have given them one.
-    pub(super) fn end_twins(&mut self, now: Duration, id: u64) -> Option<()> {
+    pub(super) fn end_twins(&mut self, now: Duration, id: u64) {
         self.end_released(now, UserKey::of(id));
         let record = self.record(id);
         let by_person = record.person.map(|it| self.queue.records.of_person(it));
@@ -56,7 +56,9 @@ impl Gate {
         let twins = twins.filter_map(|it| Some((self.token_of(now, it, 0)?.start_s, it)));
         let twins = twins.map(|(start_s, it)| (start_s.filter(|_| !self.queue.is_loan(it)), it));
         let mut twins = BTreeSet::from_iter(twins);
-        let (_, newest) = twins.pop_last().filter(|it| it.0.is_some())?;
+        let Some((Some(_), newest)) = twins.pop_last() else {
+            return;
+        };
         twins.retain(|it| self.queue.users.get(it.1).is_some());
         for (_, twin) in twins {
             let mut earned = self.record(twin);
@@ -64,7 +66,6 @@ impl Gate {
             (earned.id, earned.end) = (newest, None);
             self.write(now, earned, None);
         }
-        Some(())
     }
 
     /// Ends a place or an own session, because its user has a better one. It writes no logout:
@@ -85,14 +86,19 @@ impl Gate {
 
     /// Ends a key's known places and sessions. Returns their ids, and the last arrival second.
     pub fn release(&mut self, now: Duration, key: UserKey) -> (Vec<u64>, Option<u32>) {
-        let ids = Vec::from_iter(self.find_by_key(now, key));
+        let mut ids = Vec::from_iter(self.find_by_key(now, key));
         let tokens = ids.iter().filter_map(|&id| self.token_of(now, id, 0));
         let came_s = tokens.map(|it| it.second).max();
-        ids.iter().for_each(|&id| _ = self.leave(now, id));
+        for &id in &ids {
+            self.leave(now, id);
+        }
         let records = self.queue.records.all.range(key.ids());
         let open = Vec::from_iter(records.filter_map(|(&id, it)| it.end.is_none().then_some(id)));
-        open.iter().for_each(|&id| self.log_out(now, id));
-        ([ids, open].concat(), came_s)
+        for id in open {
+            self.log_out(now, id);
+            ids.push(id);
+        }
+        (ids, came_s)
     }
 
     /// Ends the sessions that began before the key's own tombstone, which a logout writes if it

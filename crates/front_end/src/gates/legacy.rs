@@ -69,12 +69,14 @@ impl Gate {
             return events;
         }
         for record @ &Record { id, .. } in records {
-            events.left.extend(record.is_logged_out().then_some(id));
+            if record.is_logged_out() {
+                events.left.push(id);
+            }
             if record.end.is_none() && self.keeper_of(now, id) == Some(to) {
                 let idle_s = self.second(now).saturating_sub(record.seen_s);
-                events
-                    .active
-                    .extend((u64::from(idle_s) <= PROMISE.as_secs()).then_some(id));
+                if u64::from(idle_s) <= PROMISE.as_secs() {
+                    events.active.push(id);
+                }
                 let steps =
                     self.steps_to(record)
                         .map(|(step, at_ms)| TakenStep { id, step, at_ms });
@@ -103,9 +105,10 @@ impl Gate {
 
     /// Writes the events of an earlier release's pull as records.
     pub(super) fn take_events(&mut self, now: Duration, pull: &Pull) {
-        let Some(events) = pull.is_legacy().then_some(&pull.events) else {
+        if !pull.is_legacy() {
             return;
-        };
+        }
+        let events = &pull.events;
         self.take_ends(now, pull.from, &events.left, End::LoggedOut);
         for &id in events.active.iter().take(MAX_ROWS) {
             self.write(now, Record::new(id, self.second(now)), Some(pull.from));

@@ -91,7 +91,7 @@ pub struct Gate {
     /// Tickets of other gates whose polls this one must pass on.
     void_tickets: Recent<(), { 1 << 16 }, TOKEN_LIFE_S>,
     /// Slots that may carry seats in other gates' copies, and until when.
-    pub(crate) cover: (u64, Duration),
+    cover: (u64, Duration),
     /// The seats whose users have yet to hear of them, each with the time at which it began.
     new_seats: BTreeMap<u64, Duration>,
     /// The stamps of the messages that have come, and have yet to expire.
@@ -218,6 +218,11 @@ impl Gate {
         self.list_age.written = listed;
     }
 
+    /// Sets the slots that may carry shared seats, and the time before which all of them count.
+    pub(crate) fn set_cover(&mut self, slots: u64, until: Duration) {
+        self.cover = (slots, until);
+    }
+
     /// Brings the peers up to date, and returns the issuers that have stopped since `before`.
     fn list(&mut self, now: Duration, own: LeaseId, directory: Directory) -> Vec<u32> {
         let entry = directory.gates.iter().find(|gate| gate.lease == own);
@@ -278,10 +283,12 @@ impl Gate {
 
     /// Tells the other gates of this one's address, and returns whether it is a new one.
     pub fn announce(&mut self, address: &str) -> bool {
-        let old = self.address.as_mut().filter(|old| *old != address);
-        let is_new = old.map(|old| address.clone_into(old)).is_some();
-        self.is_urgent |= is_new;
-        is_new
+        let Some(old) = self.address.as_mut().filter(|old| *old != address) else {
+            return false;
+        };
+        address.clone_into(old);
+        self.is_urgent = true;
+        true
     }
 
     /// Takes the directory of an answer, before its grant. `None` if the cluster has none.

@@ -218,8 +218,10 @@ impl Promises {
     pub fn give(&mut self, now: Duration, to: u32, ask: Ask) -> Option<Promise> {
         let before = self.asked.get(&to).copied().unwrap_or_default();
         self.asked.insert(to, before.max(now + self.length()));
-        let is_given_up = |gate, round| gate == to && round < ask.round;
-        self.pledges.retain(|&gate, it| !is_given_up(gate, *it));
+        let is_given_up = self.pledges.get(&to).is_some_and(|&it| it < ask.round);
+        if is_given_up {
+            self.pledges.remove(&to);
+        }
         if !self.confirmed.contains(&to) {
             return None;
         }

@@ -72,7 +72,9 @@ impl Gate {
             self.make_known(id);
             self.describe(id, own, state)
         };
-        (is_in && !was_seated).then(|| self.end_twins(now, id));
+        if is_in && !was_seated {
+            self.end_twins(now, id);
+        }
         shown
     }
 

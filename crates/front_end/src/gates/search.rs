@@ -37,7 +37,9 @@ impl Gate {
 
     /// Returns the stamp for a message to a gate, if that gate reads stamps.
     pub fn stamp(&mut self, now: Duration, gate: u32) -> Option<Stamp> {
-        (self.peers.get(&gate)?.said.protocol >= RECORDS).then_some(())?;
+        if self.peers.get(&gate)?.said.protocol < RECORDS {
+            return None;
+        }
         Some((self.clock_ms_of(now, gate)?, self.queue.random.u64(..)))
     }
 

@@ -39,8 +39,9 @@ impl Gate {
             self.queue.unsettled.note(id);
         }
         // A user who still waits for a new slot here takes the hold along into the seat.
-        let at = self.queue.users.find(id);
-        at.inspect(|&at| self.queue.set_stay(at, after.stay()));
+        if let Some(at) = self.queue.users.find(id) {
+            self.queue.set_stay(at, after.stay());
+        }
         if after.is_logged_out() {
             self.copies.remove(id);
             self.queue.leave(now, id);
@@ -83,7 +84,10 @@ impl Gate {
     pub fn bury(&mut self, now: Duration, id: u64) -> bool {
         let has_met = self.peers().any(|it| it.1.pulled.is_some());
         let is_shared = has_met && self.queue.claims.is_among_gates;
-        is_shared.then(|| self.log_out(now, id)).is_some()
+        if is_shared {
+            self.log_out(now, id);
+        }
+        is_shared
     }
 
     /// Notes whose place or session this is. Their other devices find a session at any gate.

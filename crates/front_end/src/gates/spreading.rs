@@ -58,10 +58,12 @@ impl Gate {
         let mut some = Relayed::from_iter(stranded.iter().map(|&it| (it, seat(it.id))));
         some.sort_by_key(|it| it.1.is_none());
         some.truncate(FEW);
-        while !some.is_empty() && fence.records.is_empty() {
+        while !some.is_empty() {
             let text = serde_json::to_vec(&some).unwrap_or_default();
             if text.len() + size_of_val(&*fence.left) <= RELAY_BYTES {
-                (fence.records, self.relayed) = (text, now);
+                fence.records = text;
+                self.relayed = now;
+                return;
             }
             some.truncate(some.len() * 3 / 4);
         }

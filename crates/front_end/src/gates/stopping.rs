@@ -53,7 +53,11 @@ impl Gate {
         let is_dead = |it: &Peer| it.pulled.is_some() && it.is_lost_for(since, OVERDUE);
         let waits_for = |it: &Peer| needs_it(it) && (self.seeks_heir() || is_dead(it));
         let is_busy = self.is_inheriting() || self.peers().any(|it| waits_for(it.1));
-        let is_early = now < since + STEP_WITHIN + self.promises.length() * is_busy.into();
+        let longest_wait = match is_busy {
+            true => STEP_WITHIN + self.promises.length(),
+            false => STEP_WITHIN,
+        };
+        let is_early = now < since + longest_wait;
         if (is_busy || !may_move && !is_alone) && is_connected && is_early {
             return StopStep::Wait;
         }
@@ -67,11 +71,13 @@ impl Gate {
         if may_move && !has_heir && is_open && !is_late {
             return StopStep::Wait;
         }
-        match (may_move && has_heir, has_lease_file) {
-            (false, true) => return StopStep::KeepLease,
-            (false, false) => return StopStep::Return,
-            (true, _) => self.stopping = Some(now),
+        if !may_move || !has_heir {
+            return match has_lease_file {
+                true => StopStep::KeepLease,
+                false => StopStep::Return,
+            };
         }
+        self.stopping = Some(now);
         // Users stay until a pull has taken them, so that a search always finds their place.
         self.is_retiring = true;
         self.queue.stop();

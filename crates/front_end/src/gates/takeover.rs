@@ -35,7 +35,9 @@ impl Gate {
     ) -> Option<(ForeignToken, Session)> {
         let (issuer, seat) = self.copies.honoured(now, id)?;
         let now_s = self.queue.second(now)?;
-        (!self.queue.is_seated(id) && !self.queue.is_lapsed(now)).then_some(())?;
+        if self.queue.is_seated(id) || self.queue.is_lapsed(now) {
+            return None;
+        }
         if is_activity {
             let mut request = Record::new(id, now_s);
             request.is_known = true;
@@ -143,8 +145,10 @@ impl Gate {
             peer.taken.insert(token.id);
         }
         // Their logout may have overtaken them.
-        let has_left = self.record(token.id).is_logged_out() && self.queue.leave(now, token.id);
-        (!has_left).then_some(at)
+        if self.record(token.id).is_logged_out() && self.queue.leave(now, token.id) {
+            return None;
+        }
+        Some(at)
     }
 
     fn add_foreign(&mut self, now: Duration, token: ForeignToken) -> Option<u32> {
@@ -228,7 +232,9 @@ impl Gate {
         if has_moved || !has_slot || at.is_none() && self.is_spent(id) {
             return;
         }
-        at.inspect(|&at| self.queue.requeue(at));
+        if let Some(at) = at {
+            self.queue.requeue(at);
+        }
         let at = at.or_else(|| self.add_foreign(now, seat.token(id, KEPT_BY_CLAIMER)));
         let Some(at) = at.filter(|&at| self.queue.users[at].state == State::Waiting) else {
             return;
@@ -242,8 +248,9 @@ impl Gate {
         user.ends = seat.ends_s.filter(|&it| it < max_end_s).unwrap_or(NONE);
         self.queue.set_stay(at, record.stay());
         self.queue.seat_on_counted_slot(at, now_s);
-        self.new_seats
-            .extend((!record.is_known).then_some((id, now)));
+        if !record.is_known {
+            self.new_seats.insert(id, now);
+        }
         if mutation::on("inherit-unchecked") {
             return;
         }
@@ -270,7 +277,9 @@ impl Gate {
         let Some((lease, directory)) = saved.known else {
             return;
         };
-        self.joining.take_if(|_| !saved.is_joining);
+        if !saved.is_joining {
+            self.joining = None;
+        }
         (self.queue.readers.now, self.drift_ppm) = (now, saved.drift_ppm);
         for &issuer in &saved.readers {
             self.queue.readers.all.entry(issuer).or_default();

@@ -219,7 +219,9 @@ impl Queue {
         }
         let second = self.arrival_second(class, now_s);
         let at = self.users.next();
-        let id = id.inspect(|&id| self.users.set_index(id, at));
+        if let Some(id) = id {
+            self.users.set_index(id, at);
+        }
         let id = id.unwrap_or_else(|| self.random.u64(..) << INDEX_BITS | u64::from(at));
         self.users.insert(Entry::new(id, class, second, now_s));
         self.users[at].is_counted = is_counted;

@@ -83,8 +83,9 @@ impl Reader {
 
     /// Notes that the reader may honour a seat until a time.
     pub fn lend(&mut self, id: u64, until_ms: u64) {
-        self.unconfirmed
-            .extend((!self.has.contains_key(&id)).then_some(id));
+        if !self.has.contains_key(&id) {
+            self.unconfirmed.insert(id);
+        }
         let until = self.has.entry(id).or_default();
         *until = until_ms.max(*until);
     }

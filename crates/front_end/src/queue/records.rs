@@ -117,10 +117,12 @@ impl Records {
         let after = before.merge(record);
         self.all.insert(id, after);
         self.by_person.remove(&(before.person.unwrap_or(0), id));
-        let person = after.person.filter(|_| !after.is_logged_out());
-        self.by_person.extend(person.zip(Some(id)));
-        let has_ended = before.end.is_none() && after.end.is_some();
-        self.tombstones.extend(has_ended.then_some(id));
+        if let Some(person) = after.person.filter(|_| !after.is_logged_out()) {
+            self.by_person.insert((person, id));
+        }
+        if before.end.is_none() && after.end.is_some() {
+            self.tombstones.push_back(id);
+        }
         if self.tombstones.len() > TOMBSTONES.0
             && let Some(oldest) = self.tombstones.pop_front()
         {

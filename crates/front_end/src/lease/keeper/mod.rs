@@ -340,7 +340,7 @@ impl Keeper {
             gate.set_lease_end(usable.clone().map(|it| it.1).max().unwrap_or_default());
             let all = usable.reduce(|a, b| (a.0 + b.0, a.1.min(b.1)));
             let (slots, until) = all.unwrap_or_default();
-            gate.cover = (slots.min(self.cover_limit.unwrap_or(slots)), until);
+            gate.set_cover(slots.min(self.cover_limit.unwrap_or(slots)), until);
             gate.queue.release_held(now);
         }
     }
