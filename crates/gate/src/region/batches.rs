@@ -1,7 +1,6 @@
 //! Passes polls on to other gates in batches. A call costs several times as much as a poll.
 
 use std::collections::BTreeMap;
-use std::mem::replace;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -50,27 +49,37 @@ impl Region {
         self.batches.get_or_init(|| sender);
         let send = |to, polls| {
             let this = Arc::clone(&self);
-            async move { _ = this.send_batch(to, polls).await }
+            async move { this.send_batch(to, polls).await }
         };
         gather(polls, send).await;
     }
 
-    async fn send_batch(&self, to: Option<u32>, polls: Vec<Poll>) -> Option<()> {
+    async fn send_batch(&self, to: Option<u32>, polls: Vec<Poll>) {
         let (messages, senders): (_, Vec<_>) = polls.into_iter().unzip();
-        let (front_end, batch) = (self.admission.front_end()?, Message::Batch(messages));
-        let mut batches = match to {
-            Some(to) => vec![(to, self.call(front_end, to, batch).await?)],
+        let Some(front_end) = self.admission.front_end() else {
+            return;
+        };
+        let batch = Message::Batch(messages);
+        let answers = match to {
+            Some(to) => match self.call(front_end, to, batch).await {
+                Some(response) => vec![(to, response)],
+                None => return,
+            },
             None => self.call_all(front_end, &batch).await,
         };
-        for (at, sender) in senders.into_iter().enumerate() {
-            let responses = batches.iter_mut().filter_map(|(gate, batch)| match batch {
-                Response::Batch(all) => Some((*gate, replace(all.get_mut(at)?, Response::No))),
-                _ => None,
-            });
+        let mut batches = Vec::new();
+        for (gate, response) in answers {
+            if let Response::Batch(responses) = response {
+                batches.push((gate, responses.into_iter()));
+            }
+        }
+        for sender in senders {
+            let responses = batches
+                .iter_mut()
+                .filter_map(|(gate, batch)| Some((*gate, batch.next()?)));
             // The user may have closed the connection.
             let _ = sender.send(responses.collect());
         }
-        Some(())
     }
 }
 

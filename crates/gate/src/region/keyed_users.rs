@@ -43,7 +43,9 @@ impl Region {
         // The user may have heard of their seat before this gate has.
         let seat = shown.as_ref().filter(|it| Kind::of(it) == Some(Kind::Seat));
         let is_seated = |id| seat.is_some_and(|it| front_end.id(it) == Ok(id));
-        known.take_if(|it| ticket_id(it).is_some_and(is_seated));
+        if known.as_deref().and_then(ticket_id).is_some_and(is_seated) {
+            known = None;
+        }
         user.tokens = Vec::from_iter(known.or(shown));
         let is_final = user.tokens.is_empty() || matches!(question, Question::Leave);
         let reply = self.ask(user, question.clone()).await;
@@ -107,7 +109,9 @@ impl Region {
         // Across a cut, the session in the copy may have ended, and the next one begun.
         around_cuts(front_end).await;
         let (mut ids, mut came_s) = peers.with(|gate, now| gate.release(now, key));
-        came_s.take_if(|_| self.is_cut());
+        if came_s.is_some() && self.is_cut() {
+            came_s = None;
+        }
         self.admission.has_news.notify_waiters();
         if mutation::on("release-by-key") {
             self.call_all(front_end, &Message::Release(key)).await;
@@ -135,7 +139,9 @@ impl Region {
         // Without any session, the portal may still have the seat of a gate that is lost.
         if lacks_answer || ids.is_empty() {
             peers.with(|gate, now| gate.log_out(now, key.number()));
-            ids.extend(lacks_answer.then_some(key.number()));
+        }
+        if lacks_answer {
+            ids.push(key.number());
         }
         let spread = ids.iter().map(|&id| self.admission.spread(front_end, id));
         !join_all(Vec::from_iter(spread)).await.contains(&false) && !self.is_out_of_service()

@@ -161,7 +161,9 @@ impl Region {
     pub async fn ask(&self, user: &mut User, question: Question) -> Reply {
         let unreachable = || Decision::from(self.admission.unreachable()).into();
         let front_end = || self.admission.front_end().filter(|_| self.is_shared());
-        front_end().and_then(|it| self.admission.recall(it, user));
+        if let Some(front_end) = front_end() {
+            self.admission.recall(front_end, user);
+        }
         let is_plain = front_end().is_some_and(|it| self.needs_no_call(it, user, &question));
         // The copies check the fence themselves, so a seated user's request takes no further lock.
         if !is_plain && question.action() != Some(Action::Bypass) && !self.takes_users().await {
@@ -255,7 +257,7 @@ impl Region {
     async fn call(&self, front_end: &FrontEnd, to: u32, message: Message<'_>) -> Option<Response> {
         let peers = front_end.peers();
         let is_it = |it: &Peer| it.issuer == to && it.is_reachable;
-        let (peer, transport) = (peers.list().into_iter().find(is_it)?, &self.transport);
+        let peer = peers.list().into_iter().find(is_it)?;
         let lost = timeout(CALL_TIMEOUT, async {
             while peers.with(|gate, _| gate.peer_is(to, |it| it.is_reachable())) {
                 sleep(LOOK_EVERY).await;
@@ -270,7 +272,8 @@ impl Region {
                 Some(stamp) => Message::Stamped(stamp, Box::new(message)),
                 None => message,
             };
-            transport.as_ref()?.call(peers, &peer, &message).await.ok()
+            let transport = self.transport.as_ref()?;
+            transport.call(peers, &peer, &message).await.ok()
         };
         tokio::select! {
             response = call => response,

@@ -136,9 +136,11 @@ fn target<'a>(
     names: &TargetHeaders,
 ) -> Option<Target<'a>> {
     let target = room.requests.load().forwarded_target(parts, names);
-    if target.is_none() && parts.headers.contains_key(&names.uri) {
-        room.untrusted(peer(parts))
-            .inspect(|&it| room.note_untrusted(it));
+    if target.is_none()
+        && parts.headers.contains_key(&names.uri)
+        && let Some(untrusted) = room.untrusted(peer(parts))
+    {
+        room.note_untrusted(untrusted);
     }
     target
 }

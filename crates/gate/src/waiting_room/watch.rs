@@ -42,8 +42,10 @@ impl WaitingRoom {
     pub(crate) fn watch_balancer(&self, peer: Option<SocketAddr>, headers: &HeaderMap) {
         let balancer = peer.filter(|it| is_from_balancer(headers) && is_near(it.ip()));
         let untrusted = balancer.and_then(|it| self.untrusted(Some(it)));
-        if self.admission.problems.untrusted.count(untrusted.is_some()) {
-            untrusted.inspect(|&it| self.note_untrusted(it));
+        if self.admission.problems.untrusted.count(untrusted.is_some())
+            && let Some(untrusted) = untrusted
+        {
+            self.note_untrusted(untrusted);
         }
     }
 
@@ -144,7 +146,9 @@ impl WaitingRoom {
         let opens_page = RequestKind::of(&Method::GET, headers) == RequestKind::Page;
         if is_open && opens_page && is_browser(headers) && !user.is_trial {
             self.newcomers.count_turned_away(user.device);
-            dead_end.inspect(|it| self.newcomers.count_dead_end(it));
+            if let Some(dead_end) = dead_end {
+                self.newcomers.count_dead_end(dead_end);
+            }
         }
     }
 

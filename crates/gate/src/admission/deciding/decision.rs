@@ -226,7 +226,9 @@ impl Admission {
         }
         // A pupil who can't log out leaves their account open on a shared computer.
         if wanted.is_logout_page {
-            Hint::logout_of(user).inspect(|&hint| self.hints.set(hint, 1));
+            if let Some(hint) = Hint::logout_of(user) {
+                self.hints.set(hint, 1);
+            }
             return Decision::pass(Basis::Bypass);
         }
         if let Some(slot) = self.lend_late(front_end, user, wanted, deadline).await {

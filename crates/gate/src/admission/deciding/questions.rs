@@ -276,12 +276,14 @@ impl Admission {
     }
 
     /// Remembers the session that a user's person has by the records, at whichever gate.
-    pub fn recall(&self, front_end: &FrontEnd, user: &User) -> Option<()> {
-        let person = user.person.as_ref()?;
+    pub fn recall(&self, front_end: &FrontEnd, user: &User) {
+        let Some(person) = &user.person else {
+            return;
+        };
         let known = self.places.get(person).map(|it| it.0);
-        let seat = front_end.seat_of(person.number(), known)?;
-        self.remember(front_end, person, &seat);
-        Some(())
+        if let Some(seat) = front_end.seat_of(person.number(), known) {
+            self.remember(front_end, person, &seat);
+        }
     }
 
     /// Returns the token that this gate remembers for a user's person, credential or key.

@@ -55,7 +55,9 @@ impl ProofOfWork {
 
     /// Applies another limit from now on.
     pub fn set(&self, above_per_s: Option<u32>) {
-        above_per_s.inspect(|&it| self.arrivals.set(it, it.saturating_mul(BURST_S)));
+        if let Some(per_s) = above_per_s {
+            self.arrivals.set(per_s, per_s.saturating_mul(BURST_S));
+        }
         self.has_limit
             .store(above_per_s.is_some(), Ordering::Relaxed);
     }
