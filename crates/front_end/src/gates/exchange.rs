@@ -7,8 +7,7 @@ use quota::limits::MAX_GATES;
 
 use super::Gate;
 use super::fence::WARNING;
-use super::legacy::RECORDS;
-use super::messages::{Changes, Curve, MAX_ROWS, Polled, Presence, Pull, Row, Seat};
+use super::messages::{Changes, Curve, MAX_ROWS, Polled, Presence, Pull, RECORDS, Row, Seat};
 use super::peers::{Link, Peer};
 use super::promises::PROMISE;
 use crate::queue::ms;

@@ -1,59 +1,18 @@
 //! The adapter for gates of releases 0.2.0 and 0.3.0, which tell of events instead of records.
 
 use std::borrow::Cow;
-use std::ops::Not;
 use std::time::Duration;
 
 use quota::Fence;
 use quota::limits::MAX_FENCE_LOGOUTS;
-use serde::{Deserialize, Serialize};
 
-use super::messages::{Changes, MAX_ROWS, Pull, Stage};
+use super::Gate;
+use super::exchange::PULL_TIMEOUT;
+use super::legacy_fields::{Events, Flags, TakenStep};
+use super::messages::{Changes, MAX_ROWS, POLLS, Pull, RECORDS, Stage};
 use super::promises::PROMISE;
-use super::{Gate, PULL_TIMEOUT};
 use crate::queue::records::{End, Record};
 use crate::queue::{ForeignToken, Hold, LOGOUT_PAGE_S, Step, ms};
-
-/// The first protocol in which a pull carries polls: that of 0.3.0.
-pub const POLLS: u8 = 1;
-/// The first one with records and stamps.
-pub const RECORDS: u8 = 2;
-
-/// Their part of a [`Pull`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Events {
-    /// Seated users who made a request.
-    active: Vec<u64>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    steps: Vec<TakenStep>,
-    /// Users who logged out.
-    left: Vec<u64>,
-    /// Logouts of the recipient's seats. This release sends none: they only free slots sooner.
-    ended: Vec<u64>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct TakenStep {
-    id: u64,
-    step: Step,
-    at_ms: u64,
-}
-
-/// Their part of [`Changes`].
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Flags {
-    /// Ended seats that ran out of time. A new reader gets the region's latest ones.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    ran_out: Vec<u64>,
-    is_retiring: bool,
-    is_joining: bool,
-    is_stopping: bool,
-    #[serde(skip_serializing_if = "Not::not")]
-    seeks_heir: bool,
-    takes_polls: bool,
-}
 
 impl Pull {
     pub(super) fn is_legacy(&self) -> bool {

@@ -3,12 +3,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::legacy::{Events, Flags};
+use super::legacy_fields::{Events, Flags};
 use crate::queue::ForeignToken;
 use crate::queue::records::Record;
 
 /// Most seats or ids in one list of a message. The queue is locked while it handles them.
 pub const MAX_ROWS: usize = 4_096;
+
+/// The first protocol in which a pull carries polls: that of 0.3.0.
+pub const POLLS: u8 = 1;
+/// The first one with records and stamps.
+pub const RECORDS: u8 = 2;
 
 /// Asks a gate for the changes of its seats, and tells it about its users.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,6 +20,7 @@ mod fence;
 mod joining;
 mod keyed_users;
 mod legacy;
+mod legacy_fields;
 mod messages;
 mod new_seats;
 mod outage;

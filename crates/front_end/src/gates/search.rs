@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::exchange::PAUSE;
-use super::legacy::RECORDS;
+use super::messages::RECORDS;
 use super::peers::{Contact, Peer};
 use super::{Gate, PULL_TIMEOUT};
 use crate::queue::{UserKey, ms};
