@@ -3,7 +3,7 @@
 
 use client::FrontEnd;
 
-use super::Message;
+use super::messages::Message;
 
 /// Acts on such a message, and returns whether it has.
 pub fn obey(front_end: &FrontEnd, message: &Message<'_>) -> bool {

@@ -14,6 +14,7 @@ mod legacy;
 mod messages;
 mod pull_connections;
 mod pulls;
+mod responding;
 mod routing;
 mod transport;
 
