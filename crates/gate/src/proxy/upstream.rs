@@ -1,6 +1,7 @@
 //! Passes requests on to the portal.
 
 use std::error::Error;
+use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +14,7 @@ use axum::http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Versio
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming;
+use tokio_rustls::rustls;
 
 use super::answer_body::{AnswerBody, Home};
 use super::connection::Connection;
@@ -300,8 +302,7 @@ impl Failure {
     /// Names the failure with its causes.
     pub fn explain(&self) -> String {
         let text = Vec::from_iter(causes(self).map(ToString::to_string)).join(": ");
-        // rustls's error is hidden in several others.
-        match text.contains("invalid peer certificate") {
+        match causes(self).any(is_invalid_certificate) {
             true => format!(
                 "{text}; the portal needs a certificate for its name, from an authority that the \
                  system or SSL_CERT_FILE names"
@@ -313,4 +314,54 @@ impl Failure {
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error| error.source())
+}
+
+/// Whether an error is rustls's refusal of a certificate. It comes wrapped in I/O errors, whose
+/// `source` skips the error that they wrap.
+fn is_invalid_certificate(error: &(dyn Error + 'static)) -> bool {
+    match error.downcast_ref().and_then(io::Error::get_ref) {
+        Some(wrapped) => is_invalid_certificate(wrapped),
+        None => matches!(
+            error.downcast_ref(),
+            Some(rustls::Error::InvalidCertificate(_))
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::pki_types::PrivatePkcs8KeyDer;
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+    use tower::ServiceExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_an_invalid_certificate_gets_advice_on_certificates() {
+        let made = rcgen::generate_simple_self_signed(vec!["ent.example".into()]).unwrap();
+        let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+        let provider = rustls::crypto::ring::default_provider();
+        let config = rustls::ServerConfig::builder_with_provider(provider.into())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![made.cert.der().clone()], key.into())
+            .unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let portal = format!("https://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let stream = listener.accept().await.unwrap().0;
+            TlsAcceptor::from(Arc::new(config)).accept(stream).await
+        });
+        // The connector for plain HTTP trusts no authority, whichever ones this machine has.
+        let connector = connector("upstream", &Uri::from_static("http://ent.example")).unwrap();
+        let refused = connector.oneshot(portal.parse::<Uri>().unwrap()).await;
+        let text = Failure::Unreachable(refused.err().unwrap()).explain();
+        assert!(text.contains("SSL_CERT_FILE"), "{text}");
+
+        let other = io::Error::other(rustls::Error::DecryptError);
+        let text = Failure::Unreachable(other.into()).explain();
+        assert!(!text.contains("SSL_CERT_FILE"), "{text}");
+    }
 }

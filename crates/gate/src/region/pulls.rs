@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::messages::{Message, Response};
-use super::transport::REFUSED;
+use super::transport::CallError;
 use super::{LOOK_EVERY, Region, explain};
 
 /// Longest time for which a new gate isn't ready, because it lacks the others' seats.
@@ -86,18 +86,20 @@ impl Region {
         let call = self.transport.as_ref()?.call(peers, &peer, &message);
         let changes = match timeout(PULL_TIMEOUT, call).await {
             Ok(Ok(Response::Changes(changes))) => Ok(changes),
-            Ok(Ok(_)) => Err("it has stopped".to_owned()),
+            Ok(Ok(_)) => Err(CallError::failed("it has stopped")),
             Ok(Err(why)) => Err(why),
-            Err(_) => Err(format!("no answer within {PULL_TIMEOUT:?}")),
+            Err(_) => Err(CallError::Failed(format!(
+                "no answer within {PULL_TIMEOUT:?}"
+            ))),
         };
         peers.pulled(&pending, changes.as_ref().ok());
-        if changes.as_ref().is_err_and(|why| why == REFUSED) {
+        if matches!(changes, Err(CallError::Refused)) {
             peers.with(|gate, _| gate.refused_by(issuer));
         }
         match (&changes, peer.is_reachable) {
             (Err(why), true) if !peer.is_retiring => tracing::warn!(
                 address = peer.address,
-                why = api::resolve::failure(&peer.address).as_ref().unwrap_or(why),
+                why = api::resolve::failure(&peer.address).unwrap_or_else(|| why.to_string()),
                 "can't reach another gate of the region; if it is running, check its `listen`, \
                  `advertise` and `keys`"
             ),

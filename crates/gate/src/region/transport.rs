@@ -26,8 +26,6 @@ use super::pull_connections::{Connector, PullConnections};
 
 /// Path at which a gate answers other gates.
 pub const PEER_PATH: &str = "/preau/peer";
-/// The reason for a failed call if the other gate can't open the message.
-pub const REFUSED: &str = "another gate, or other keys, are there";
 /// Header that proves the sender to be a gate before a long message is read.
 const PROOF_HEADER: &str = "x-preau-peer";
 /// Longest message without that proof, and with it, in bytes.
@@ -35,6 +33,22 @@ const SHORT_BYTES: usize = 16 << 10;
 const LONG_BYTES: usize = 4 << 20;
 /// Shorter than the time after which the other gate closes an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(900);
+
+/// Reason why a call has no reply.
+#[derive(Debug, thiserror::Error)]
+pub enum CallError {
+    /// The other gate can't open the message.
+    #[error("another gate, or other keys, are there")]
+    Refused,
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl CallError {
+    pub fn failed(why: impl ToString) -> Self {
+        Self::Failed(why.to_string())
+    }
+}
 
 /// The way to other gates: HTTP, or a simulated network.
 pub trait Carrier: std::fmt::Debug + Send + Sync {
@@ -100,9 +114,12 @@ impl dyn Carrier {
         peers: Peers<'_>,
         to: &Peer,
         message: &Message<'_>,
-    ) -> Result<messages::Response, String> {
-        let text = serde_json::to_vec(message).map_err(|error| error.to_string())?;
-        let seal = |text| peers.seal(to.issuer, text).ok_or("no random bytes");
+    ) -> Result<messages::Response, CallError> {
+        let text = serde_json::to_vec(message).map_err(CallError::failed)?;
+        let seal = |text| {
+            let sealed = peers.seal(to.issuer, text);
+            sealed.ok_or_else(|| CallError::failed("no random bytes"))
+        };
         let (sealed, key) = seal(&text)?;
         let mut request = Request::post(format!("{}{PEER_PATH}", to.address));
         if matches!(message, Message::Pull(_)) {
@@ -111,17 +128,17 @@ impl dyn Carrier {
         if sealed.len() > SHORT_BYTES {
             request = request.header(PROOF_HEADER, URL_SAFE_NO_PAD.encode(seal(&[])?.0));
         }
-        let request = request.body(sealed).map_err(|error| error.to_string())?;
-        let response = self.carry(request).await?;
+        let request = request.body(sealed).map_err(CallError::failed)?;
+        let response = self.carry(request).await.map_err(CallError::Failed)?;
         match response.status() {
             StatusCode::OK => {}
-            StatusCode::FORBIDDEN => return Err(REFUSED.into()),
-            status => return Err(format!("it answers {status}")),
+            StatusCode::FORBIDDEN => return Err(CallError::Refused),
+            status => return Err(CallError::Failed(format!("it answers {status}"))),
         }
         let body = axum::body::to_bytes(response.into_body(), LONG_BYTES).await;
-        let reply = key.open(&body.map_err(|error| error.to_string())?);
-        let reply = reply.ok_or("the reply is not that gate's")?;
-        serde_json::from_slice(&reply).map_err(|_| "its reply is unreadable".to_owned())
+        let reply = key.open(&body.map_err(CallError::failed)?);
+        let reply = reply.ok_or_else(|| CallError::failed("the reply is not that gate's"))?;
+        serde_json::from_slice(&reply).map_err(|_| CallError::failed("its reply is unreadable"))
     }
 }
 
