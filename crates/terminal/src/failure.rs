@@ -6,6 +6,9 @@ use api::status::{Reason, Row, TABLE};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
+/// In a node's message, this stands between the problem and the advice.
+const BEFORE_ADVICE: &str = "; ";
+
 /// Why a command failed.
 #[derive(Debug)]
 pub struct Failure {
@@ -13,6 +16,8 @@ pub struct Failure {
     message: String,
     /// Name of the [`Reason`], if a node refused the call.
     reason: Option<String>,
+    /// The field whose value a node refused.
+    field: Option<String>,
 }
 
 /// Kinds of failures; each is the exit code of its number.
@@ -31,6 +36,7 @@ impl Failure {
             kind,
             message: input::echo::message(&message.into()),
             reason: None,
+            field: None,
         }
     }
 
@@ -73,9 +79,22 @@ impl Failure {
         }
     }
 
+    /// Returns a node's refusal without the advice in its message.
+    pub fn without_advice(&self) -> &str {
+        match self.message.split_once(BEFORE_ADVICE) {
+            Some((problem, _)) => problem,
+            None => &self.message,
+        }
+    }
+
     /// Whether a node refused the call for this reason.
     pub fn is(&self, reason: Reason) -> bool {
         self.reason.as_deref() == Some(reason.row().name)
+    }
+
+    /// Whether a node refused the call for the value of this field.
+    pub fn is_invalid_field(&self, field: &str) -> bool {
+        self.is(Reason::InvalidField) && self.field.as_deref() == Some(field)
     }
 
     /// Whether a flag, a file or a value is wrong.
@@ -110,7 +129,10 @@ impl std::fmt::Display for Failure {
 
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
-        let reason = status.get_details_error_info().map(|info| info.reason);
+        let (reason, field) = match status.get_details_error_info() {
+            Some(mut info) => (Some(info.reason), info.metadata.remove("field")),
+            None => (None, None),
+        };
         let row = TABLE.iter().find(|row| Some(row.name) == reason.as_deref());
         let mut message = message(&status);
         if let Some(reason) = &reason {
@@ -119,9 +141,10 @@ impl From<Status> for Failure {
         match row {
             Some(row) => {
                 // A message with advice of its own has it after a semicolon, or names a command.
-                let advises = message.contains("; ") || message.contains("preau ");
+                let advises = message.contains(BEFORE_ADVICE) || message.contains("preau ");
                 let failure = Self {
                     reason,
+                    field,
                     ..Self::new(kind(row), message)
                 };
                 if lacks_majority(row, &status) {
@@ -199,6 +222,21 @@ mod tests {
         assert_eq!(kind(Status::invalid_argument("x")), Kind::Operation);
         let said = Failure::from(Status::not_found("pool \"x\" does not exist")).to_string();
         assert_eq!(said, "pool \"x\" does not exist");
+    }
+
+    #[test]
+    fn invalid_field_is_known_by_its_detail_and_not_by_the_message() {
+        let refusal = api::status::invalid("pool", "cluster_version", "another name");
+        let failure = Failure::from(api::status::refused(&refusal));
+        assert!(failure.is_invalid_field("pool"));
+        assert!(!failure.is_invalid_field("cluster_version"));
+    }
+
+    #[test]
+    fn refusal_without_advice_ends_at_the_semicolon() {
+        let refused = Reason::MembershipRefused.error("node 4 lacks 900 log entries; try later");
+        let failure = Failure::from(Status::from(refused));
+        assert_eq!(failure.without_advice(), "node 4 lacks 900 log entries");
     }
 
     #[test]

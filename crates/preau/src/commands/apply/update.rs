@@ -141,7 +141,7 @@ async fn configure(
         Err(failure)
             if !diff.late.is_empty()
                 && diff.edits.is_empty()
-                && failure.to_string().contains("cluster_version") =>
+                && failure.is_invalid_field("cluster_version") =>
         {
             note("until all nodes are upgraded, calendar entries begin with their next occurrence");
             cluster.configure(changes, revision).await

@@ -214,7 +214,7 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
         let why = failure.to_string();
         if why != reported {
             // The node advises a retry, which this loop makes itself.
-            eprintln!("waiting: {}", why.split("; retry").next().unwrap_or(&why));
+            eprintln!("waiting: {}", failure.without_advice());
             reported = why;
         }
         sleep(RETRY_AFTER).await;
