@@ -138,9 +138,9 @@ fn rebalance(c: &mut Criterion) {
                         time_ms += 100;
                         let commands = vec![all[i % regions].clone()];
                         i += 1;
-                        let batch = Batch::new(time_ms, commands);
+                        let entry = Batch::new(time_ms, commands).into();
                         let began = std::time::Instant::now();
-                        let outcomes = country.state.apply(&batch);
+                        let outcomes = country.state.apply_entry(&entry);
                         let took = began.elapsed();
                         assert!(outcomes[0].is_ok());
                         took

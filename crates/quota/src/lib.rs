@@ -19,13 +19,11 @@
 //!
 //! # The state machine
 //!
-//! A [`State`] applies [`Batch`]es of [`Call`]s and returns an [`Outcome`] for each. A call is a [`Command`] and the
-//! caller who gave it. The state has no I/O, no clock, no randomness and no hash order. All nodes that apply the same
-//! batches have the same state, to the byte, and give the same answers. Therefore a [`Batch`] keeps its meaning in each later
-//! release, and a new rule applies only from a new [version](State::version) on.
-//!
-//! Those types are exhaustive, so they can't grow. [`LogEntry`], [`Proposal`], [`Operation`] and
-//! [`Edit`] extend them with the same bytes, and nodes use these: see [`State::apply_entry`].
+//! A [`State`] applies a [`LogEntry`] of [`Proposal`]s, and returns an [`Outcome`] for each. A
+//! proposal is an [`Operation`] and the caller who gave it. The state has no I/O, no clock, no
+//! randomness and no hash order. All nodes that apply the same entries have the same state, to the
+//! byte, and give the same answers. Therefore an entry keeps its meaning in each later release, and
+//! a new rule applies only from a new [version](State::version) on.
 //!
 //! `mutation::on(…)` marks deliberate bugs for the tests. Normal builds leave them out.
 //!
@@ -35,7 +33,8 @@
 //!
 //! | folder | content |
 //! | --- | --- |
-//! | `commands` | what each command does, one file each; starts at [`State::apply`] |
+//! | `released` | [`Batch`] and the other forms of release 0.2.0, converted for the rules |
+//! | `commands` | what each command does, one file each; starts at [`State::apply_entry`] |
 //! | `view`, `snapshot` | reads the state; writes it to bytes and restores it |
 //! | `hand_out` | the slots and admissions that a renewal gets; `legacy` replays old logs |
 //! | `draft` | the settings as a request would leave them, and each setting as a change |
@@ -66,6 +65,7 @@ mod index;
 mod leases;
 pub mod limits;
 mod messages;
+mod released;
 mod snapshot;
 mod state;
 mod view;
@@ -80,8 +80,8 @@ pub use forecast::{Forecast, Outlook, PastDays};
 pub use index::{CallerId, LeaseId};
 pub use leases::LOST_CLUSTER;
 pub use messages::audit::{AuditEvent, AuditRecord, Setting};
-pub use messages::batch::{Batch, EncodeError, LogEntry};
-pub use messages::call::{Call, Origin, Proposal};
+pub use messages::batch::{EncodeError, LogEntry};
+pub use messages::call::{Origin, Proposal};
 pub use messages::command::{
     Command, MemberChange, RecordMembers, RemoveHolder, Renew, RenewGate, Restore, Return,
     RunCalendarEntry, Take,
@@ -110,6 +110,7 @@ pub use messages::settings::portal::PortalSettings;
 pub use messages::settings::region::{Booking, EditRegion, RegionSetting, RegionSettings};
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};
 pub use messages::version::{FIRST_VERSION, NEWEST_VERSION};
+pub use released::{Batch, Call};
 pub use state::State;
 pub use state::revisions::Revision;
 pub use view::audit::AuditFilter;

@@ -294,8 +294,9 @@ impl Country {
 
     /// Applies the last batch, and returns how long that took.
     pub fn apply(&mut self, batch: &Batch) -> Duration {
+        let entry = batch.clone().into();
         let began = Instant::now();
-        let outcomes = self.state.apply(batch);
+        let outcomes = self.state.apply_entry(&entry);
         let took = began.elapsed();
         for (&i, outcome) in self.senders.iter().zip(outcomes) {
             if !matches!(outcome, Ok(Reply::Returned(_))) {

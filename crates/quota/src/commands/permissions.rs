@@ -6,7 +6,7 @@
 //! | `Renew`, `RenewGate`, `RenewFenced` | the lease's owner, if still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
-//! | `Configure`, `EditBudget` | an operator who may make each change, see `allows_change` |
+//! | `EditBudget` | an operator who may make each change, see `allows_change` |
 //! | `RunCalendarEntry` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
@@ -48,25 +48,32 @@ enum Who<'a> {
 impl State {
     /// Refuses a command that the caller may not give.
     ///
-    /// [`State::apply`] asks this first for each call, even before it recognises a retry, whose answer belongs to the first
-    /// caller. The order of the log therefore decides between a command and a change of the access list. A node can
-    /// ask earlier, to keep refused commands out of the log.
+    /// [`State::apply_entry`] asks this first, even before it recognises a retry, whose answer
+    /// belongs to the first caller. The order of the log therefore decides between a command and a
+    /// change of the access list. A node can ask earlier, to keep refused commands out of the log.
     ///
     /// # Errors
     /// If the caller's role does not allow the command, the lease belongs to another caller, or the caller is no longer
     /// in the access list.
-    pub fn allows(&self, by: CallerId, command: &Command) -> Result<(), Refusal> {
+    pub fn allows_operation(&self, by: CallerId, operation: &Operation) -> Result<(), Refusal> {
         if by == CallerId::CLUSTER {
             return Ok(());
         }
         // Most calls are renewals. A look at the access list would take longer than all the rest of a renewal.
-        if let Command::Renew(Renew { lease, .. }) = command
+        if let Operation::Command(Command::Renew(Renew { lease, .. })) = operation
             && let Ok(Some(lease)) = self.own_lease(by, *lease)
             && lease.is_permitted
         {
             return Ok(());
         }
         let caller = self.access.get(by).ok_or(Refusal::NoAccess)?;
+        let command = match operation {
+            Operation::Command(command) => command,
+            Operation::EditBudget(edit) => return self.allows_edits(caller, edit),
+            Operation::RenewFenced(it) => {
+                return self.allows_renewal(by, caller, it.renewal.renew.lease);
+            }
+        };
         match command {
             Command::Take(Take { pool, region, .. })
             | Command::TakeOver(Take { pool, region, .. }) => {
@@ -84,29 +91,13 @@ impl State {
                     Who::Operator { pool, region }.check(caller, ACTION)
                 })
             }
-            Command::Configure(configure) => self.allows_edits(caller, &configure.clone().into()),
+            Command::Configure(_) => self.allows_operation(by, &command.clone().into()),
             Command::RunCalendarEntry(_) => Who::Cluster.check(caller, "run calendar entries"),
             Command::RecordMembers(_) => Who::Admin.check(caller, "change the cluster's members"),
             Command::Restore(_) => Who::Admin.check(caller, "restore a backup"),
             Command::RecoverPools => Who::Cluster.check(caller, "let all pools recover"),
             Command::RaiseVersion(_) => Who::Cluster.check(caller, "raise the cluster version"),
             Command::RewindCalendars { .. } => Who::Cluster.check(caller, "rewind calendars"),
-        }
-    }
-
-    /// Like [`State::allows`], for an operation.
-    ///
-    /// # Errors
-    /// If the caller may not give the operation.
-    pub fn allows_operation(&self, by: CallerId, operation: &Operation) -> Result<(), Refusal> {
-        let caller = || self.access.get(by).ok_or(Refusal::NoAccess);
-        match operation {
-            Operation::Command(command) => self.allows(by, command),
-            _ if by == CallerId::CLUSTER => Ok(()),
-            Operation::EditBudget(edit) => self.allows_edits(caller()?, edit),
-            Operation::RenewFenced(it) => {
-                self.allows_renewal(by, caller()?, it.renewal.renew.lease)
-            }
         }
     }
 

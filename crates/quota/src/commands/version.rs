@@ -23,24 +23,13 @@ impl State {
         self.version.0
     }
 
-    /// Refuses a command that this version doesn't have. A node must ask before it proposes one.
-    ///
-    /// # Errors
-    /// If the command needs a higher version.
-    pub fn knows(&self, command: &Command) -> Result<(), Refusal> {
-        match command {
-            Command::RaiseVersion(_) => Ok(()),
-            _ => self.require_version(command.version()),
-        }
-    }
-
-    /// Like [`State::knows`], for an operation.
+    /// Refuses an operation that this version doesn't have. A node must ask before it proposes one.
     ///
     /// # Errors
     /// If the operation needs a higher version.
     pub fn knows_operation(&self, operation: &Operation) -> Result<(), Refusal> {
         match operation {
-            Operation::Command(command) => self.knows(command),
+            Operation::Command(Command::RaiseVersion(_)) => Ok(()),
             _ => self.require_version(operation.version()),
         }
     }

@@ -1,4 +1,4 @@
-//! Batches of commands, and their encoding for the log.
+//! Log entries, and their encoding.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -6,24 +6,14 @@ use serde::{Deserialize, Serialize};
 use crate::codec;
 use crate::codec::DecodeError;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMANDS};
-use crate::messages::call::{Call, Proposal};
-use crate::messages::command::Command;
+use crate::messages::call::Proposal;
 use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION};
 
-/// One log entry: commands to apply in order, and the cluster time at which the leader proposed them. An empty batch
-/// only advances the time.
+/// Operations to apply in order, and the cluster time at which the leader proposed them. An empty
+/// entry only advances the time.
 ///
-/// Its first byte is its format: the newest [version](Command::version) that one of its commands
-/// needs. An older node thus says that it needs an upgrade, and doesn't report damage.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Batch {
-    /// Cluster time in milliseconds. If it is before the current time, the current time counts.
-    pub time_ms: u64,
-    /// At most [`MAX_COMMANDS`].
-    pub calls: Vec<Call>,
-}
-
-/// Like a [`Batch`], with [`Operation`](crate::Operation)s. Both have the same bytes in the log.
+/// Its first byte is its format: the newest [version](crate::Operation::version) that one of its
+/// operations needs. An older node thus says that it needs an upgrade, and doesn't report damage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct LogEntry {
@@ -50,32 +40,6 @@ pub enum EncodeError {
     },
 }
 
-impl Batch {
-    /// Makes a batch of commands that the cluster itself gives.
-    pub fn new(time_ms: u64, commands: impl IntoIterator<Item = Command>) -> Self {
-        Self {
-            time_ms,
-            calls: commands.into_iter().map(Call::from).collect(),
-        }
-    }
-
-    /// Returns the bytes for the log. They have no checksum, because the log adds one to each record.
-    ///
-    /// # Errors
-    /// If the batch is too large.
-    pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
-        encode(self)
-    }
-
-    /// Reads what [`Batch::encode`] wrote.
-    ///
-    /// # Errors
-    /// If the bytes are damaged, too many, or of a newer format.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode(bytes)
-    }
-}
-
 impl LogEntry {
     /// Makes an entry.
     pub fn new(time_ms: u64, proposals: Vec<Proposal>) -> Self {
@@ -90,7 +54,7 @@ impl LogEntry {
         encode(self)
     }
 
-    /// Reads what [`LogEntry::encode`] or [`Batch::encode`] wrote.
+    /// Reads what [`LogEntry::encode`] or [`Batch::encode`](crate::Batch::encode) wrote.
     ///
     /// # Errors
     /// If the bytes are damaged, too many, or of a newer format.
@@ -99,26 +63,13 @@ impl LogEntry {
     }
 }
 
-impl From<Batch> for LogEntry {
-    fn from(batch: Batch) -> Self {
-        let proposals = batch.calls.into_iter().map(Proposal::from);
-        Self::new(batch.time_ms, proposals.collect())
-    }
-}
-
 /// The content of a log entry.
-trait Logged: Serialize + DeserializeOwned {
+pub(crate) trait Logged: Serialize + DeserializeOwned {
     /// Returns the version that each of its requests needs.
     fn versions(&self) -> impl ExactSizeIterator<Item = u8>;
 
     fn format(&self) -> u8 {
         self.versions().max().unwrap_or(FIRST_VERSION)
-    }
-}
-
-impl Logged for Batch {
-    fn versions(&self) -> impl ExactSizeIterator<Item = u8> {
-        self.calls.iter().map(|call| call.command.version())
     }
 }
 
@@ -128,7 +79,7 @@ impl Logged for LogEntry {
     }
 }
 
-fn encode(batch: &impl Logged) -> Result<Vec<u8>, EncodeError> {
+pub(crate) fn encode(batch: &impl Logged) -> Result<Vec<u8>, EncodeError> {
     let given = batch.versions().len();
     if given > MAX_COMMANDS {
         return Err(EncodeError::Commands { given });
@@ -143,7 +94,7 @@ fn encode(batch: &impl Logged) -> Result<Vec<u8>, EncodeError> {
     }
 }
 
-fn decode<T: Logged>(bytes: &[u8]) -> Result<T, DecodeError> {
+pub(crate) fn decode<T: Logged>(bytes: &[u8]) -> Result<T, DecodeError> {
     const WHAT: &str = "batch";
     let damaged = |why: String| DecodeError::Damaged { what: WHAT, why };
     if bytes.len() > MAX_BATCH_BYTES {

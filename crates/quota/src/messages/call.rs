@@ -1,4 +1,4 @@
-//! Calls: commands, and who gave them.
+//! Proposals: operations, and who gave them.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -10,22 +10,10 @@ use crate::codec;
 use crate::index::CallerId;
 use crate::limits::{MAX_ADDRESS_BYTES, MAX_COMMENT_BYTES};
 use crate::messages::check;
-use crate::messages::command::Command;
 use crate::messages::operation::Operation;
 use crate::messages::refusal::Refusal;
 
-/// A command, and who gave it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Call {
-    /// The caller.
-    pub by: CallerId,
-    /// The origin of an operator's command. Front-ends give none.
-    pub origin: Option<Box<Origin>>,
-    /// The command.
-    pub command: Command,
-}
-
-/// An operation, and who gave it. It has the same bytes in the log as a [`Call`].
+/// An operation, and who gave it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Proposal {
@@ -49,23 +37,6 @@ pub struct Origin {
     pub comment: String,
 }
 
-impl From<Command> for Call {
-    /// Makes a call by the cluster itself.
-    fn from(command: Command) -> Self {
-        Self {
-            by: CallerId::CLUSTER,
-            origin: None,
-            command,
-        }
-    }
-}
-
-impl From<Call> for Proposal {
-    fn from(call: Call) -> Self {
-        Self::new(call.by, call.origin, call.command.into())
-    }
-}
-
 impl<T: Into<Operation>> From<T> for Proposal {
     /// Makes a proposal by the cluster itself.
     fn from(operation: T) -> Self {
@@ -81,14 +52,6 @@ impl Origin {
     }
 }
 
-impl Call {
-    /// Bytes that the call takes in an encoded batch. A batch has room for
-    /// [`MAX_COMMANDS_BYTES`](crate::limits::MAX_COMMANDS_BYTES).
-    pub fn encoded_len(&self) -> usize {
-        codec::size(self)
-    }
-}
-
 impl Proposal {
     /// Makes a proposal by a caller.
     pub fn new(by: CallerId, origin: Option<Box<Origin>>, operation: Operation) -> Self {
@@ -99,15 +62,10 @@ impl Proposal {
         }
     }
 
-    /// Like [`Call::encoded_len`].
+    /// Bytes that the proposal takes in an encoded entry. An entry has room for
+    /// [`MAX_COMMANDS_BYTES`](crate::limits::MAX_COMMANDS_BYTES).
     pub fn encoded_len(&self) -> usize {
         codec::size(self)
-    }
-}
-
-impl Serialize for Call {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        write(serializer, self.by, self.origin.as_deref(), &self.command)
     }
 }
 
@@ -117,21 +75,9 @@ impl Serialize for Proposal {
     }
 }
 
-impl<'de> Deserialize<'de> for Call {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (by, origin, command) = deserializer.deserialize_tuple(3, CallVisitor(PhantomData))?;
-        Ok(Self {
-            by,
-            origin,
-            command,
-        })
-    }
-}
-
 impl<'de> Deserialize<'de> for Proposal {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (by, origin, operation) =
-            deserializer.deserialize_tuple(3, CallVisitor(PhantomData))?;
+        let (by, origin, operation) = read(deserializer)?;
         Ok(Self::new(by, origin, operation))
     }
 }
@@ -139,7 +85,7 @@ impl<'de> Deserialize<'de> for Proposal {
 // Most entries of the log are renewals of 10 to 20 bytes, so each byte counts. The caller's number
 // and a bit that says whether an origin follows share one variable-length integer: one byte for the
 // first 63 names, and two for 8,191.
-fn write<S: Serializer>(
+pub(crate) fn write<S: Serializer>(
     serializer: S,
     by: CallerId,
     origin: Option<&Origin>,
@@ -152,10 +98,19 @@ fn write<S: Serializer>(
     }
 }
 
+/// A caller, an origin and a request.
+type Parts<T> = (CallerId, Option<Box<Origin>>, T);
+
+pub(crate) fn read<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Parts<T>, D::Error> {
+    deserializer.deserialize_tuple(3, CallVisitor(PhantomData))
+}
+
 struct CallVisitor<T>(PhantomData<T>);
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for CallVisitor<T> {
-    type Value = (CallerId, Option<Box<Origin>>, T);
+    type Value = Parts<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a call")
@@ -175,44 +130,4 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for CallVisitor<T> {
 fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(parts: &mut A) -> Result<T, A::Error> {
     let part = parts.next_element()?;
     part.ok_or_else(|| A::Error::custom("a part of a call is missing"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::messages::command::Return;
-
-    fn call(by: u32, origin: Option<Origin>) -> Call {
-        let command = Command::Return(Return {
-            lease: crate::index::LeaseId(9),
-            seq: 7,
-        });
-        Call {
-            by: CallerId(by),
-            origin: origin.map(Box::new),
-            command,
-        }
-    }
-
-    #[test]
-    fn a_caller_takes_one_or_two_bytes_of_the_log() {
-        for (by, most) in [(0, 1), (63, 1), (64, 2), (8_191, 2)] {
-            let call = call(by, None);
-            assert_eq!(call.encoded_len(), codec::size(&call.command) + most);
-        }
-    }
-
-    #[test]
-    fn calls_are_read_as_they_were_written() {
-        let origin = Origin {
-            address: "192.0.2.7".into(),
-            unix_ms: u64::MAX,
-            comment: "exams".into(),
-        };
-        for call in [call(u32::MAX, Some(origin)), call(u32::MAX, None)] {
-            let bytes = codec::append(Vec::new(), &call);
-            assert_eq!(bytes.len(), call.encoded_len());
-            assert_eq!(postcard::from_bytes(&bytes), Ok(call));
-        }
-    }
 }

@@ -26,15 +26,6 @@ pub enum Operation {
     RenewFenced(Box<RenewFenced>),
 }
 
-impl From<Command> for Operation {
-    fn from(command: Command) -> Self {
-        match command {
-            Command::Configure(configure) => Self::EditBudget(configure.into()),
-            command => Self::Command(command),
-        }
-    }
-}
-
 impl From<EditBudget> for Operation {
     fn from(edit: EditBudget) -> Self {
         Self::EditBudget(edit)

@@ -38,9 +38,9 @@ pub fn cost(regions: usize) -> Result<Duration, Failure> {
         };
         // Rebalances are at least this far apart.
         let time_ms = state.now_ms() + REPORTING_ROUND_MS;
-        let batch = Batch::new(time_ms, vec![Command::Renew(renew)]);
+        let entry = Batch::new(time_ms, vec![Command::Renew(renew)]).into();
         let began = Instant::now();
-        let outcomes = state.apply(&batch);
+        let outcomes = state.apply_entry(&entry);
         took.push(began.elapsed().as_secs_f64());
         outcomes
             .into_iter()

@@ -13,8 +13,7 @@ use crate::messages::settings::pass::Pass;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::rules::{Mode, Rules, check_class_mode, check_reason};
 
-/// Changes pools, regions and the access list. The state machine makes all changes or none, and checks only their
-/// result.
+/// An [`EditBudget`](crate::EditBudget) of changes. Both have the same bytes in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configure {
     /// Identifies the request, so that a retry has no second effect. Another request with the same id is refused.

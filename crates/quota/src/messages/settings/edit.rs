@@ -4,12 +4,13 @@ use serde::de::VariantAccess;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::messages::extended::{self, Extended, Variant};
-use crate::messages::settings::change::{Change, Configure};
+use crate::messages::settings::change::Change;
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 
 const REGION: u32 = 18;
 
-/// Like [`Configure`], with [`Edit`]s. Both have the same bytes in the log.
+/// Changes pools, regions and the access list. The state machine makes all changes or none, and
+/// checks only their result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct EditBudget {
@@ -58,16 +59,6 @@ impl EditBudget {
             request_id,
             expected_revision: None,
             changes,
-        }
-    }
-}
-
-impl From<Configure> for EditBudget {
-    fn from(configure: Configure) -> Self {
-        Self {
-            request_id: configure.request_id,
-            expected_revision: configure.expected_revision,
-            changes: configure.changes.into_iter().map(Edit::Change).collect(),
         }
     }
 }
