@@ -4,7 +4,7 @@
 
 use admin::failure::Failure;
 use admin::output::Output;
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::commands::{
     access, apply, audit, backup, booking, budget, cert, console, doctor, export, holder, init,
@@ -12,7 +12,7 @@ use crate::commands::{
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
-use crate::{bench, completion, dev, gate, plan, replay, run, serve};
+use crate::{bench, completion, dev, gate, help, plan, replay, run, serve};
 
 /// Share a budget of user sessions fairly between regions.
 #[derive(Debug, Parser)]
@@ -51,46 +51,63 @@ pub struct Cli {
     command: Command,
 }
 
+/// The headings of `preau --help`, each with the first command below it.
+const GROUPS: [(&str, &str); 6] = [
+    ("Share the budget, and lease slots", "pool"),
+    ("See what happens", "status"),
+    ("Run a cluster", "serve"),
+    ("Back up and recover", "backup"),
+    ("Put a waiting room before a portal", "run"),
+    ("Try, measure and learn", "dev"),
+];
+
+// In the order of the help.
 #[derive(Debug, Subcommand)]
 enum Command {
-    Dev(dev::Args),
-    Run(run::Args),
-    Serve(serve::Args),
-    Gate(Box<gate::Args>),
-    Config(config_check::Args),
-    Init(init::Args),
-    Member(member::Args),
-    Leader(leader::Args),
+    Pool(pool::Args),
+    Region(region::Args),
+    Lease(lease::Args),
+    Holder(holder::Args),
+    Booking(booking::Args),
+    Apply(apply::Args),
+    Export(export::Args),
+    Plan(plan::Args),
+    Budget(budget::Args),
     Status(status::Args),
     Doctor(doctor::Args),
     Watch(watch::Args),
     Console(console::Args),
-    Apply(apply::Args),
-    Budget(budget::Args),
-    Export(export::Args),
+    Report(report::Args),
+    Audit(audit::Args),
+    Serve(serve::Args),
+    Init(init::Args),
+    Member(member::Args),
+    Leader(leader::Args),
+    Config(config_check::Args),
+    Cert(cert::Args),
+    Access(access::Args),
     Backup(backup::Args),
     Restore(restore::Args),
     Recover(recover::Args),
     Migrate(migrate::Args),
-    Pool(pool::Args),
-    Region(region::Args),
-    Booking(booking::Args),
-    Plan(plan::Args),
-    Holder(holder::Args),
-    Lease(lease::Args),
-    Cert(cert::Args),
-    Access(access::Args),
-    Pass(pass::Args),
-    Audit(audit::Args),
+    Run(run::Args),
+    Gate(Box<gate::Args>),
     Key(key::Args),
+    Pass(pass::Args),
     Ticket(ticket::Args),
-    Report(report::Args),
+    Dev(dev::Args),
     Replay(replay::Args),
     Bench(bench::Args),
     Completion(completion::Args),
 }
 
 impl Cli {
+    /// Reads the process's arguments.
+    pub fn read() -> Result<Self, clap::Error> {
+        let command = help::grouped(Self::command(), &GROUPS);
+        Self::from_arg_matches(&command.try_get_matches()?)
+    }
+
     /// Runs the command.
     pub fn run(&self) -> Result<(), Failure> {
         let output = self.output;

@@ -18,6 +18,7 @@ mod dev;
 #[doc(hidden)]
 pub mod fuzzing;
 mod gate;
+mod help;
 mod local;
 mod log;
 mod migrate;
@@ -35,12 +36,11 @@ pub mod test_support;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use clap::error::ErrorKind;
 
 /// Runs the command that the process was started with.
 pub fn main() -> ExitCode {
-    let cli = match cli::Cli::try_parse() {
+    let cli = match cli::Cli::read() {
         Ok(cli) => cli,
         Err(error) => return refuse(&error),
     };

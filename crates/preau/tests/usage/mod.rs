@@ -64,6 +64,22 @@ fn every_command_has_help_with_examples() {
 }
 
 #[test]
+fn help_groups_all_commands_and_begins_with_the_budget() {
+    let help = help(&[]);
+    let listed = help.split("\nCommands:\n").nth(1).unwrap();
+    let groups = listed.split("\n\n").next().unwrap().split(" \n ").skip(1);
+    let groups = Vec::from_iter(groups.map(|group| {
+        let lines = group.lines().skip(1).filter(|it| !it.starts_with("   "));
+        Vec::from_iter(lines.filter_map(|it| it.split_whitespace().next()))
+    }));
+    assert_eq!(groups.len(), 6, "{help}");
+    assert_eq!(groups[0][..3], ["pool", "region", "lease"]);
+    let root = preau::test_support::command_line();
+    let all = root.get_subcommands().map(|it| it.get_name());
+    assert_eq!(groups.concat(), Vec::from_iter(all.chain(["help"])));
+}
+
+#[test]
 fn every_shell_has_a_completion_script() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = preau(&["completion", shell]).ok();
