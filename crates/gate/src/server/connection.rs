@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::activity::{ActiveRequest, Activity};
+use super::corked::Corked;
 use super::half_close::{CutShort, HalfClosable};
 use super::late_failure::LateFailure;
 use super::timeouts::with_stall_timeout;
@@ -48,6 +49,9 @@ impl<H: Handler> Connection<H> {
         let handshake = timeout(self.limits.header_timeout, Box::pin(tls.accept(stream)));
         if let Some(Ok(Ok(stream))) = self.activity.close.run_until_cancelled(handshake).await {
             let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            if is_http2 && !H::SPEAKS_GRPC {
+                return Box::pin(Corked::run(stream, |it| self.speak(it, true))).await;
+            }
             Box::pin(self.speak(stream, is_http2)).await;
         }
     }
@@ -56,7 +60,8 @@ impl<H: Handler> Connection<H> {
         let limits = &self.limits;
         let service = service_fn(|request| {
             let active = self.activity.begin_request();
-            Arc::clone(&self).answer(request, active)
+            // hyper and Tokio would copy its large state a dozen times.
+            Box::pin(Arc::clone(&self).answer(request, active))
         });
         if H::SPEAKS_GRPC {
             let http = protocols::grpc(limits);

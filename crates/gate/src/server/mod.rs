@@ -3,6 +3,7 @@
 mod activity;
 mod connection;
 mod connections;
+mod corked;
 mod discard_body;
 mod half_close;
 mod late_failure;
