@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use testkit::{Cluster, free_port, until};
+use axum::http::Method;
+use testkit::{Cluster, free_port, until, within};
 use tokio::time::sleep;
 
 use crate::browser::{browser_scripts, nginx, run_script};
-use crate::grace::{fill, post, status};
+use crate::grace::{LOGOUT, fill, post, status};
 use crate::site::Site;
 use crate::user::{BROWSER, User};
 
@@ -56,6 +57,42 @@ async fn logout_with_a_token_passes_and_is_no_way_to_browse() {
             assert_eq!((site.portal.requests().total - before, pages), wanted);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a logout ends its session after 20 s"]
+async fn logout_in_the_fields_of_a_form_passes_and_frees_its_slot() {
+    let rules = "rules = [{ action = 'logout', path = '/api.php', query = 'action=logout' }]";
+    let site = Site::with_defaults(1, "", rules).await;
+    let port = site.gate(0).port;
+    let ([mut pupil, mut seated], mut waiting) = (after_a_session(port).await, User::new(port));
+    waiting.queue().await;
+    let kind = [("content-type", "application/x-www-form-urlencoded; a=b")];
+    let passes = async |user: &mut User, path: &str, form: &'static str| {
+        let headers = [SCRIPT, &kind].concat();
+        let sent = user.send(Method::POST, path, &headers, form.into());
+        sent.await.unwrap().status == 200
+    };
+    let logout = "action=logout&format=json&token=7f%2B";
+    assert!(!passes(&mut waiting, "/api.php", logout).await);
+    assert!(!passes(&mut pupil, "/other.php", logout).await);
+    assert!(!passes(&mut pupil, "/api.php?action=query", logout).await);
+    for nth in 0..4 {
+        assert_eq!(passes(&mut pupil, "/api.php", logout).await, nth < 3);
+    }
+
+    assert!(passes(&mut seated, "/api.php", "action=edit&text=action%3Dlogout").await);
+    assert_eq!(seated.state().await, "seated");
+    assert!(passes(&mut seated, "/api.php", logout).await);
+    let entered = within(2 * LOGOUT, "the next user is in", async || {
+        let state = waiting.state().await;
+        if state == "seated" {
+            Ok(())
+        } else {
+            Err(state)
+        }
+    });
+    entered.await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,7 +149,7 @@ async fn doctor_names_a_polled_path_that_has_no_rule() {
         .await;
     let said = site.cluster.preau(&["doctor"]).out;
     assert!(
-        said.contains(r#"{ action = "background", path = "/api/kernels" }"#),
+        said.contains(r#"[[rules]] with action = "background" and path = "/api/kernels""#),
         "{said}"
     );
     polls.abort();

@@ -90,7 +90,7 @@ impl User {
             .map(|token| format!("other=1; {COOKIE_NAME}={token}"));
         let mut headers = headers.to_vec();
         headers.extend(cookie.as_deref().map(|cookie| ("cookie", cookie)));
-        if !body.is_empty() {
+        if !body.is_empty() && headers.iter().all(|it| it.0 != "content-type") {
             headers.push(("content-type", "application/octet-stream"));
         }
         let answer = self

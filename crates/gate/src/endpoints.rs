@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::{Body, HttpBody as _};
+use axum::body::{Body, HttpBody as _, to_bytes};
 use axum::extract::{ConnectInfo, State};
 use axum::http::header::SET_COOKIE;
 use axum::http::{Method, Request, StatusCode};
@@ -19,7 +19,9 @@ use crate::admission::{Basis, Reply};
 use crate::metrics::EntryPoint;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
-use crate::request::{RequestKind, Target, host, is_from_balancer, is_speculation, peer};
+use crate::request::{
+    MAX_LOGOUT_BYTES, RequestKind, Target, host, is_from_balancer, is_speculation, peer,
+};
 use crate::routes::{self, auth, browser};
 use crate::server::{Handler, discard_body};
 use crate::trials::TRIAL;
@@ -123,19 +125,29 @@ async fn pass_on(
             .map_or("/", |it| it.as_str())
             .as_bytes(),
     };
-    let (mut user, wanted) =
+    let (mut user, mut wanted) =
         room.portal_request(EntryPoint::Proxy, peer(&parts), Some(&target), headers);
     if wanted.kind == RequestKind::Page {
         room.watch_balancer(peer(&parts), headers);
     }
     let is_unknown = user.tokens.is_empty() && user.credential.is_none();
     let (reader, _memory);
+    let incomplete = || (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
     if is_unknown && room.requests.load().credentials.may_be_in(headers, &body) {
         reader = room.requests.load_full();
         let Some(read) = Box::pin(reader.credentials.in_form(body)).await else {
-            return (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
+            return incomplete();
         };
         (body, user.credential, _memory) = read;
+    } else if (room.requests.load()).may_be_logout((&user, &wanted), &target, (headers, &body)) {
+        let Ok(form) = Box::pin(to_bytes(body, MAX_LOGOUT_BYTES)).await else {
+            return incomplete();
+        };
+        let reader = room.requests.load();
+        if reader.read_logout((&mut user, &mut wanted), &target, (headers, &form)) {
+            room.admission.allow_logout(&user, &mut wanted, false);
+        }
+        body = form.into();
     }
 
     let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;

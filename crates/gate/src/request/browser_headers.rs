@@ -154,6 +154,13 @@ pub fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
+/// Whether the body is a form whose fields are written like a query.
+pub fn is_form(headers: &HeaderMap) -> bool {
+    const FORM: &str = "application/x-www-form-urlencoded";
+    let kind = text(headers, &axum::http::header::CONTENT_TYPE).and_then(|it| it.split(';').next());
+    kind.is_some_and(|it| it.trim().eq_ignore_ascii_case(FORM))
+}
+
 #[cfg(test)]
 pub mod tests {
     use super::*;

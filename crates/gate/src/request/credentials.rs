@@ -5,20 +5,18 @@ use std::task::{Context, Poll};
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::HeaderMap;
-use axum::http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
 use hyper::body::{Frame, SizeHint};
 use ring::digest::{SHA256, digest};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::Target;
-use super::browser_headers::text;
+use super::browser_headers::is_form;
 use super::cookies::cookie_values;
 use crate::config::Credential;
 
 /// Bytes of forms that the gate holds: of one, and of all.
 const FORM_BYTES: (u64, usize) = (1 << 20, 256 << 20);
-const FORM: &str = "application/x-www-form-urlencoded";
 
 /// A form's whole body, the hash of its first secret, and the memory that it takes.
 type Form<'a> = (Body, Option<u128>, SemaphorePermit<'a>);
@@ -50,10 +48,8 @@ impl Credentials {
 
     /// Whether a body is a form that may have a secret.
     pub fn may_be_in(&self, headers: &HeaderMap, body: &Body) -> bool {
-        let is_form = |kind: &str| kind.trim().eq_ignore_ascii_case(FORM);
-        let kind = || text(headers, &CONTENT_TYPE)?.split(';').next();
         self.fields().next().is_some()
-            && kind().is_some_and(is_form)
+            && is_form(headers)
             && (body.size_hint().exact()).is_some_and(|bytes| bytes <= FORM_BYTES.0)
     }
 

@@ -5,6 +5,7 @@ mod cookies;
 mod credentials;
 mod health_checks;
 pub mod identity;
+mod logout_forms;
 mod portal_request;
 mod robots;
 mod rules;
@@ -26,6 +27,7 @@ pub use browser_headers::{
 };
 pub use cookies::{Cookies, across_sites, cookie_values};
 pub use health_checks::CheckSign;
+pub use logout_forms::MAX_LOGOUT_BYTES;
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use robots::Robot;
 pub use rules::{Target, plain_path};
@@ -175,13 +177,10 @@ impl RequestReader {
         };
         let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
         if let Some(rule) = target.rule(&self.rules, user.address) {
-            wanted.apply(rule, headers);
-            let at = self.rules.iter().position(|it| std::ptr::eq(it, rule));
-            wanted.rule = at.map(|at| (at + 1, rule.action));
+            self.apply(rule, (&mut user, &mut wanted), headers);
         }
         user.class = self.class_at(target.host, &wanted.path);
         user.skip_cookie |= wanted.is_speculation;
-        user.drops_pass = wanted.step == Some(Step::Logout) && user.pass.is_some();
         if let Some(hosts) = self.sister_hosts.as_ref().filter(|_| wanted.step.is_some())
             && let Some(domain) = hosts.note(user.device, target.host)
         {
@@ -191,6 +190,18 @@ impl RequestReader {
             );
         }
         (user, wanted)
+    }
+
+    fn apply(
+        &self,
+        rule: &Rule,
+        (user, wanted): (&mut User, &mut PortalRequest),
+        headers: &HeaderMap,
+    ) {
+        wanted.apply(rule, headers);
+        let at = self.rules.iter().position(|it| std::ptr::eq(it, rule));
+        wanted.rule = at.map(|at| (at + 1, rule.action));
+        user.drops_pass = wanted.step == Some(Step::Logout) && user.pass.is_some();
     }
 
     /// Returns how much a request looks like a balancer's health check.

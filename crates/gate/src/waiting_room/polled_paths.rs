@@ -31,9 +31,9 @@ impl PolledPaths {
         paths.retain(|_, at| at.elapsed() < LISTED_FOR);
         let first = paths.keys().next()?;
         Some(format!(
-            "pages poll {} by themselves, so a forgotten tab looks active; give each path a rule \
-             such as {{ action = \"background\", path = \"{first}\" }}, with a `query` or `methods` \
-             if users' own requests go there too",
+            "pages poll {} by themselves, so a forgotten tab looks active; give each path a \
+             [[rules]] with action = \"background\" and path = \"{first}\", and a `query` or \
+             `methods` if users' own requests go there too",
             Vec::from_iter(paths.keys().cloned()).join(", ")
         ))
     }
