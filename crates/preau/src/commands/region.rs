@@ -3,21 +3,22 @@
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::Output;
 use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
 use admin::output::pools::Pools;
+use admin::output::{Output, warn};
 use api::v1;
 use api::v1::change::Change;
+use budget_file::live;
 use budget_file::portal::{FixedSlots, parse_slots};
 use budget_file::settings::{Limit, limit};
 use clap::Subcommand;
 use quota::limits::{MAX_MIN_GATES, MAX_SLOTS, MAX_WEIGHT, NEW_USERS_PER_MINUTE, SLOW_MS};
-use quota::{EditRegion, RegionSetting};
+use quota::{EditRegion, RegionSetting, Term};
 use serde::Serialize;
 
 use super::pool::read_pool;
-use crate::commands::apply::warn_of_removal;
+use crate::commands::apply::{overrides, warn_of_removal};
 use crate::commands::booking::warn_of_misfit;
 
 /// List, show, set and remove the regions of a pool.
@@ -129,6 +130,10 @@ struct Set {
     #[arg(long, value_name = "N")]
     #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_MIN_GATES)))]
     min_gates: Option<u32>,
+    /// Leave the limits of an emergency in force, and set only their usual values. Give this in a
+    /// scheduled job or an autoscaler.
+    #[arg(long)]
+    keep_overrides: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -268,9 +273,23 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             .flatten()
             .map(|it| EditRegion::new(&pool, &name, it)),
     );
-    let changed = cluster
-        .edit_pool(&pool, |now, _| Ok((decide(now), edits.clone())))
-        .await?;
+    let mut ended = Vec::new();
+    let changed = cluster.edit_pool(&pool, |now, regions| {
+        let usual = now.filter(|_| args.keep_overrides).map(live::usual);
+        let mut changes = decide(usual.as_ref().or(now));
+        let of_pool = |it| overrides::of(it, regions, (&changes, &edits));
+        let overrides = now.map(of_pool).unwrap_or_default();
+        let is_change = !changes.is_empty() || !edits.is_empty();
+        if !args.keep_overrides {
+            ended = Vec::from_iter(overrides.into_iter().filter(|it| it.ended));
+        } else if is_change && !overrides.is_empty() {
+            let term = v1::SetTerm::new(pool.clone(), Term::Usual);
+            changes.insert(0, Change::SetTerm(term));
+        }
+        Ok((changes, edits.clone()))
+    });
+    let changed = changed.await?;
+    ended.iter().for_each(|it| warn(&it.text()));
     warn_of_misfit(&cluster, &pool).await;
     let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))

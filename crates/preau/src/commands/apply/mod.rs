@@ -1,6 +1,6 @@
 //! `preau apply`: change pools, regions and roles to match a file.
 
-mod overrides;
+pub(super) mod overrides;
 mod update;
 mod warnings;
 

@@ -1,12 +1,11 @@
-//! Finds the overrides that a budget file ends.
+//! Finds the overrides that a change of the budget ends.
 
 use admin::output::modes::place_text;
 use admin::output::overrides::Override;
 use api::v1;
 use api::v1::change::Change;
-use budget_file::diff::Diff;
-use budget_file::{Budget, Pool};
-use quota::RegionSetting;
+use budget_file::Pool;
+use quota::{EditRegion, RegionSetting};
 use serde::Serialize;
 
 /// A limit that an operator overrides.
@@ -33,46 +32,28 @@ impl Overridden {
     }
 }
 
-/// Returns the overridden limits of a file's pools. Only the changes of `ending` end any.
+/// Returns the overridden limits of a pool, and whether these changes end them.
 pub fn of(
-    now: &[v1::Pool],
+    pool: &v1::Pool,
     regions: &[v1::RegionDetails],
-    file: &Budget,
-    ending: Option<&Diff>,
+    (changes, edits): (&[Change], &[EditRegion]),
 ) -> Vec<Overridden> {
-    let (changes, mut all) = (ending.map(Diff::changes).unwrap_or_default(), Vec::new());
-    let rates = ending.iter().flat_map(|it| &it.edits);
-    let rates = rates.filter(|it| matches!(it.setting, RegionSetting::NewUsersPerMinute(_)));
-    for listed in now {
-        let live = Pool::with_regions(listed);
-        if file.pools.iter().all(|it| it.name != live.name) {
-            continue;
-        }
-        let mut add = |ended, it| {
-            all.push(Overridden {
-                pool: live.name.clone(),
-                it,
-                ended,
-            })
-        };
-        for it in listed
-            .overrides
-            .iter()
-            .filter_map(Override::of)
-            .filter(|it| it.setting != "mode")
-        {
-            add(changes.iter().any(|change| ends(change, &it, &live)), it);
-        }
-        for it in regions
-            .iter()
-            .filter(|it| it.pool == live.name)
-            .filter_map(Override::of_rate)
-        {
-            let mut own = rates.clone().filter(|edit| edit.pool == live.name);
-            add(own.any(|edit| Some(&edit.region) == it.region.as_ref()), it);
-        }
-    }
-    all
+    let live = Pool::with_regions(pool);
+    let limits = pool.overrides.iter().filter_map(Override::of);
+    let limits = limits.filter(|it| it.setting != "mode");
+    let limits = limits.map(|it| (changes.iter().any(|change| ends(change, &it, &live)), it));
+    let sets_rate = |edit: &EditRegion, it: &Override| {
+        matches!(edit.setting, RegionSetting::NewUsersPerMinute(_))
+            && (&edit.pool, Some(&edit.region)) == (&live.name, it.region.as_ref())
+    };
+    let rates = regions.iter().filter(|it| it.pool == live.name);
+    let rates = rates.filter_map(Override::of_rate);
+    let rates = rates.map(|it| (edits.iter().any(|edit| sets_rate(edit, &it)), it));
+    Vec::from_iter(limits.chain(rates).map(|(ended, it)| Overridden {
+        pool: live.name.clone(),
+        it,
+        ended,
+    }))
 }
 
 /// Whether a change gives an overridden setting another value.

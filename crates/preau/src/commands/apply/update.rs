@@ -75,8 +75,16 @@ impl Update {
         for late in CatchUp::all(&from, budget) {
             diff.catch_up(late);
         }
-        let ending = Some(&diff).filter(|_| !self.keep_overrides);
-        let overrides = overrides::of(now, &regions, budget, ending);
+        let ending = match self.keep_overrides {
+            true => (Vec::new(), &[][..]),
+            false => (diff.changes(), &diff.edits[..]),
+        };
+        let named = now.iter().filter(|it| {
+            let name = it.status.as_ref().map(|it| &it.name);
+            budget.pools.iter().any(|it| Some(&it.name) == name)
+        });
+        let overrides = named.flat_map(|it| overrides::of(it, &regions, (&ending.0, ending.1)));
+        let overrides = Vec::from_iter(overrides);
         let text = diff.text();
         if output == Some(Output::Table) && !text.is_empty() {
             print_line(&text)?;
