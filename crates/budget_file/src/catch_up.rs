@@ -41,6 +41,14 @@ impl CatchUp {
         file.pools.iter().filter_map(of_pool).collect()
     }
 
+    /// Returns the capacity that the calendar has set, if it isn't the file's.
+    pub(crate) fn capacity(&self) -> Option<u64> {
+        self.changes.iter().find_map(|it| match it {
+            Change::SetCapacity(it) => Some(it.capacity),
+            _ => None,
+        })
+    }
+
     fn of(now: &v1::Pool, file: &Pool) -> Option<Self> {
         let old = Pool::from(now).calendar;
         let weekly = |it: &&v1::CalendarEntry| !matches!(it.when, Some(When::AtUnixS(_)));

@@ -62,6 +62,8 @@ async fn file_keeps_what_its_dated_entries_have_done() {
     );
     assert!(!run(&cluster, "apply -f -", &(file + &hours)).contains("150 -> 120"));
     assert_eq!((limits(&cluster)[0], mode()), (Some(150), "closed".into()));
+    let trail = cluster.run(&["audit"]);
+    assert!(!trail.contains("150 → 120"), "{trail}");
 }
 
 #[tokio::test]
@@ -94,6 +96,30 @@ async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
     assert!(!cluster.run(&["audit"]).contains("minute 60 →"));
     run(&cluster, "pool reset ent --all", "");
     assert_eq!(limits(&cluster), [Some(1_200), None, Some(9_000)]);
+}
+
+#[tokio::test]
+async fn autoscaler_keeps_the_limits_of_an_emergency_or_hears_that_it_ends_them() {
+    let cluster = Cluster::start(1).await;
+    run(&cluster, "apply -f -", BUDGET);
+    let emergency = "pool open ent --region corse --slots 9 --new-users-per-minute 60";
+    run(&cluster, emergency, "");
+    let scale = "region set ent corse --portal-slots 40";
+    let keep = format!("{scale} --keep-overrides");
+    run(&cluster, &format!("{keep} --new-users-per-minute 700"), "");
+    assert!(run(&cluster, &keep, "").contains("nothing to change"));
+    assert_eq!(limits(&cluster), [120, 9, 60].map(Some));
+    run(&cluster, "pool reset ent --all", "");
+    assert_eq!(limits(&cluster), [120, 40, 700].map(Some));
+
+    run(&cluster, emergency, "");
+    let said = run(&cluster, scale, "");
+    assert!(
+        said.contains("ends the override of `portal_slots`"),
+        "{said}"
+    );
+    assert!(!said.contains("new_users_per_minute"), "{said}");
+    assert_eq!(limits(&cluster), [120, 40, 60].map(Some));
 }
 
 #[tokio::test]
