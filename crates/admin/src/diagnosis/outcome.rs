@@ -192,9 +192,9 @@ impl Report {
         format!(
             "{}.\n  If the servers can carry more: preau pool capacity {pool} SLOTS\n  \
              To shorten sessions, also the borrowers': preau pool set {pool} --reclaim shorten \
-             --session-when-waiting-s 600\n  \
-             For next time: preau booking set {pool} {region} morning --days mon-fri --time 8:00 \
-             --ends 9:30",
+             --session-when-waiting-s SECONDS\n  \
+             For next time: preau booking set {pool} {region} NAME --days DAYS --time START \
+             --ends END",
             self.cause
                 .as_deref()
                 .unwrap_or("Other regions have borrowed them")

@@ -239,7 +239,11 @@ fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
             .map(|(region, it)| it.unlent.saturating_sub(region.held));
         let taken = pool.held + pool.reserved + unlent.sum::<u64>();
         for ((region, details), queue) in regions.into_iter().zip(queues) {
-            if queue.mode == Mode::Open && queue.waiting > 0 {
+            // Without any slot, the queue isn't stuck: its symptom is the missing guarantee.
+            let shortage = details.shortage.as_ref();
+            let is_lent_out = region.held == 0
+                && shortage.is_some_and(|it| it.guaranteed > 0 && taken >= pool.capacity);
+            if queue.mode == Mode::Open && queue.waiting > 0 && !is_lent_out {
                 let own = details.unlent.saturating_sub(region.held);
                 // Slots that the rate doesn't let the region fill are not idle by a fault.
                 let free = pool

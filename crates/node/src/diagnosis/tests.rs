@@ -68,3 +68,70 @@ fn reports_are_bounded_and_expire_and_a_symptom_counts_once_for_its_region() {
     diagnosis.add_samples(now + REPORT_LIFE, BTreeMap::new(), Vec::new());
     assert_eq!(diagnosis.findings(), []);
 }
+
+#[test]
+fn region_whose_slots_are_all_lent_is_below_its_guarantee_and_not_stuck() {
+    use quota::{Batch, Bucket, Change, Command, Configure, QueueReport, Renew, Reply, Take};
+    for nominal in [0, 10] {
+        let mut state = State::newest();
+        let mut apply = |command| {
+            state
+                .apply(&Batch::new(5_000, [command]))
+                .remove(0)
+                .unwrap()
+        };
+        let region = |name: &str, nominal| {
+            Change::SetRegion(quota::SetRegion {
+                pool: "ent".into(),
+                name: name.into(),
+                nominal,
+                ceiling: None,
+                weight: 1,
+            })
+        };
+        let pool = Change::SetPool(quota::SetPool {
+            name: "ent".into(),
+            capacity: 10,
+            ttl_ms: None,
+            drift_ppm: None,
+        });
+        apply(Command::Configure(Configure {
+            request_id: "budget".into(),
+            expected_revision: None,
+            changes: vec![pool, region("bretagne", 0), region("corse", nominal)],
+        }));
+        let [_, taken] = [("bretagne", 10), ("corse", 0)].map(|(region, wanted)| {
+            apply(Command::Take(Take {
+                pool: "ent".into(),
+                region: region.into(),
+                holder: region.into(),
+                epoch: 1,
+                seq: 1,
+                wanted,
+                kept: 0,
+            }))
+        });
+        let Reply::Grant(grant) = taken else {
+            panic!("{taken:?}");
+        };
+        let (class, second, users) = (0, 1, 4);
+        apply(Command::Renew(Renew {
+            lease: grant.lease,
+            seq: 2,
+            kept: 0,
+            wanted: 4,
+            queue: Some(QueueReport {
+                waiting: vec![Bucket {
+                    class,
+                    second,
+                    users,
+                }],
+                complete_before_s: 4,
+                ..QueueReport::default()
+            }),
+        }));
+        let shortage = state.region_details("ent").remove(1).shortage.unwrap();
+        assert_eq!(shortage.guaranteed, nominal.min(4));
+        assert_eq!(samples(&state).is_empty(), nominal > 0);
+    }
+}
