@@ -31,18 +31,20 @@ impl ForwardedHeaders {
         keep_from_connection(headers);
         let host = headers.get(HOST).cloned().or(authority);
         if let Some(peer) = peer {
-            append(headers, X_FORWARDED_FOR, peer.to_string());
-            let node = || match peer.is_ipv6() {
-                true => format!("for=\"[{peer}]\""),
-                false => format!("for={peer}"),
+            // Each `format!` would cost a page as much as several look-ups of a header.
+            let address = peer.to_string();
+            append(headers, X_FORWARDED_FOR, address.clone());
+            let node = match peer.is_ipv6() {
+                true => ["for=\"[", &address, "]\""],
+                false => ["for=", &address, ""],
             };
             if !is_trusted {
                 let host = host.as_ref().and_then(quotable);
-                let host = host.map_or(String::new(), |host| format!(";host=\"{host}\""));
-                let entry = format!("{}{host};proto={}", node(), self.scheme);
-                append(headers, FORWARDED, entry);
+                let host = host.map_or([""; 3], |host| [";host=\"", host, "\""]);
+                let entry = [node, host, [";proto=", self.scheme, ""]];
+                append(headers, FORWARDED, entry.as_flattened().concat());
             } else if headers.contains_key(FORWARDED) {
-                append(headers, FORWARDED, node());
+                append(headers, FORWARDED, node.concat());
             }
         }
         if let Some(host) = host {
