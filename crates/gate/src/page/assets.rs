@@ -82,7 +82,7 @@ impl Assets {
 }
 
 /// Removes indentation, empty lines and lines that are comments: a third of the text.
-fn minified(source: &str) -> String {
+pub(super) fn minified(source: &str) -> String {
     let lines = source.lines().map(str::trim);
     let is_comment = |line: &str| line.starts_with("//") || line.starts_with("/*");
     let lines = lines.filter(|line| !line.is_empty() && !is_comment(line));

@@ -11,6 +11,7 @@ mod text_files;
 mod texts;
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use api::reference::Reference;
 use askama::Template;
@@ -22,7 +23,7 @@ use crate::admission::max_pause_s;
 use crate::config::{Link, PageConfig};
 use crate::return_path::{TO_PORTAL, address, is_long};
 use crate::user_status::{PassForm, State, UserStatus};
-use assets::Assets;
+use assets::{Assets, minified};
 use logo::read_logo;
 use messages::KeptTexts;
 use status_text::Translator;
@@ -34,7 +35,7 @@ pub use outage::Unanswered;
 pub use status_text::StatusText;
 
 /// Script for the portal's own pages. It shows a message when the session ends soon or is over.
-pub const SESSION_JS: &str = include_str!("session.js");
+pub static SESSION_JS: LazyLock<String> = LazyLock::new(|| minified(include_str!("session.js")));
 
 /// Shortest interval at which the page reloads itself if the browser runs no scripts, in seconds. After each reload,
 /// users have to start reading again.

@@ -323,7 +323,9 @@ fn page_leads_to_the_portal_or_back_to_the_queue() {
             "{state:?}"
         );
     }
-    assert!(html(State::Waiting).contains("content=\"10\""));
+    let here = "/preau/enter?to=%2Fcours%3Fclasse%3D3%25C2%25B0B%26page%3D2";
+    let refresh = format!("content=\"10; url={here}&#38;lang=en\"");
+    assert!(html(State::Waiting).contains(&refresh));
     let in_french = "/preau/enter?to=%2Fcours%3Fclasse%3D3%25C2%25B0B%26page%3D2&#38;lang=fr";
     assert!(html(State::Waiting).contains(in_french));
     assert!(html(State::Over).contains("/preau/session?left=over&#38;to=%2Fcours"));

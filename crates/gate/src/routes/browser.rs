@@ -382,5 +382,5 @@ async fn session_js() -> Response {
         (CONTENT_TYPE, "text/javascript; charset=utf-8"),
         (CACHE_CONTROL, "public, max-age=300"),
     ];
-    (headers, SESSION_JS).into_response()
+    (headers, SESSION_JS.as_str()).into_response()
 }
