@@ -223,6 +223,23 @@ impl RequestReader {
             .filter(|_| is_trusted || is_near(address))
     }
 
+    /// Whether a request may be a logout with a token, although it could also open a page.
+    pub fn is_logout_link(&self, wanted: &PortalRequest) -> bool {
+        // Such a rule takes any token at its very path, so a path below that is no logout link.
+        let takes_tokens = |rule: &Rule| {
+            rule.path.is_some()
+                && rule
+                    .query
+                    .as_ref()
+                    .is_some_and(|it| !it.contains(['=', '!']))
+        };
+        let rule = wanted
+            .rule
+            .and_then(|(number, _)| self.rules.get(number - 1));
+        rule.is_some_and(|it| it.action == Action::Logout && !takes_tokens(it))
+            && !wanted.is_logout_page
+    }
+
     /// Whether a user who opens this path logs out.
     pub fn is_logout(&self, headers: &HeaderMap, path: &str) -> bool {
         let target = Target {

@@ -137,7 +137,7 @@ impl WaitingRoom {
             if !headers.contains_key(COOKIE) {
                 wanted.action = Some(Action::Bypass);
             }
-        } else if wanted.action == Some(Action::Logout) && !wanted.is_logout_page {
+        } else if reader.is_logout_link(&wanted) {
             // Only the portal's own proxy can keep a page from a user who has never been in.
             let has_others =
                 entry == EntryPoint::Proxy && reader.cookies.has_others(headers, user.over_https);
