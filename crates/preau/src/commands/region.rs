@@ -3,10 +3,10 @@
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
+use admin::output::Output;
 use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
 use admin::output::pools::Pools;
-use admin::output::{Output, warn};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::live;
@@ -18,7 +18,8 @@ use quota::{EditRegion, RegionSetting, Term};
 use serde::Serialize;
 
 use super::pool::read_pool;
-use crate::commands::apply::{overrides, warn_of_removal};
+use crate::commands::apply::overrides::{self, Overridden};
+use crate::commands::apply::warn_of_removal;
 use crate::commands::booking::warn_of_misfit;
 
 /// List, show, set and remove the regions of a pool.
@@ -273,23 +274,25 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             .flatten()
             .map(|it| EditRegion::new(&pool, &name, it)),
     );
-    let mut ended = Vec::new();
+    let mut overridden = Vec::new();
     let changed = cluster.edit_pool(&pool, |now, regions| {
         let usual = now.filter(|_| args.keep_overrides).map(live::usual);
         let mut changes = decide(usual.as_ref().or(now));
-        let of_pool = |it| overrides::of(it, regions, (&changes, &edits));
-        let overrides = now.map(of_pool).unwrap_or_default();
+        let ending = match args.keep_overrides {
+            true => (&[][..], &[][..]),
+            false => (&changes[..], &edits[..]),
+        };
+        overridden = now.map_or(Vec::new(), |it| overrides::of(it, regions, ending));
         let is_change = !changes.is_empty() || !edits.is_empty();
-        if !args.keep_overrides {
-            ended = Vec::from_iter(overrides.into_iter().filter(|it| it.ended));
-        } else if is_change && !overrides.is_empty() {
+        if args.keep_overrides && is_change && !overridden.is_empty() {
             let term = v1::SetTerm::new(pool.clone(), Term::Usual);
             changes.insert(0, Change::SetTerm(term));
         }
         Ok((changes, edits.clone()))
     });
     let changed = changed.await?;
-    ended.iter().for_each(|it| warn(&it.text()));
+    let own = overridden.iter().filter(|it| it.is_of_region(&name));
+    own.for_each(Overridden::print);
     warn_of_misfit(&cluster, &pool).await;
     let done = format!("region {name:?} of pool {pool:?} set");
     output.show(&changed, |c| c.text(&done))

@@ -2,6 +2,7 @@
 
 use admin::output::modes::place_text;
 use admin::output::overrides::Override;
+use admin::output::{note, warn};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::Pool;
@@ -18,7 +19,12 @@ pub struct Overridden {
 }
 
 impl Overridden {
-    pub fn text(&self) -> String {
+    pub fn is_of_region(&self, name: &str) -> bool {
+        self.it.region.as_deref() == Some(name)
+    }
+
+    /// Says whether the override ends or stays.
+    pub fn print(&self) {
         let place = place_text(
             &self.pool,
             self.it.region.as_deref().unwrap_or_default(),
@@ -26,8 +32,8 @@ impl Overridden {
         );
         let what = format!("the override of `{}` in {place}", self.it.setting);
         match self.ended {
-            true => format!("this ends {what}; --keep-overrides would keep it"),
-            false => format!("{what} stays in force"),
+            true => warn(&format!("this ends {what}; --keep-overrides would keep it")),
+            false => note(&format!("{what} stays in force")),
         }
     }
 }

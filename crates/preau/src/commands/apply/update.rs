@@ -4,7 +4,7 @@ use admin::cluster::{Changed, Cluster};
 use admin::failure::Failure;
 use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
-use admin::output::{Output, note, print_line, thousands, warn};
+use admin::output::{Output, note, print_line, thousands};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::diff::Diff;
@@ -90,13 +90,7 @@ impl Update {
             print_line(&text)?;
         }
         warnings::print(&from, budget, self.prune);
-        for it in &overrides {
-            if it.ended {
-                warn(&it.text())
-            } else {
-                note(&it.text())
-            }
-        }
+        overrides.iter().for_each(Overridden::print);
         let mut applied = Applied {
             applied: false,
             revision,
