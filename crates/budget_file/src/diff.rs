@@ -324,7 +324,14 @@ impl Diff {
             // The calendar would only undo that change.
             self.changes.retain(|step| !is_of_pool(step));
         } else if !late.changes.is_empty() {
-            let capacity = late.capacity().unwrap_or(0);
+            // The audit trail would show a capacity that never counts. But the nominals might not
+            // fit into a lower one.
+            let own = self.changes.iter_mut().filter(|it| it.item == item);
+            for change in own.flat_map(|it| &mut it.changes) {
+                if let Change::SetPool(it) = change {
+                    it.capacity = it.capacity.max(late.capacity().unwrap_or(0));
+                }
+            }
             self.changes.push(Step {
                 is_void: false,
                 action: Action::Change,
@@ -340,12 +347,6 @@ impl Diff {
                 // The two changes cancel out.
                 step.fields.retain(|it| !it.field.starts_with("capacity"));
                 step.is_void = step.fields.is_empty();
-                // The audit trail would show both. A lower capacity might not fit the nominals.
-                for change in &mut step.changes {
-                    if let Change::SetPool(it) = change {
-                        it.capacity = it.capacity.max(capacity);
-                    }
-                }
             }
             self.late.extend(late.changes);
         }

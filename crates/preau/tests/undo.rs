@@ -60,10 +60,15 @@ async fn file_keeps_what_its_dated_entries_have_done() {
         "morning",
         &format!("days = 'mon-sun'\n{time}\naction = 'open'"),
     );
-    assert!(!run(&cluster, "apply -f -", &(file + &hours)).contains("150 -> 120"));
+    assert!(!run(&cluster, "apply -f -", &(file.clone() + &hours)).contains("150 -> 120"));
     assert_eq!((limits(&cluster)[0], mode()), (Some(150), "closed".into()));
+    run(&cluster, "pool capacity ent 170", "");
+    run(&cluster, "apply -f -", &file);
     let trail = cluster.run(&["audit"]);
-    assert!(!trail.contains("150 → 120"), "{trail}");
+    assert!(
+        trail.contains("170 → 150") && !trail.contains("0 → 120"),
+        "{trail}"
+    );
 }
 
 #[tokio::test]
@@ -107,7 +112,9 @@ async fn autoscaler_keeps_the_limits_of_an_emergency_or_hears_that_it_ends_them(
     let scale = "region set ent corse --portal-slots 40";
     let keep = format!("{scale} --keep-overrides");
     run(&cluster, &format!("{keep} --new-users-per-minute 700"), "");
-    assert!(run(&cluster, &keep, "").contains("nothing to change"));
+    let said = run(&cluster, &keep, "");
+    assert!(said.contains("nothing to change"), "{said}");
+    assert!(said.contains("stays in force"), "{said}");
     assert_eq!(limits(&cluster), [120, 9, 60].map(Some));
     run(&cluster, "pool reset ent --all", "");
     assert_eq!(limits(&cluster), [120, 40, 700].map(Some));
@@ -118,7 +125,7 @@ async fn autoscaler_keeps_the_limits_of_an_emergency_or_hears_that_it_ends_them(
         said.contains("ends the override of `portal_slots`"),
         "{said}"
     );
-    assert!(!said.contains("new_users_per_minute"), "{said}");
+    assert!(!said.contains("ends the override of `new_users"), "{said}");
     assert_eq!(limits(&cluster), [120, 40, 60].map(Some));
 }
 
