@@ -6,9 +6,6 @@ use api::status::{Reason, Row, TABLE};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-/// In a node's message, this stands between the problem and the advice.
-const BEFORE_ADVICE: &str = "; ";
-
 /// Why a command failed.
 #[derive(Debug)]
 pub struct Failure {
@@ -79,14 +76,6 @@ impl Failure {
         }
     }
 
-    /// Returns a node's refusal without the advice in its message.
-    pub fn without_advice(&self) -> &str {
-        match self.message.split_once(BEFORE_ADVICE) {
-            Some((problem, _)) => problem,
-            None => &self.message,
-        }
-    }
-
     /// Whether a node refused the call for this reason.
     pub fn is(&self, reason: Reason) -> bool {
         self.reason.as_deref() == Some(reason.row().name)
@@ -141,7 +130,7 @@ impl From<Status> for Failure {
         match row {
             Some(row) => {
                 // A message with advice of its own has it after a semicolon, or names a command.
-                let advises = message.contains(BEFORE_ADVICE) || message.contains("preau ");
+                let advises = message.contains("; ") || message.contains("preau ");
                 let failure = Self {
                     reason,
                     field,
@@ -230,13 +219,6 @@ mod tests {
         let failure = Failure::from(api::status::refused(&refusal));
         assert!(failure.is_invalid_field("pool"));
         assert!(!failure.is_invalid_field("cluster_version"));
-    }
-
-    #[test]
-    fn refusal_without_advice_ends_at_the_semicolon() {
-        let refused = Reason::MembershipRefused.error("node 4 lacks 900 log entries; try later");
-        let failure = Failure::from(Status::from(refused));
-        assert_eq!(failure.without_advice(), "node 4 lacks 900 log entries");
     }
 
     #[test]

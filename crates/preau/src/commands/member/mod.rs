@@ -211,10 +211,12 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
         if !failure.is(Reason::MembershipRefused) {
             return Err(failure);
         }
-        let why = failure.to_string();
+        let why = match cluster.leader_status().await {
+            Ok(status) => progress(&status, new),
+            Err(_) => "the leader does not answer".into(),
+        };
         if why != reported {
-            // The node advises a retry, which this loop makes itself.
-            eprintln!("waiting: {}", failure.without_advice());
+            eprintln!("waiting: {why}");
             reported = why;
         }
         sleep(RETRY_AFTER).await;
@@ -222,6 +224,24 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
     output.show(&Replaced { old, new }, |it| {
         format!("node {} replaced by node {}", it.old, it.new)
     })
+}
+
+/// Says how far a new member is from its vote.
+fn progress(status: &v1::StatusResponse, node_id: u64) -> String {
+    let member = status.members.iter().find(|it| it.node_id == node_id);
+    match member.and_then(|it| behind(status, it)) {
+        None => format!("node {node_id} has not answered yet"),
+        Some(0) => format!("node {node_id} has the log, but can't be promoted yet"),
+        Some(lag) => format!("node {node_id} lacks {lag} log entries"),
+    }
+}
+
+/// Returns the log entries that a member lacks, if the leader knows.
+fn behind(status: &v1::StatusResponse, member: &v1::Member) -> Option<u64> {
+    match member.node_id == status.leader_id {
+        true => Some(0),
+        false => Some(status.last_log_index.saturating_sub(member.matched_index?)),
+    }
 }
 
 fn done(node_id: u64, done: &'static str, output: Output) -> Result<(), Failure> {
@@ -239,12 +259,7 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
             address: m.address.clone(),
             voter: m.voter,
             leader,
-            behind: match leader {
-                true => Some(0),
-                false => m
-                    .matched_index
-                    .map(|at| status.last_log_index.saturating_sub(at)),
-            },
+            behind: behind(&status, m),
             last_seen_ms: m.last_seen_ms,
         }
     };
