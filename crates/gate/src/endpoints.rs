@@ -139,7 +139,9 @@ async fn pass_on(
             return incomplete();
         };
         (body, user.credential, _memory) = read;
-    } else if (room.requests.load()).may_be_logout((&user, &wanted), &target, (headers, &body)) {
+    } else if wanted.is_submission
+        && (room.requests.load()).may_be_logout((&user, &wanted), &target, (headers, &body))
+    {
         let Ok(form) = Box::pin(to_bytes(body, MAX_LOGOUT_BYTES)).await else {
             return incomplete();
         };

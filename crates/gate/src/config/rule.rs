@@ -83,12 +83,22 @@ impl Rule {
         self.action == Action::Logout
             && match (&self.path, &self.query) {
                 (Some(path), None) => path != "/",
-                (Some(path), Some(name)) if !name.contains(['=', '!']) => {
-                    uri.split('?').next() == Some(path)
-                }
+                (Some(path), _) if self.takes_any_token() => uri.split('?').next() == Some(path),
                 (Some(path), Some(query)) => is_get && uri.split_once('?') == Some((path, query)),
                 (None, _) => false,
             }
+    }
+
+    /// Whether the rule names a path and a parameter, whatever that parameter's value is.
+    pub(crate) fn takes_any_token(&self) -> bool {
+        let is_name = |query: &String| !query.contains(['=', '!']);
+        self.path.is_some() && self.query.as_ref().is_some_and(is_name)
+    }
+
+    /// Returns the `name=value` of a `logout` rule. A name alone could be any form's field.
+    pub(crate) fn logout_field(&self) -> Option<&str> {
+        let query = self.query.as_deref();
+        query.filter(|it| self.action == Action::Logout && it.contains('='))
     }
 
     pub(super) fn validate(&self) -> Result<(), ConfigError> {

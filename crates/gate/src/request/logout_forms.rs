@@ -6,13 +6,13 @@ use axum::http::header::EXPECT;
 
 use super::browser_headers::is_form;
 use super::{PortalRequest, RequestReader, Target, User};
-use crate::config::{Action, Rule};
+use crate::config::Rule;
 
 /// A logout has a token and a few short fields.
 pub const MAX_LOGOUT_BYTES: usize = 4 << 10;
 
 impl RequestReader {
-    /// Whether a field of the request's body could make it a logout.
+    /// Whether a field of a submission's body could make it a logout.
     pub fn may_be_logout(
         &self,
         (user, wanted): (&User, &PortalRequest),
@@ -20,9 +20,8 @@ impl RequestReader {
         (headers, body): (&HeaderMap, &Body),
     ) -> bool {
         let is_short = |bytes: u64| bytes <= MAX_LOGOUT_BYTES as u64;
-        let mut fields = self.rules.iter().filter_map(logout_field);
-        wanted.is_submission
-            && wanted.rule.is_none()
+        let mut fields = self.rules.iter().filter_map(Rule::logout_field);
+        wanted.rule.is_none()
             && !user.tokens.is_empty()
             && is_form(headers)
             && !headers.contains_key(EXPECT)
@@ -56,12 +55,6 @@ impl RequestReader {
             ..target.clone()
         };
         let rule = target.rule(&self.rules, user.address);
-        rule.filter(|it| logout_field(it).is_some())
+        rule.filter(|it| it.logout_field().is_some())
     }
-}
-
-/// Returns the `name=value` of a `logout` rule. A name alone could be any form's field.
-fn logout_field(rule: &Rule) -> Option<&str> {
-    let query = rule.query.as_deref();
-    query.filter(|it| rule.action == Action::Logout && it.contains('='))
 }

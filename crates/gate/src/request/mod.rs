@@ -225,18 +225,11 @@ impl RequestReader {
 
     /// Whether a request may be a logout with a token, although it could also open a page.
     pub fn is_logout_link(&self, wanted: &PortalRequest) -> bool {
-        // Such a rule takes any token at its very path, so a path below that is no logout link.
-        let takes_tokens = |rule: &Rule| {
-            rule.path.is_some()
-                && rule
-                    .query
-                    .as_ref()
-                    .is_some_and(|it| !it.contains(['=', '!']))
-        };
         let rule = wanted
             .rule
             .and_then(|(number, _)| self.rules.get(number - 1));
-        rule.is_some_and(|it| it.action == Action::Logout && !takes_tokens(it))
+        // A rule for any token holds at its very path, so a path below that is no logout link.
+        rule.is_some_and(|it| it.action == Action::Logout && !it.takes_any_token())
             && !wanted.is_logout_page
     }
 
