@@ -85,7 +85,7 @@
     isOut = !isIn;
     failures = 0;
     warnedAt = turn.state === 'seated' && words ? warnedAt || Date.now() : 0;
-    // The limit has passed. That is news also for a user who has closed the warning.
+    // The limit has passed, so even a user who has closed the warning must see this.
     var kind = turn.state === 'ending' && !words.more ? 'last-page' : turn.state;
     if (words && wasIn) show(kind, words, turn.page.lang);
     else { clear(); closed = ''; }

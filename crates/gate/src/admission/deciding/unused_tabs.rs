@@ -10,7 +10,7 @@ use crate::admission::hints::Hint;
 const WARNING_S: u32 = 120;
 
 impl Admission {
-    /// Notes that a session opens a page. That is use, also if the script doesn't run there.
+    /// Notes that a session opens a page, which counts as use even without the script.
     pub fn note_page(&self, id: u64) {
         self.hints
             .set(Hint::Page { id }, self.started.elapsed().as_secs());

@@ -13,7 +13,7 @@ pub fn parse_url(text: &str) -> Result<Uri, &'static str> {
                 .authority()
                 .is_some_and(|it| !it.as_str().contains('@') && !it.host().is_empty())
     };
-    // As browsers send accents and spaces.
+    // Browsers percent-encode accents and spaces.
     let encoded = text.trim().bytes().map(|it| match it.is_ascii_graphic() {
         true => char::from(it).to_string(),
         false => format!("%{it:02X}"),

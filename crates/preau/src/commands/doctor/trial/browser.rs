@@ -76,7 +76,7 @@ impl Answer {
             .find(|it| Kind::of(it).is_some())
     }
 
-    /// Whether a rate limit before the gates may have sent it. That of nginx answers 503.
+    /// Whether a rate limit before the gates may have sent it. The limit of nginx answers 503.
     pub fn may_be_limit(&self) -> bool {
         [429, 503].contains(&self.status.as_u16())
             && self.stamp.is_empty()

@@ -9,7 +9,7 @@ use super::{Fault, Fetch, Jar, POLL, REACH, Visitor};
 
 /// Polls that look for a way around the gates. They find one server among 20 that take turns.
 const PROBES: u32 = 100;
-/// Time for them at a rate limit, and for those that reach no gate.
+/// Time for the probes at a rate limit, and for probes that reach no gate.
 const SLOWED_TIME: Duration = Duration::from_secs(10);
 const LOST_TIME: Duration = Duration::from_secs(3);
 /// Refusals in a row for each gate. By default, HAProxy's `observe` drops a server after 30.

@@ -18,7 +18,7 @@ use super::jar::Jar;
 
 const ENTER: &str = "/preau/enter?";
 const POLL: &str = "/preau/turn";
-/// As many as browsers follow.
+/// Most redirects that browsers follow.
 const MAX_REDIRECTS: usize = 20;
 /// Time for which the visit waits for its turn. A nearly full region takes about 2 s.
 const PATIENCE: Duration = Duration::from_secs(12);
@@ -57,7 +57,7 @@ pub struct Visitor {
     is_proxied: bool,
     /// The last state of a visit that has not got its turn.
     pub kept_out: Option<String>,
-    /// What it could not check: first the things without which all may not be well.
+    /// Checks that it could not make. `remarks` has the ones that the verdict doesn't need.
     pub unchecked: BTreeSet<String>,
     pub remarks: BTreeSet<String>,
     begun: BTreeSet<&'static str>,
@@ -449,7 +449,7 @@ impl Visitor {
         Ok(has_token)
     }
 
-    /// Whether a gate serves another origin. That one doesn't get the secret.
+    /// Whether a gate serves another origin. The request carries no secret.
     async fn has_gate(&self, url: &Uri) -> bool {
         let Some(poll) = join(url, POLL) else {
             return false;

@@ -11,7 +11,7 @@ use super::{
 
 /// Most pages for each gate, until the portal has answered through all of them.
 const PAGES_PER_GATE: usize = 8;
-/// Some caches store an answer only when they are asked again.
+/// Some caches store an answer only at the second request.
 const FIRST_PAGES: usize = 3;
 /// A 403 with one of these asks for a login.
 const LOGIN_WORDS: [&str; 5] = ["<form", "login", "log in", "connexion", "connecte"];
