@@ -50,6 +50,7 @@ pub struct Foreign {
     closing: Vec<(u64, u64)>,
     walk_in: Schedule,
     arrived: u64,
+    spare: u64,
 }
 
 impl Foreign {
@@ -57,6 +58,24 @@ impl Foreign {
         self.grant
             .filter(|_| now_ms < self.until_ms)
             .map_or(0, |it| it.slots)
+    }
+
+    /// No cluster can stop a block holder from filling the slots that it keeps. To the judge, its
+    /// users never leave and enter only on new slots, whatever its target is.
+    fn keeps_all(&self) -> bool {
+        !self.has_queue && matches!(self.vice, Some(Vice::Hoards | Vice::TakesOver))
+    }
+
+    fn closing_slots(&self) -> u64 {
+        self.closing.iter().map(|it| it.0).sum()
+    }
+
+    /// Returns the made-up users of its last request. To the cluster, a `Take` has no spare slots.
+    pub fn made_up(&self) -> u64 {
+        match self.vice {
+            Some(Vice::TakesOver | Vice::CrashLoops) => self.spare,
+            _ => 0,
+        }
     }
 
     pub fn arrive(&mut self, portal: &mut Portal<u64>, now_ms: u64, users: u64) {
@@ -71,7 +90,7 @@ impl Foreign {
 
     pub fn step(&mut self, portal: &mut Portal<u64>, cluster: &mut Cluster, now_ms: u64) {
         self.closing.retain(|it| now_ms < it.1);
-        let closing: u64 = self.closing.iter().map(|it| it.0).sum();
+        let closing = self.closing_slots();
         if self.vice == Some(Vice::Dead) {
             while portal.leave(u64::MAX).is_some() {}
             (portal.count.waiting, self.waiting) = (0, BTreeMap::new());
@@ -80,11 +99,7 @@ impl Foreign {
             self.renew(portal, cluster, now_ms);
             return self.step(portal, cluster, now_ms);
         }
-        // No cluster can stop a block holder from refilling the slots that it keeps. To the judge,
-        // its users never leave, so that each admission stands for a new slot.
-        let keeps_all =
-            !self.has_queue && matches!(self.vice, Some(Vice::Hoards | Vice::TakesOver));
-        while !keeps_all && portal.leave(now_ms).is_some() {}
+        while !self.keeps_all() && portal.leave(now_ms).is_some() {}
         portal.fit_on(self.slots(now_ms) + closing);
         self.let_walk_in(portal, now_ms);
         let idle = (self.slots(now_ms) + closing).saturating_sub(portal.count.sessions);
@@ -98,6 +113,7 @@ impl Foreign {
     fn let_walk_in(&mut self, portal: &mut Portal<u64>, now_ms: u64) {
         let (most, before_s) = match self.has_queue {
             true => (u64::MAX, self.walk_in.before_s(START_MS + now_ms)),
+            false if self.keeps_all() => return,
             false => (self.grant.map_or(0, |it| it.target), u32::MAX),
         };
         let free = self
@@ -124,6 +140,7 @@ impl Foreign {
     }
 
     fn renew(&mut self, portal: &mut Portal<u64>, cluster: &mut Cluster, now_ms: u64) {
+        let had = self.slots(now_ms) + self.closing_slots();
         let (command, kept) = self.request(portal, now_ms);
         let (grant, admissions) = match cluster.command(now_ms, &self.region, command) {
             Ok(Reply::Grant(grant)) => (grant, Vec::new()),
@@ -142,7 +159,10 @@ impl Foreign {
             self.closing.push((kept - grant.slots, self.until_ms));
         }
         (self.grant, self.until_ms) = (Some(grant), now_ms + grant.ttl_ms);
-        let users: u64 = admissions.iter().map(|it| u64::from(it.users)).sum();
+        let users = match self.keeps_all() {
+            true => (grant.slots + self.closing_slots()).saturating_sub(had),
+            false => admissions.iter().map(|it| u64::from(it.users)).sum(),
+        };
         let free = grant.slots.saturating_sub(portal.count.sessions);
         self.admit(portal, now_ms, users.min(free), u32::MAX);
     }
@@ -157,6 +177,7 @@ impl Foreign {
             _ if self.has_queue => SPARE.max(arrived * 3 / 2),
             _ => 0,
         };
+        self.spare = spare;
         let wanted = sessions + portal.count.waiting + spare;
         let take = || Take {
             pool: POOL.into(),

@@ -317,7 +317,12 @@ impl World {
             if let Some(users) = set.new_users_per_minute {
                 // Its guarantee waits for its users, and so do the slots for their next minute.
                 region.hinders_itself = true;
-                region.withheld += region.waiting.min(
+                let own = self.front_ends.iter().filter(|it| it.region == at);
+                let made_up = own.map(|it| match &it.program {
+                    Program::Foreign(it) => it.made_up(),
+                    Program::Gate(..) => 0,
+                });
+                region.withheld += (region.waiting + made_up.sum::<u64>()).min(
                     region
                         .nominal
                         .saturating_sub(region.sessions)
