@@ -14,8 +14,8 @@
 //! 3. Sessions in Normandie end. With each renewal its front-end returns slots, and Bretagne's lease grows.
 //! 4. Normandie has 40 slots and Bretagne has 60. No session was cut.
 //!
-//! `tests/scenarios/borrowing.txt` is this story with its commands and replies. The other files there explain the
-//! other rules in the same way, and the tests run them all.
+//! `tests/rules/tests/scenarios/borrowing.txt` is this story with its commands and replies.
+//! The other files there explain the other rules in the same way, and the tests run them all.
 //!
 //! # The state machine
 //!

@@ -27,13 +27,13 @@ pub fn snapshot(data: &[u8]) {
 
 /// Returns a state that uses every feature.
 pub fn lived_in() -> State {
-    const GOLDEN: &str = include_str!("../../../crates/quota/tests/golden/queues-snapshot.txt");
+    const GOLDEN: &str = include_str!("../../rules/tests/golden/queues-snapshot.txt");
     restore(GOLDEN)
 }
 
 /// Returns a state with gates that have fences.
 pub fn with_fences() -> State {
-    const GOLDEN: &str = include_str!("../../../crates/quota/tests/golden/fences-snapshot.txt");
+    const GOLDEN: &str = include_str!("../../rules/tests/golden/fences-snapshot.txt");
     restore(GOLDEN)
 }
 

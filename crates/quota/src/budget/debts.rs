@@ -3,6 +3,7 @@
 //! The reclaim time runs for the region as a whole. No restart, silence or move of slots between
 //! its front-ends makes it begin again.
 
+use crate::budget::allowances::Allowances;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::RegionIndex;
@@ -56,18 +57,33 @@ impl Pool {
     /// owner, whose demand may grow meanwhile.
     fn owes(&self, region: &Region) -> bool {
         let (leases, has_users) = (&region.leases, region.leases.own() <= region.counted.need);
-        if has_users && leases.held <= self.guarantee(region) {
+        if has_users && !self.has_borrowed(region) {
             return false;
         }
-        leases.held > self.guarantee(region) && self.lacking_beside(region) > 0
+        self.keeps_owner_waiting(region)
             || leases.own() > self.target(region) && self.debt(region) > 0
+    }
+
+    /// Whether a region holds borrowed slots while another one lacks guaranteed slots.
+    pub fn keeps_owner_waiting(&self, region: &Region) -> bool {
+        self.has_borrowed(region) && self.lacking_beside(region) > 0
+    }
+
+    /// Whether a region is above its guarantee, with the reclaimed slots and those kept for it.
+    fn has_borrowed(&self, region: &Region) -> bool {
+        region.leases.held + region.kept.slots > self.guarantee(region)
     }
 
     /// Starts or stops a region's reclaim time.
     pub fn note_debt(&mut self, index: RegionIndex, now: ClusterTime) {
         let owes = self.owes(&self.regions[index]);
-        let since = &mut self.regions[index].owes_since;
-        *since = owes.then(|| since.unwrap_or(now));
+        let region = &mut self.regions[index];
+        if owes {
+            region.owes_since.get_or_insert(now);
+            region.allowances.forget_past(now);
+        } else if region.owes_since.take().is_some() {
+            region.allowances = Allowances::default();
+        }
     }
 
     /// The same for all regions, also those whose front-ends are silent.

@@ -1,6 +1,7 @@
 //! The budget: pools, their regions, and how regions share the slots of a pool.
 
 pub(crate) mod allocator;
+pub(crate) mod allowances;
 pub(crate) mod calendar;
 pub(crate) mod debts;
 pub(crate) mod demand;

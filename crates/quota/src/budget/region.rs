@@ -11,6 +11,7 @@ use crate::admission::queue::RegionQueue;
 use crate::admission::rate::Rate;
 use crate::admission::recovery::Recovery;
 use crate::admission::walk_in::WalkIn;
+use crate::budget::allowances::Allowances;
 use crate::budget::demand::Demand;
 use crate::budget::lending::Trickle;
 use crate::budget::mode::Modes;
@@ -50,6 +51,7 @@ pub(crate) struct Region {
     pub rate: Rate,
     /// Start of the region's reclaim time, while it [owes](super::debts) slots.
     pub owes_since: Option<ClusterTime>,
+    pub allowances: Allowances,
     /// Totals of the region's leases.
     pub leases: LeaseTotals,
     /// The demands of live leases without a queue.
@@ -126,6 +128,7 @@ impl Region {
             kept: Kept::default(),
             requests: Requests::default(),
             owes_since: None,
+            allowances: Allowances::default(),
             deferred: 0,
             arrivals: 0,
             leases: LeaseTotals::default(),

@@ -108,16 +108,20 @@ impl State {
         let Some(&shared) = leases.iter().rfind(|&&it| self.leases[it].gate().is_some()) else {
             return;
         };
-        // Other gates may honour seats on reclaimed slots too, so the heir gets them.
-        for from in reclaimed {
-            self.inherit(shared, from);
+        if self.hand_out().bequeaths_reclaimed() {
+            for from in reclaimed {
+                self.inherit(shared, from);
+            }
         }
         for index in leases {
             if self.leases[index].phase != Phase::Ended && !self.bequeath(index) {
                 self.end_dead_lease(index);
             }
         }
-        self.record(author, event);
+        // A gate that couldn't get its heir is declared again with the next renewal.
+        if (self.leases[shared].gate()).is_none_or(|gate| gate.heir.is_some()) {
+            self.record(author, event);
+        }
     }
 }
 

@@ -122,6 +122,10 @@ impl State {
             return false;
         };
         self.set_lease(index, Phase::Closing, self.leases[index].slots, 0);
+        if !self.hand_out().to_heir(self, index, heir) {
+            // The slots count until the lease expires, as those of any silent gate.
+            return true;
+        }
         self.outlast(index, heir);
         if let Some(gate) = self.leases[index].gate_mut() {
             (gate.readers, gate.heir) = (readers, Some(id));

@@ -59,7 +59,10 @@ impl State {
         let mut gates = leases.iter().filter_map(|&index| self.leases[index].gate());
         let is_shared = gates.any(|gate| !gate.readers.is_empty());
         for index in leases {
-            let lease = &self.leases[index];
+            // A reclaim on the way to an heir may have made room by forgetting an ended lease.
+            let Some(lease) = self.leases.get(index) else {
+                continue;
+            };
             if is_shared && lease.is_reclaimed() {
                 continue;
             }

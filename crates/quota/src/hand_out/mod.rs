@@ -7,7 +7,7 @@
 //! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
 //! | Who enters on those slots? | `admit.rs` |
 //! | How fast? | `admission/rate.rs` |
-//! | What does it give back, and when? | `budget/debts.rs`, `reclaim.rs` |
+//! | What does it give back, and when? | `budget/debts.rs`, `allowances.rs`, `reclaim.rs` |
 
 mod admit;
 mod block;
@@ -39,6 +39,13 @@ pub(crate) trait HandOut: Accounts {
         renew: &Renew,
         queue: &QueueReport,
     ) -> (Granted, QueueAnswer);
+
+    /// Prepares a stopped gate's lease and its heir's to last equally long. Returns `false` if that
+    /// would put off the return of overdue slots.
+    fn to_heir(&self, state: &mut State, stopped: LeaseIndex, heir: LeaseIndex) -> bool;
+
+    /// Whether the heir of a fenced gate also gets the slots that were reclaimed from that gate.
+    fn bequeaths_reclaimed(&self) -> bool;
 }
 
 impl State {
@@ -68,6 +75,14 @@ impl HandOut for Legacy {
     ) -> (Granted, QueueAnswer) {
         legacy::resize_queue(state, index, renew, queue)
     }
+
+    fn to_heir(&self, _: &mut State, _: LeaseIndex, _: LeaseIndex) -> bool {
+        true
+    }
+
+    fn bequeaths_reclaimed(&self) -> bool {
+        true
+    }
 }
 
 #[derive(Debug)]
@@ -86,6 +101,15 @@ impl HandOut for Current {
         queue: &QueueReport,
     ) -> (Granted, QueueAnswer) {
         state.resize_queue(index, renew, queue)
+    }
+
+    fn to_heir(&self, state: &mut State, stopped: LeaseIndex, heir: LeaseIndex) -> bool {
+        state.prepare_heir(stopped, heir)
+    }
+
+    /// An heir would keep them for another lease lifetime, and so would the heir's heir.
+    fn bequeaths_reclaimed(&self) -> bool {
+        false
     }
 }
 

@@ -4,6 +4,7 @@
 //! The slots above it aren't free yet: an earlier answer allowed the holder to use them until the lease's old expiry, and
 //! the new answer may get lost. They move to a lease of their own, which can't be renewed and expires at that time.
 
+use crate::budget::allowances::{Allowance, Allowances, Extension};
 use crate::index::LeaseIndex;
 use crate::leases::lease::{Granted, Lease};
 use crate::limits::MAX_CLOSING_PER_HOLDER;
@@ -26,7 +27,8 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         pool.note_debt(lease.region, now);
         let region = &pool.regions[lease.region];
-        if !may_hoard && !pool.is_overdue(region, now) {
+        let is_overdue = pool.is_overdue(region, now);
+        if !may_hoard && !is_overdue {
             return granted;
         }
         let (slots, share) = (lease.slots, pool.lease_share(index, lease));
@@ -34,21 +36,20 @@ impl State {
             true => lease.above_share_since.min(now),
             false => ClusterTime::END,
         };
-        let paid = || slots.saturating_sub(pool.debt(region));
-        let mut left = match pool.debt_due(region) {
-            // Silent leases have expired by now. Holders that keep changing their wishes could
-            // each be within their share, and the region above its own.
-            Some(due) if due.plus_ms(pool.ttl_ms) <= now => paid(),
-            Some(due) if due <= now => paid().max(share),
-            _ => slots,
+        let hoards = (lease.above_share_since).plus_ms(pool.rules.reclaim_after_ms()) <= now;
+        let mut left = match (hoards, is_overdue) {
+            (true, _) => share,
+            (false, true) => slots.saturating_sub(pool.debt(region)).max(share),
+            (false, false) => slots,
         };
-        if lease
-            .above_share_since
-            .plus_ms(pool.rules.reclaim_after_ms())
-            <= now
-        {
-            left = left.min(share);
+        if pool.keeps_owner_waiting(region) {
+            left = left.max(slots.saturating_sub(region.allowances.to_reclaim(lease.until)));
         }
+        let extension = lease.until..now.plus_ms(granted.ttl_ms.into());
+        // New slots come from the allocator or from a stopped gate, and need no allowance.
+        let new = slots.saturating_sub(lease.granted.slots);
+        let allowed = region.allowances.to_extend(&extension).saturating_add(new);
+        let left = left.min(allowed).min(slots);
         // Slots that can't be reclaimed come back when their leases expire.
         let rest_ms = u32::try_from(lease.until.0 - now.0).unwrap_or(u32::MAX);
         let ttl_ms = granted.ttl_ms.min(rest_ms);
@@ -57,6 +58,11 @@ impl State {
         {
             return Granted { ttl_ms, ..granted };
         }
+        if is_overdue {
+            let allowances = self.allowances_of(index);
+            allowances.spend(&extension, left.saturating_sub(new), slots - left);
+            self.begin_allowance_if_due(index, &extension, left);
+        }
         if left >= slots {
             return granted;
         }
@@ -64,6 +70,57 @@ impl State {
             self.leases[index].above_share_since = ClusterTime::END;
         }
         self.cut_down(index, left, granted)
+    }
+
+    fn allowances_of(&mut self, index: LeaseIndex) -> &mut Allowances {
+        let (lease, pool) = self.lease_and_pool(index);
+        &mut pool.regions[lease.region].allowances
+    }
+
+    /// Begins an allowance with the renewal of a lease for `slots`.
+    fn begin_allowance_if_due(&mut self, index: LeaseIndex, extension: &Extension, slots: u64) {
+        let (pool, region) = (&self.pools[self.leases[index].pool], self.region_of(index));
+        if !(region.allowances).is_due(extension, pool.rules.reclaim_after_ms()) {
+            return;
+        }
+        // These slots last as long as their heirs.
+        let gates = self.gates_of(region).into_iter();
+        let stopped = gates.filter(|(_, gate)| gate.heir.is_some());
+        let bequests: u64 = stopped.map(|(index, _)| self.leases[index].slots).sum();
+        let guarantee = pool.guarantee(region);
+        let borrowed = pool.lasting_target(region).saturating_sub(guarantee);
+        self.allowances_of(index).begin(Allowance {
+            deadline: extension.end,
+            to_extend: (guarantee + borrowed).saturating_sub(bequests + slots),
+            to_reclaim: borrowed,
+        });
+    }
+
+    /// Lets an heir last as long as the stopped gate whose slots it will get, and counts both leases
+    /// against the allowances. Returns `false` if slots beyond those can't be reclaimed.
+    pub(super) fn prepare_heir(&mut self, stopped: LeaseIndex, heir: LeaseIndex) -> bool {
+        let until = self.leases[stopped].until;
+        if !self.fit_allowances(heir, until) {
+            return false;
+        }
+        self.leases[heir].until = self.leases[heir].until.max(until);
+        // Slots that pass on from an earlier heir have counted already.
+        let passes_on = (self.leases[stopped].gate()).is_some_and(|gate| gate.heir.is_some());
+        passes_on || self.fit_allowances(stopped, ClusterTime::END)
+    }
+
+    /// Reclaims the slots of a lease that may not last until a time, unless there is no room.
+    fn fit_allowances(&mut self, index: LeaseIndex, until: ClusterTime) -> bool {
+        let (slots, extension) = (self.leases[index].slots, self.leases[index].until..until);
+        let left = slots.min(self.allowances_of(index).to_extend(&extension));
+        if left < slots {
+            if !self.has_room_to_reclaim(index) {
+                return false;
+            }
+            self.cut_down(index, left, Granted::default());
+        }
+        (self.allowances_of(index)).spend(&extension, left, slots - left);
+        true
     }
 
     /// Moves a lease's slots above `share` to a lease of their own.
@@ -105,7 +162,7 @@ impl State {
             && self.make_room(most).is_ok()
     }
 
-    /// Adds a lease for slots that were reclaimed from a live one.
+    /// Adds a lease for slots that were reclaimed from another one.
     fn add_reclaimed(&mut self, from: LeaseIndex, slots: u64) {
         let from = &self.leases[from];
         let (pool, holder, epoch) = (from.pool, from.holder.clone(), from.epoch);
@@ -120,7 +177,9 @@ impl State {
             ..Lease::reclaimed(id, place, holder.clone(), epoch, slots, until)
         });
         let holders = &mut self.pools[pool].holders;
-        holders.add_past(holder, epoch, [index]);
+        // A stopped gate may have started again in a later epoch.
+        let highest = (holders.get(&holder)).map_or(epoch, |it| self.leases.epoch_of(it));
+        holders.add_past(holder, highest, [index]);
         self.count_new_lease(index);
     }
 }

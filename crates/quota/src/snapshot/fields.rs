@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::admission::rate::Rate;
 use crate::admission::recovery::Recovery;
+use crate::budget::allowances::Allowances;
 use crate::budget::lending::Trickle;
 use crate::budget::overrides::{Key, Override};
 use crate::budget::owners::Requests;
@@ -77,6 +78,11 @@ pub(super) enum Field {
         pace: (Rate, Trickle, Recovery),
     },
     Revision(Revision),
+    Allowances {
+        pool: String,
+        region: String,
+        allowances: Allowances,
+    },
 }
 
 impl State {
@@ -152,6 +158,13 @@ impl State {
                         kept: region.kept,
                         requests: region.requests.clone(),
                         owes_since: region.owes_since,
+                    });
+                }
+                if !region.allowances.is_empty() {
+                    fields.push(Field::Allowances {
+                        pool: pool.name.to_string(),
+                        region: region.name.to_string(),
+                        allowances: region.allowances.clone(),
                     });
                 }
             }
@@ -286,6 +299,16 @@ impl State {
                     (region.kept, region.owes_since) = (*kept, *owes_since);
                     region.requests.clone_from(requests);
                 });
+            }
+            Field::Allowances {
+                pool,
+                region,
+                allowances,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                let region = &mut self.pools[pool].regions[region];
+                (region.owes_since.is_some() && allowances.is_sound()).then_some(())?;
+                region.allowances.clone_from(allowances);
             }
             Field::Patience(leases) => {
                 for &(lease, patience) in leases {

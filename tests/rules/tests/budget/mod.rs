@@ -2,6 +2,7 @@
 
 mod backup;
 mod calendar;
+mod evasion;
 mod gates;
 mod hoarding;
 mod invariants;

@@ -16,7 +16,7 @@ use quota::{
 };
 
 /// A number of random cases, always the same ones. To run other ones, and more: `PROPTEST_CASES=1000000
-/// PROPTEST_RNG_SEED=7 cargo test --release -p quota`.
+/// PROPTEST_RNG_SEED=7 cargo test --release -p rules`.
 pub fn cases(by_default: u32) -> ProptestConfig {
     let given = ProptestConfig::default();
     let cases = match std::env::var("PROPTEST_CASES") {

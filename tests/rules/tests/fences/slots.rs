@@ -107,11 +107,11 @@ fn witness_with_reclaimed_slots_can_stop_vouching() {
 }
 
 #[test]
-fn heir_gets_the_reclaimed_slots_too() {
+fn reclaimed_slots_go_to_no_heir_and_still_count() {
     let mut region = with_reclaimed_slots();
     region.now_ms += PROMISE_MS;
     region.vouch('a', "");
-    assert_eq!(region.leases(), "a 10, b 20 to a");
+    assert_eq!(region.leases(), "a 10, b 14 to a, b 6");
     assert_eq!(region.state.pool("ent").unwrap().held, 30);
 }
 
