@@ -101,7 +101,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: gate
-          image: registry.example/preau:0.4.0   # ← your own
+          image: registry.example/preau:0.5.0   # ← your own
           args: [gate, --name, $(POD_NAME), --advertise, $(POD_IP), --site=$(ZONE)]
           env:
             - name: PREAU_GATE_CONFIG

@@ -99,7 +99,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: node
-          image: registry.example/preau:0.4.0   # ← your own
+          image: registry.example/preau:0.5.0   # ← your own
           args: [serve]
           env:
             - name: POD_NAME

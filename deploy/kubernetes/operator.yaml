@@ -27,7 +27,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: registry.example/preau:0.4.0   # ← your own
+          image: registry.example/preau:0.5.0   # ← your own
           command: [sleep, infinity]
           env:
             - name: PREAU_NODES
