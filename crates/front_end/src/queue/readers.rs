@@ -19,6 +19,8 @@ pub struct Readers {
     held: BTreeMap<u64, u64>,
     /// The same, by that time.
     due: BTreeSet<(u64, u64)>,
+    /// The sessions among them that ended because no lease covered them.
+    uncovered: Vec<u64>,
     /// Inherited slots without a known session. They count as in use while readers are in doubt.
     pub unexplained: u64,
     /// The last time that the queue was given.
@@ -173,6 +175,23 @@ impl Readers {
     /// Whether the slot of an ended session is held back.
     pub fn holds(&self, id: u64) -> bool {
         self.held.contains_key(&id)
+    }
+
+    /// Notes that a session has ended because no lease covered it.
+    pub fn note_uncovered(&mut self, id: u64) {
+        self.uncovered.push(id);
+    }
+
+    /// Counts the slots that are still held back for such sessions.
+    pub fn count_uncovered(&mut self) -> u64 {
+        self.uncovered.retain(|id| self.held.contains_key(id));
+        self.uncovered.len() as u64
+    }
+
+    /// Whether a reader may honour an inherited seat whatever this gate tells it.
+    pub fn doubts(&self, id: u64) -> bool {
+        let mut readers = self.all.values();
+        readers.any(|it| ms(self.now) < it.in_doubt_until_ms && it.unconfirmed.contains(&id))
     }
 
     /// Whether an overdue reader may have let a seat's user through.

@@ -208,15 +208,27 @@ impl Queue {
             .indices()
             .filter(|&at| self.users[at].state == State::Called);
         let now_s = self.waits.arrivals.second();
-        let newest = |is_at_work: bool| {
-            let (users, limits) = (&self.users, &self.limits);
-            let is_so = move |&at: &u32| (now_s < limits.stay(&users[at]).until_s()) == is_at_work;
-            users.newest_sessions().filter(is_so)
+        let newest = |kind: (bool, bool)| {
+            let (users, limits, readers) = (&self.users, &self.limits, &self.readers);
+            users.newest_sessions().filter(move |&at| {
+                let is_at_work = now_s < limits.stay(&users[at]).until_s();
+                (readers.doubts(users[at].id), is_at_work) == kind
+            })
         };
-        let newest = Vec::from_iter(called.chain(newest(false)).chain(newest(true)).take(most));
+        // The end of a seat in doubt may not reach the gate that honours it, and so frees no slot.
+        let kinds = [(false, false), (false, true), (true, false), (true, true)];
+        let newest = Vec::from_iter(called.chain(kinds.into_iter().flat_map(newest)).take(most));
         for at in newest {
+            self.readers.note_uncovered(self.users[at].id);
             self.end(at, EndReason::Uncovered);
         }
+    }
+
+    /// Ends sessions for `overdue` slots in use that no lease covers. The slot of an ended session
+    /// counts until the other gates have heard of the end, and must not cost another session.
+    pub(crate) fn end_overdue(&mut self, overdue: u64) {
+        let ended = self.readers.count_uncovered();
+        self.end_newest(overdue.saturating_sub(ended));
     }
 
     /// Makes a session end at `when_waiting_s`, but not before `min_s` and not without notice. An end that the user has

@@ -326,7 +326,7 @@ impl Keeper {
         }
         let overdue = self.overdue(now, admitter);
         if let Admitter::Queue(gate) = admitter {
-            gate.queue.end_newest(overdue);
+            gate.queue.end_overdue(overdue);
         }
         admitter.tick(now);
     }

@@ -10,6 +10,7 @@ mod logouts;
 mod outage;
 mod polls;
 mod reboots;
+mod reclaims;
 mod restarts;
 mod stories;
 mod work;
