@@ -7,6 +7,7 @@
 
 mod access;
 mod allocator;
+mod allowances;
 mod fences;
 mod gates;
 mod lending;
@@ -325,6 +326,7 @@ fn log_and_snapshot_of_version_4_keep_their_meaning() {
 #[test]
 fn log_and_snapshot_of_version_5_keep_their_meaning() {
     check_golden("allocator", allocator::story(), allocator::tail());
+    check_golden("allowances", allowances::story(), allowances::tail());
     check_files("lending", lending::story(), lending::tail());
 }
 
