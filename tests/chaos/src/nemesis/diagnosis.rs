@@ -74,7 +74,8 @@ impl Nemesis {
         }
     }
 
-    /// Leaves out gates: the front-ends of the load crash all the time, on purpose.
+    /// Leaves out what the load does on purpose: its front-ends crash all the time, and its regions
+    /// wait for slots that they have lent. The checkers of sharing judge that wait.
     async fn errors_of_nodes(&self) -> Result<Vec<String>, String> {
         let files = self.cluster.certificate_files(OPERATOR);
         let ran = Command::new(&self.new_binary)
@@ -94,7 +95,8 @@ impl Nemesis {
         let errors = report.findings.into_iter().filter(|one| {
             let is_of_gate =
                 one.problem.starts_with("Gate ") || one.problem.contains("gates report");
-            one.severity == "error" && !is_of_gate
+            let is_of_lending = one.problem.contains("users wait for guaranteed slots");
+            one.severity == "error" && !is_of_gate && !is_of_lending
         });
         Ok(errors.map(|one| one.problem).collect())
     }
