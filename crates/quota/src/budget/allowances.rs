@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::messages::time::ClusterTime;
 
-/// What a region may still do with slots that count at a deadline.
+/// Limits on the slots of a region that still count at a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Allowance {
     pub deadline: ClusterTime,

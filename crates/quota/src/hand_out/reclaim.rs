@@ -96,8 +96,8 @@ impl State {
         });
     }
 
-    /// Lets an heir last as long as the stopped gate whose slots it will get, and counts both leases
-    /// against the allowances. Returns `false` if slots beyond those can't be reclaimed.
+    /// Lets an heir last as long as the stopped gate, and counts both leases against the
+    /// allowances. Returns `false` if slots beyond those can't be reclaimed.
     pub(super) fn prepare_heir(&mut self, stopped: LeaseIndex, heir: LeaseIndex) -> bool {
         let until = self.leases[stopped].until;
         if !self.fit_allowances(heir, until) {

@@ -14,7 +14,7 @@ const HOLDERS: usize = 4;
 const SECONDS: usize = 40;
 const TTL_S: u64 = SHORT_TTL_MS / 1_000;
 
-/// What a front-end does. It never gives a slot back by a renewal.
+/// A front-end's action. It never gives a slot back by a renewal.
 #[derive(Debug, Clone, Copy)]
 enum Move {
     Wish(u64),
