@@ -261,7 +261,7 @@ impl Gate {
         let applied = pull.applied.filter(|it| it.run == self.version.run);
         reader.is_tracked &= applied.is_some();
         reader.has_copy &= applied.is_some();
-        if ms(now) < reader.in_doubt_until_ms {
+        if reader.is_in_doubt(now) {
             let has_stopped = |it: &u32| *it != self.issuer && !self.is_running(*it);
             changes.revoked = pull.honours.iter().copied().filter(has_stopped).collect();
             if applied.is_some() && changes.revoked.is_empty() {

@@ -255,7 +255,7 @@ impl Gate {
             return;
         }
         for reader in self.queue.readers.all.values_mut() {
-            if ms(now) < reader.in_doubt_until_ms {
+            if reader.is_in_doubt(now) {
                 reader.lend(id, reader.in_doubt_until_ms);
             }
         }

@@ -69,6 +69,11 @@ impl Reader {
         }
     }
 
+    /// Whether it may still honour inherited seats that this gate knows nothing of.
+    pub fn is_in_doubt(&self, now: Duration) -> bool {
+        ms(now) < self.in_doubt_until_ms
+    }
+
     pub fn has_confirmed(&self, id: u64) -> bool {
         self.has.contains_key(&id) && !self.unconfirmed.contains(&id)
     }
@@ -191,7 +196,7 @@ impl Readers {
     /// Whether a reader may honour an inherited seat whatever this gate tells it.
     pub fn doubts(&self, id: u64) -> bool {
         let mut readers = self.all.values();
-        readers.any(|it| ms(self.now) < it.in_doubt_until_ms && it.unconfirmed.contains(&id))
+        readers.any(|it| it.is_in_doubt(self.now) && it.unconfirmed.contains(&id))
     }
 
     /// Whether an overdue reader may have let a seat's user through.
@@ -205,6 +210,6 @@ impl Readers {
     /// Whether some reader may honour inherited seats that this gate knows nothing of.
     pub fn in_doubt(&self) -> bool {
         let mut readers = self.all.values();
-        !mutation::on("inherit-unchecked") && readers.any(|it| ms(self.now) < it.in_doubt_until_ms)
+        !mutation::on("inherit-unchecked") && readers.any(|it| it.is_in_doubt(self.now))
     }
 }

@@ -208,16 +208,17 @@ impl Queue {
             .indices()
             .filter(|&at| self.users[at].state == State::Called);
         let now_s = self.waits.arrivals.second();
-        let newest = |kind: (bool, bool)| {
+        let newest = |in_doubt: bool, at_work: bool| {
             let (users, limits, readers) = (&self.users, &self.limits, &self.readers);
             users.newest_sessions().filter(move |&at| {
                 let is_at_work = now_s < limits.stay(&users[at]).until_s();
-                (readers.doubts(users[at].id), is_at_work) == kind
+                is_at_work == at_work && readers.doubts(users[at].id) == in_doubt
             })
         };
+        let work_last = |in_doubt| newest(in_doubt, false).chain(newest(in_doubt, true));
         // The end of a seat in doubt may not reach the gate that honours it, and so frees no slot.
-        let kinds = [(false, false), (false, true), (true, false), (true, true)];
-        let newest = Vec::from_iter(called.chain(kinds.into_iter().flat_map(newest)).take(most));
+        let (certain, in_doubt) = (work_last(false), work_last(true));
+        let newest = Vec::from_iter(called.chain(certain).chain(in_doubt).take(most));
         for at in newest {
             self.readers.note_uncovered(self.users[at].id);
             self.end(at, EndReason::Uncovered);

@@ -191,6 +191,17 @@ fn sessions_without_a_lease_end_for_users_at_work_last() {
 }
 
 #[test]
+fn sessions_without_a_lease_end_for_seats_in_doubt_last() {
+    let mut queue = queue(quiet(), &open(0, 2));
+    let [old, new] = [0, 1].map(|second| expect_seated(queue.arrive(at(second), 0)).id);
+    let reader = queue.readers.all.entry(7).or_default();
+    reader.in_doubt_until_ms = u64::MAX;
+    reader.lend(new, u64::MAX);
+    queue.end_newest(1);
+    assert_eq!([old, new].map(|id| queue.is_seated(id)), [false, true]);
+}
+
+#[test]
 fn portal_takes_submissions_for_ten_minutes_after_it_has_learnt_of_the_end() {
     let mut first = open(0, 1);
     first.session.idle_s = Some(5);
