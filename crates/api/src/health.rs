@@ -41,6 +41,10 @@ pub const GATE_REFUSED: &str = "gate_refused";
 
 /// A holder without a queue has stopped renewing.
 pub const HOLDER_SILENT: &str = "holder_silent";
+/// End of that finding's text if a removal would hit another front-end. Released nodes send no
+/// code for this, so the words must stay.
+#[doc(hidden)]
+pub const NAME_SHARED: &str = "; don't remove it, because another front-end has the same name";
 /// A holder's caller has lost the role to renew its lease.
 pub const HOLDER_REVOKED: &str = "holder_revoked";
 /// A holder without a queue stays above its target.

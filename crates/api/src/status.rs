@@ -19,6 +19,11 @@ pub const DOMAIN: &str = "preau";
 /// Name of the trailer that has the reason as plain text.
 pub const REASON_TRAILER: &str = "preau-reason";
 
+/// Part of the message of a leader without a majority. Released nodes send no separate reason
+/// for this, so the words must stay.
+#[doc(hidden)]
+pub const NO_QUORUM: &str = "no quorum confirms that this node still leads";
+
 /// A row of the error table.
 #[derive(Debug, Clone, Copy)]
 pub struct Row {

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use api::status::{Reason, Row, TABLE};
+use api::status::{NO_QUORUM, Reason, Row, TABLE};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -159,8 +159,7 @@ impl From<Status> for Failure {
 
 /// Whether a node has answered, but reaches too few others to serve the call.
 fn lacks_majority(row: &Row, status: &Status) -> bool {
-    matches!(row.reason, Reason::LeaderUnreachable)
-        || status.message().contains("no quorum confirms")
+    matches!(row.reason, Reason::LeaderUnreachable) || status.message().contains(NO_QUORUM)
 }
 
 /// Returns the kind of failure that a node's refusal is.

@@ -1,8 +1,8 @@
 //! Whether users get in: the regions' symptoms, and the problems that gates report.
 
 use api::health::{
-    ABOVE_TARGET, BELOW_GUARANTEE, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NEWCOMERS_LOST,
-    NO_ADMISSION, NO_ANSWER, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED,
+    ABOVE_TARGET, BELOW_GUARANTEE, HOLDER_REVOKED, HOLDER_SILENT, IDLE_SLOTS, NAME_SHARED,
+    NEWCOMERS_LOST, NO_ADMISSION, NO_ANSWER, PLACES_LOST, PORTAL_FAILS, SEATED_REFUSED,
 };
 use api::v1;
 use serde::Serialize;
@@ -229,8 +229,7 @@ impl Report {
                      {name} --renew --ca certs --out certs"
                 ),
             ),
-            // The leader has added that `holder remove` would hit others too.
-            HOLDER_SILENT if text.contains("; ") => (
+            HOLDER_SILENT if text.ends_with(NAME_SHARED) => (
                 holder(),
                 "Repair its network, or start it under a name of its own.".into(),
             ),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::health::{ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, NO_ANSWER};
+use api::health::{ABOVE_TARGET, HOLDER_REVOKED, HOLDER_SILENT, NAME_SHARED, NO_ANSWER};
 use api::v1::{Grant, RegionFinding};
 use quota::{LeaseId, LeasePhase, LeaseView, RegionHealth, State};
 use tokio::time::Instant;
@@ -131,7 +131,7 @@ pub(crate) fn silent_holders(
             let (slots, left_s) = (it.slots, it.free_in_ms.div_ceil(1_000));
             let mut text = format!("it {what}, and holds {slots} slots for {left_s} s more");
             if code == HOLDER_SILENT && is_name_shared(state, &health.pool, &it.holder) {
-                text += "; don't remove it, because another front-end has the same name";
+                text += NAME_SHARED;
             }
             finding([&health.pool, &health.region, &it.holder], code, text)
         })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use api::status::NO_QUORUM;
 use openraft::ReadPolicy;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::linearizable_read::LinearizerOption;
@@ -67,8 +68,7 @@ async fn check(raft: &Raft) -> Result<(), RequestError> {
             Err(forward.into())
         }
         Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
-            let why = "no quorum confirms that this node still leads";
-            Err(RequestError::Unknown(why.into()))
+            Err(RequestError::Unknown(NO_QUORUM.into()))
         }
         Ok(Err(RaftError::Fatal(fatal))) => Err(fatal.into()),
     }
