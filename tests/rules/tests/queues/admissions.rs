@@ -55,11 +55,7 @@ impl FrontEnds {
         let mut overtaken = 0;
         for other in others {
             let other = &self.front_ends[other];
-            let is_fresh = other.lease.is_some_and(|lease| {
-                self.state
-                    .queue_report(lease)
-                    .is_some_and(|r| r.reported_ms + STALE_MS > self.now_ms)
-            });
+            let is_fresh = self.is_fresh(other);
             if let Some((report, _)) = other
                 .last
                 .as_ref()
@@ -105,9 +101,37 @@ impl FrontEnds {
             let latest_s = self.admitted_s.entry(key).or_default();
             *latest_s = (admission.step.before_s - 1).max(*latest_s);
         }
+        let (region, walk_in) = (region_of(at), &reported.walk_in);
+        let opens =
+            walk_in.last_before_s() > 0 && self.openings.insert((region, walk_in.last_ms()));
+        if opens || reported.admissions.iter().any(|it| it.class == PARENTS) {
+            self.note_all_overtaken(at, reported);
+        }
     }
 
-    /// Users who were overtaken within their class go before the long waits of other classes.
+    /// Arrivals who will walk in overtake all reported users, and so does a user who goes last.
+    fn note_all_overtaken(&mut self, at: usize, reported: &QueueGrant) {
+        let region = region_of(at);
+        let mine = (0..FRONT_ENDS).filter(|&it| region_of(it) == region);
+        let mine = mine.map(|it| &self.front_ends[it]);
+        let known = mine.filter(|it| self.is_fresh(it)).flat_map(|it| &it.known);
+        let mut turns = Vec::from_iter(known.map(|(&(class, second), _)| (class, second + 1)));
+        // If this answer is lost, its users are reported again.
+        turns.extend((reported.admissions.iter()).map(|it| (it.class, it.step.before_s)));
+        turns.retain(|&(class, _)| class != PARENTS && !self.is_shut(at, class));
+        for (class, next_s) in turns {
+            let latest_s = self.admitted_s.entry((region, class)).or_default();
+            *latest_s = next_s.max(*latest_s);
+        }
+    }
+
+    /// Whether the state still counts the users of a front-end's last report.
+    fn is_fresh(&self, front_end: &FrontEnd) -> bool {
+        let report = front_end.lease.and_then(|it| self.state.queue_report(it));
+        report.is_some_and(|it| it.reported_ms + STALE_MS > self.now_ms)
+    }
+
+    /// Users who were overtaken go before the long waits of other classes.
     fn was_overtaken(&self, at: usize, admission: &quota::Admission) -> bool {
         let latest_s = self.admitted_s.get(&(region_of(at), admission.class));
         latest_s.is_some_and(|&latest_s| admission.step.before_s <= latest_s)

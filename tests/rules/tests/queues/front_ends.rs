@@ -1,6 +1,6 @@
 //! A model of front-ends: what each one has and may use. It checks the state after each command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quota::{
     Bucket, Change, ClassCount, Command, LeaseId, LogEntry, Mode, Operation, Outcome,
@@ -50,6 +50,8 @@ pub struct FrontEnds {
     pub classes: BTreeMap<(Option<usize>, u8), ClassStatus>,
     /// The latest arrival second of a user who was admitted from the queue, by region and class.
     pub admitted_s: BTreeMap<(&'static str, u8), u32>,
+    /// The region and time of each walk-in that was announced.
+    pub openings: BTreeSet<(&'static str, u64)>,
     /// Whether the cluster soon reclaims slots.
     pub reclaims: bool,
     /// Set if the front-ends are gates.
@@ -90,6 +92,7 @@ impl FrontEnds {
             without_queue: WithoutQueue::default(),
             classes: BTreeMap::new(),
             admitted_s: BTreeMap::new(),
+            openings: BTreeSet::new(),
             reclaims: reclaim_after_s.is_some(),
             gates: None,
         };
