@@ -79,3 +79,18 @@ async fn health_agrees_with_readyz_and_dead_peers_do_not_flood_the_log() {
         "{log}"
     );
 }
+
+#[tokio::test]
+async fn a_new_leader_is_healthy_as_soon_as_it_commits() {
+    let cluster = Cluster::start(3).await;
+    for capacity in ["1", "2", "3"] {
+        let next = cluster.leader().await % 3 + 1;
+        let endpoint = Endpoint::from_shared(format!("http://{}", cluster.address(next))).unwrap();
+        let mut client = HealthClient::new(endpoint.connect().await.unwrap());
+        let transfer = ["leader", "transfer", "--to", &next.to_string()];
+        cluster.run_eventually(&transfer).await;
+        cluster.run(&["pool", "set", "ent", "--capacity", capacity]);
+        let answer = client.check(HealthCheckRequest::default()).await.unwrap();
+        assert_eq!(answer.into_inner().status(), ServingStatus::Serving);
+    }
+}

@@ -11,6 +11,7 @@ mod diagnosis;
 mod forecasts;
 #[doc(hidden)]
 pub mod fuzzing;
+mod health;
 mod history;
 mod leadership;
 mod metrics;

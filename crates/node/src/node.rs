@@ -15,13 +15,13 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tonic_health::server::HealthReporter;
 
 use crate::access::Identity;
 use crate::calendar::apply_calendars;
 use crate::config::{Config, ConfigError};
 use crate::connections::{self, Accepted, Incoming, Places, Recognition};
 use crate::forecasts::make_forecasts;
+use crate::health::Health;
 use crate::history::{self, History};
 use crate::leadership::record_leadership;
 use crate::metrics::Monitored;
@@ -76,7 +76,7 @@ pub struct Node {
     drain: Duration,
     context: Context,
     monitored: Monitored,
-    health: HealthReporter,
+    health: Health,
     /// Tasks beside Raft, such as the calendar.
     background: JoinSet<()>,
     /// Answers operators until the node has stopped.
@@ -218,15 +218,13 @@ impl Node {
             &config,
             history.clone(),
         );
-        let health = HealthReporter::new();
-        server::set_health(&health, false).await;
 
         let (mut background, mut server) = (JoinSet::new(), JoinSet::new());
         let stop = replica.stop_reason().clone();
         let places = Places::new(usize::try_from(config.limits.connections).unwrap_or(usize::MAX));
         let monitored = Monitored::new(context.clone(), places.clone(), &config);
-        let report_health =
-            server::report_health(replica.clone(), monitored.clone(), health.clone());
+        let health = Health::new(monitored.clone()).await;
+        let report_health = health.clone().follow(replica.clone());
         background.spawn(stop.vital("the health check", report_health));
         background.spawn(stop.vital("the watchdog", watch_progress(replica.clone())));
         background.spawn(stop.vital("the exchange of news", gossip.run()));
@@ -324,7 +322,7 @@ impl Node {
         replica.members().hand_over_leadership().await;
         limiter.close();
         self.background.shutdown().await;
-        server::set_health(&self.health, false).await;
+        self.health.set_serving(false).await;
         if timeout(self.drain, limiter.idle()).await.is_err() {
             let drain = self.drain;
             tracing::warn!(

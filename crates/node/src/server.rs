@@ -1,4 +1,4 @@
-//! The gRPC server: its services, and the node's health.
+//! The gRPC server and its services.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,13 +21,11 @@ use tonic::codegen::{Service, http};
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
-use tonic_health::ServingStatus;
-use tonic_health::server::HealthReporter;
 
 use crate::access::{KEEPALIVE_EVERY, Turns, refuse_account, require_node};
 use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
-use crate::raft::Replica;
+use crate::health::Health;
 use crate::services::{
     Budget, Cluster, Context, CountedCall, Gates, Leases, Maintenance, Restarts,
 };
@@ -46,14 +44,6 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Unread bytes of a connection. One stream can have half of them, so it can't block the others.
 const CONNECTION_WINDOW: u32 = 2 << 20;
 
-/// Services with a health status. "" stands for the whole node.
-const SERVICES: [&str; 4] = [
-    "",
-    v1::lease_service_server::SERVICE_NAME,
-    v1::budget_service_server::SERVICE_NAME,
-    v1::cluster_service_server::SERVICE_NAME,
-];
-
 /// Serves until `stop` turns true and all calls have ended.
 pub(crate) async fn serve(
     incoming: Incoming,
@@ -61,7 +51,7 @@ pub(crate) async fn serve(
     places: Arc<Places>,
     context: Context,
     limits: Limits,
-    health: HealthReporter,
+    health: Health,
     stop: watch::Receiver<bool>,
 ) {
     let stop_reason = context.replica.stop_reason().clone();
@@ -88,7 +78,7 @@ async fn run(
     places: Arc<Places>,
     context: Context,
     limits: &Limits,
-    health: HealthReporter,
+    health: Health,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let size = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
@@ -126,7 +116,6 @@ async fn run(
     let gossip = GossipServiceServer::new(context.gossip.clone());
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone(), places.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context.clone()));
-    let health = tonic_health::server::HealthService::from_health_reporter(health);
     let others = Routes::default()
         .add_service(restarts)
         .add_service(budget.max_decoding_message_size(message_bytes))
@@ -204,38 +193,5 @@ impl Service<http::Request<Body>> for Services {
             call = Box::pin(turn.run(call));
         }
         CountedCall { call, counts }
-    }
-}
-
-/// Keeps gRPC's health status equal to the answer of `/readyz`.
-pub(crate) async fn report_health(
-    replica: Replica,
-    node: impl monitoring::Process,
-    health: HealthReporter,
-) {
-    const EVERY: Duration = Duration::from_millis(500);
-    let (mut leader, mut was_serving) = (replica.watch_leader(), false);
-    loop {
-        let serving = matches!(
-            tokio::time::timeout(4 * EVERY, node.ready()).await,
-            Ok(Ok(()))
-        );
-        if std::mem::replace(&mut was_serving, serving) != serving {
-            set_health(&health, serving).await;
-        }
-        if let Ok(Err(_)) = tokio::time::timeout(EVERY, leader.changed()).await {
-            return set_health(&health, false).await;
-        }
-    }
-}
-
-pub(crate) async fn set_health(health: &HealthReporter, serving: bool) {
-    let status = if serving {
-        ServingStatus::Serving
-    } else {
-        ServingStatus::NotServing
-    };
-    for service in SERVICES {
-        health.set_service_status(service, status).await;
     }
 }
