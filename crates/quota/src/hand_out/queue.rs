@@ -5,6 +5,7 @@
 
 use crate::admission::queue::users_who_count;
 use crate::admission::walk_in::Supply;
+use crate::budget::parts::Parts;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::LeaseIndex;
@@ -136,10 +137,8 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         let (region, known) = (&pool.regions[lease.region], lease.expect_queue());
         let (kept, in_use, users) = (lease.slots, known.in_use, lease.wanted - known.stock);
-        let (held, part) = (
-            region.leases.queue_held,
-            region.parts(pool.target(region)).with_queue,
-        );
+        let parts = region.parts(pool.target(region));
+        let (held, part) = (region.leases.queue_held, parts.with_queue);
         let room = |idle| part.saturating_sub(held - idle).max(region.trickle.slots);
         let may_take = |idle| pool.may_take(region, idle).min(room(idle));
         // Announced admissions may finish, but no front-end can put them off for ever.
@@ -147,7 +146,8 @@ impl State {
             true => region.announced().min(pool.unheld()),
             false => 0,
         };
-        let (allowed, reachable) = (pool.may_take(region, 0), may_take(held));
+        let allowed = pool.may_take(region, 0);
+        let reachable = left_for_queues(region, parts, pool.may_take(region, held)).min(room(held));
         let available = allowed.min(room(0)).max(announced);
         let free = match kept - in_use {
             // Until an idle slot is given back, it helps no owner.
@@ -238,11 +238,30 @@ impl State {
     }
 }
 
+/// Returns what the queues may have of `slots`, which the region can get beside those of its block
+/// holders. That may be less than its target, and the block holders' users go before spare slots.
+fn left_for_queues(region: &Region, parts: Parts, slots: u64) -> u64 {
+    let lacking = parts.without_queue.saturating_sub(region.leases.plain_held);
+    if lacking == 0 {
+        return slots;
+    }
+    let users = region.leases.queue_users();
+    // More spare slots would hide the region's need, and other regions would take the freed ones.
+    let spare = slots
+        .saturating_sub(users + lacking)
+        .min(full_stock(region));
+    slots.min(users + spare)
+}
+
+/// Spare slots with which a region is fully supplied.
+fn full_stock(region: &Region) -> u64 {
+    let fewest = FEWEST_FREE.min(region.leases.stock / 2);
+    region.least_stock().max(fewest)
+}
+
 /// How well a region's queues are supplied, if `reachable` is the most slots that they can have.
 fn supply(region: &Region, lease: &Lease, reachable: u64, now: ClusterTime) -> Supply {
-    let lot = region.lot();
-    let fewest = FEWEST_FREE.min(region.leases.stock / 2);
-    let stock = region.least_stock().max(fewest);
+    let (lot, stock) = (region.lot(), full_stock(region));
     let missing = (region.leases.queue_users() + stock).saturating_sub(reachable);
     // Such a front-end gives spare slots back only while its region queues.
     let own_users = lease.wanted - lease.expect_queue().stock;

@@ -316,3 +316,24 @@ fn owners_keep_their_order_if_the_borrowers_have_slow_portals() {
         assert_eq!([first, second].map(|it| world.count(it).sessions), [40, 0]);
     }
 }
+
+/// Bretagne has sessions above a lowered ceiling, so the others get fewer slots than their targets.
+#[test]
+fn spare_slots_of_a_queue_yield_to_a_block_holder_of_its_region() {
+    for (kind, pause_ms) in [(Gate, 1_000), (Queue, 1_000), (Gate, 20_000)] {
+        let mut world = World::new(NEWEST_VERSION, 1, 100, &[40, 0, 40]);
+        world.stay_ms = FOR_EVER;
+        world.add(NORMANDIE, kind, 10);
+        let block = world.add(NORMANDIE, Block, 0);
+        world.slow_down(block, pause_ms);
+        world.run(60);
+        world.add(BRETAGNE, Block, 74);
+        world.run(30);
+        world.set_region(BRETAGNE, Some(40), 1);
+        world.add(CORSE, Gate, 0);
+        world.run(30);
+        world.arrive(block, 0, 1);
+        world.run(8 + 2 * pause_ms / 1_000);
+        assert_eq!(world.count(NORMANDIE).sessions, 11, "{pause_ms}");
+    }
+}
