@@ -14,8 +14,8 @@ use serde::Serialize;
 
 use super::apply::Update;
 
-const NONE: &str = "the cluster has no earlier budget: none has changed since its first one, its \
-    restore, or its upgrade to cluster version 5";
+const NONE: &str = "the cluster has no earlier budget: it keeps them only from cluster version 5, \
+    and none from before a restore";
 
 /// List the last changes of the budget, and undo them.
 #[derive(Debug, clap::Args)]
