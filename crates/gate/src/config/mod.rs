@@ -284,8 +284,13 @@ impl Config {
     pub fn validate(&self) -> Result<(), ConfigError> {
         let needs_cluster = !self.observe || !self.nodes.is_empty();
         if needs_cluster {
-            check_text("pool", &self.pool)?;
-            check_text("region", &self.region)?;
+            for (field, name) in [("pool", &self.pool), ("region", &self.region)] {
+                if name.is_empty() {
+                    let expected = format!("a name that `preau {field} list` shows");
+                    return Err(ConfigError::new(field, "nothing", expected));
+                }
+                check_text(field, name)?;
+            }
         }
         if self.lease_file.is_some() && self.name.is_none() {
             let expected = "a name that stays the same over restarts, because lease_file is given";
@@ -341,6 +346,13 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_name_says_where_to_find_one() {
+        let error = Config::new("ent", "", Vec::new()).validate().unwrap_err();
+        let expected = "region: nothing given, expected a name that `preau region list` shows";
+        assert_eq!(error.to_string(), expected);
+    }
 
     #[test]
     fn links_that_would_run_in_the_page_are_refused() {
