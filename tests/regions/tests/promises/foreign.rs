@@ -94,6 +94,11 @@ impl Foreign {
         if self.vice == Some(Vice::Dead) {
             while portal.leave(u64::MAX).is_some() {}
             (portal.count.waiting, self.waiting) = (0, BTreeMap::new());
+            // If it comes back, it admits no user before its next answer.
+            self.walk_in = Schedule::default();
+            if let Some(grant) = &mut self.grant {
+                grant.target = 0;
+            }
         } else if now_ms >= self.next_ms {
             self.next_ms = now_ms + self.pause_ms;
             self.renew(portal, cluster, now_ms);
