@@ -83,6 +83,9 @@ impl Region {
         // A limit of the portal ends no session, so their slots can't be promised to others.
         let lasting = uncapped.min(own);
         let short = need.saturating_sub(own).max(ready).saturating_sub(kept);
+        // Block holders get no trickle, so slots that were set aside for their users would idle.
+        let queue_need = self.leases.queue_demand - self.unjustified_stock();
+        let trickle = (self.trickle.slots).min(queue_need.saturating_sub(self.leases.queue_held));
         Demand {
             users: self.users().min(need.max(lasting)).max(unlent),
             aside: lasting.min(guarantee).max(unlent).saturating_sub(need),
@@ -92,7 +95,7 @@ impl Region {
             short,
             unmet,
             unready: ready.saturating_sub(kept),
-            trickle: self.trickle.slots.saturating_sub(kept).min(short - unmet),
+            trickle: trickle.saturating_sub(kept).min(short - unmet),
         }
     }
 

@@ -5,7 +5,7 @@ use quota::RegionSetting::{Booked, LendingLimit};
 use quota::{Mode, NEWEST_VERSION, Rules};
 
 use crate::cluster::POOL;
-use crate::stories::endless;
+use crate::stories::{FOR_EVER, endless};
 use crate::world::Kind::{Block, Gate, Queue};
 use crate::world::{BRETAGNE, CORSE, NORMANDIE, World};
 
@@ -104,4 +104,22 @@ fn trickle_leads_to_no_reclaim_however_low_the_target() {
     world.run(90);
     let it = world.count(BRETAGNE);
     assert_eq!((it.shortened, it.sessions), (0, 20));
+}
+
+#[test]
+fn no_trickle_is_set_aside_for_a_queue_without_waiting_users() {
+    let mut world = World::new(NEWEST_VERSION, 1, 400, &[0, 0, 0]);
+    world.stay_ms = FOR_EVER;
+    let block = world.add(BRETAGNE, Block, 0);
+    let borrower = world.add(CORSE, Queue, 0);
+    world.stay_ms = 30_000..60_000;
+    let queue = world.add(BRETAGNE, Queue, 0);
+    world.arrive(queue, 0, 100);
+    world.run(10);
+    world.arrive(block, 0, 1_000);
+    world.run(10);
+    world.arrive(borrower, 0, 1_000);
+    world.run(70);
+    let sessions = [BRETAGNE, CORSE].map(|it| world.count(it).sessions);
+    assert_eq!(sessions, [300, 100]);
 }
