@@ -255,6 +255,17 @@ impl RegionQueue {
         }
     }
 
+    /// Counts the passes from that of the next class, or from 0 if no class competes. Otherwise the
+    /// first class to wait again would take all slots until it has caught up with the others.
+    pub fn rebase_passes(&mut self) {
+        let classes = self.classes.iter().zip(self.competing());
+        let passes = classes.filter_map(|(class, competes)| competes.then_some(class.pass));
+        let lowest = passes.min().unwrap_or(u128::MAX);
+        for class in &mut self.classes {
+            class.pass = class.pass.saturating_sub(lowest);
+        }
+    }
+
     /// Adds what a front-end's users have done since its last report.
     pub fn count_users(&mut self, now_s: u32, counts: &[ClassCount]) {
         for count in counts {

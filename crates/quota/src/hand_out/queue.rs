@@ -67,6 +67,7 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         let region = &mut pool.regions[lease.region];
         region.count_admitted(admitted, now);
+        region.queue.rebase_passes();
         region.trickle.slots = region.trickle.slots.saturating_sub(admitted);
         let slots = decision.slots.max(renew.kept);
         self.change_lease(index, |lease| lease.slots = slots);

@@ -16,6 +16,7 @@
 //! | 5 | one allocator, which serves guarantees first; limits of passes and leases by region |
 //! | | lending limits, bookings and the trickle; new users per minute; recovery from outages |
 //! | | earlier revisions of the budget; the audit trail in backups |
+//! | | a class saves up no turns from one queue to the next |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
