@@ -314,15 +314,16 @@ impl World {
                 .saturating_sub(set.lending_limit.unwrap_or(u64::MAX))
                 .max(set.booked);
             region.nominal = region.nominal.max(set.booked);
+            let own = self.front_ends.iter().filter(|it| it.region == at);
+            let made_up = own.map(|it| match &it.program {
+                Program::Foreign(it) => it.made_up(),
+                Program::Gate(..) => 0,
+            });
+            let reported = region.waiting + made_up.sum::<u64>();
             if let Some(users) = set.new_users_per_minute {
                 // Its guarantee waits for its users, and so do the slots for their next minute.
                 region.hinders_itself = true;
-                let own = self.front_ends.iter().filter(|it| it.region == at);
-                let made_up = own.map(|it| match &it.program {
-                    Program::Foreign(it) => it.made_up(),
-                    Program::Gate(..) => 0,
-                });
-                region.withheld += (region.waiting + made_up.sum::<u64>()).min(
+                region.withheld += reported.min(
                     region
                         .nominal
                         .saturating_sub(region.sessions)
@@ -346,7 +347,7 @@ impl World {
                 .iter()
                 .any(|it| it.region == at && stalls(it))
             {
-                region.withheld += region.waiting;
+                region.withheld += reported;
             }
         }
         census
