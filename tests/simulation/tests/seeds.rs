@@ -3,6 +3,8 @@
 use std::io::Write as _;
 use std::process::{Command, Output};
 
+use check::Subject;
+
 fn sim(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_preau-sim"))
         .args(args)
@@ -28,8 +30,8 @@ fn the_same_seed_gives_the_same_run() {
     assert_eq!(runs[0], runs[1]);
 }
 
-/// Runs seeds, two at a time, and prints a summary.
-fn clean(from: u64, count: u64, options: &[&str]) {
+/// Runs seeds, two at a time, and prints and returns a summary.
+fn clean(from: u64, count: u64, options: &[&str]) -> String {
     let seeds = format!("{from}..{}", from + count);
     // Write to standard error directly, because the test harness hides printed output. CI then shows which
     // seeds ran.
@@ -37,6 +39,7 @@ fn clean(from: u64, count: u64, options: &[&str]) {
     let ran = sim(&[&["--seeds", &seeds, "--jobs", "2", "--keep-going"], options].concat());
     let _ = writeln!(std::io::stderr(), "{}", text(&ran));
     assert!(ran.status.success(), "seeds {seeds}: {}", text(&ran));
+    text(&ran)
 }
 
 #[test]
@@ -49,9 +52,14 @@ fn fixed_seeds_have_no_violations() {
 #[ignore = "long: a whole cluster"]
 fn seed_with_distant_machines_has_no_violations() {
     // The order holds only among front-ends that are answered about once a second.
-    clean(5, 1, &["--min-judged", "0"]);
-    // Few distant seeds give every checker something to judge. If the runs shift, find another.
-    clean(161, 1, &["--min-judged", "1"]);
+    let summaries = [5, 53, 59].map(|seed| clean(seed, 1, &["--min-judged", "0"]));
+    // Few distant seeds give each checker something to judge. If the runs shift, find others.
+    for subject in Subject::ALL.iter().filter(|it| !it.needs_census()) {
+        let lines = summaries.iter().flat_map(|it| it.lines());
+        let counts = lines.filter_map(|it| it.strip_suffix(subject.text()));
+        let judged: u64 = counts.map(|it| it.trim().parse::<u64>().unwrap()).sum();
+        assert!(judged > 0, "no {}", subject.text());
+    }
     // The operator takes a role away so slowly that the calm phase is over by then.
     clean(208_190_069, 1, &["--min-judged", "0"]);
 }
