@@ -37,7 +37,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("forget-vote", seed(0, "but restarted with a vote")),
     ("expire-early", seed(0, "found Budget")),
     ("clock-ahead", seed(0, "found Budget")),
-    ("wall-clock", seed(0, "found Budget")),
+    ("wall-clock", seed(1, "found Budget")),
     ("skip-dedup", seed(0, "found Once")),
     (
         "repeat-admin",
@@ -53,7 +53,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("leak-slots", seed(3, "after all holders stopped")),
     ("hoard", seed(0, "after all holders stopped")),
     ("ask-again", seed(0, "simulated time stands still")),
-    ("seat-unsettled", seed(1, "found Order")),
+    ("seat-unsettled", seed(6, "found Order")),
     ("seat-own-first", seed(1, "found Order")),
     ("claim-unasked", seed(0, "has seats at two front-ends")),
     ("forget-kept", seed(1, "users were not admitted in time")),
@@ -160,8 +160,8 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
-    ("release-unheard", gates(8, 317, "found Logout")),
-    ("release-by-key", gates(8, 37, "found Refused")),
+    ("release-unheard", gates(8, 325, "found Logout")),
+    ("release-by-key", gates(8, 213, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
     ("ready-without-portal", gates(1, 5, "found Portal")),
@@ -169,11 +169,11 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unready-early", gates(1, 4, "found Refused")),
     // Each of these needs a story of several faults, which every 48th run has.
     ("promise-without-drift", gates(48, 7, "found Fence")),
-    ("promise-from-answer", gates(48, 255, "found Fence")),
+    ("promise-from-answer", gates(48, 303, "found Fence")),
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),
-    ("inherit-unchecked", gates(48, 1_535, "found Budget")),
+    ("inherit-unchecked", gates(48, 1_631, "found Budget")),
 ];
 
 const fn story(name: &'static str, text: &'static str) -> Finder {
