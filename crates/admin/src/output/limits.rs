@@ -61,8 +61,9 @@ impl Shortage {
             .owed_until_unix_s
             .map(|it| format!(", by {} at the latest", zoned_text(it)));
         Some(format!(
-            "is owed {}, which come free as sessions end in {}{}",
+            "is owed {}, which {} free as sessions end in {}{}",
             counted(self.owed, "slot"),
+            if self.owed == 1 { "comes" } else { "come" },
             self.owed_by.as_ref()?,
             until.unwrap_or_default()
         ))
