@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::http::Browser;
-use testkit::{Cluster, until};
+use testkit::{Cluster, eventually, until};
 use tokio::time::sleep;
 
 use crate::site::{POOL, REGION, Site};
@@ -55,6 +55,25 @@ async fn gate_with_a_new_name_gets_the_slots_of_its_old_one() {
         leases.iter().any(|it| it.lease_id == own && it.slots == 2),
         "{leases:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: the gate waits to see whether its namesake still renews"]
+async fn newcomer_waits_for_a_gate_that_is_replaced_without_its_disk() {
+    let (mut site, _users) = full_portal().await;
+    until("the cluster knows of the users", async || {
+        let report = site.cluster.leases(POOL).await[0].report;
+        report.is_some_and(|it| it.in_use == 2)
+    })
+    .await;
+    site.kill_gate(0);
+    std::fs::remove_file(site.gate_file(0, "lease")).unwrap();
+    site.spawn_gate(0);
+    let port = site.gate(0).port;
+    let poll = || async { User::new(port).get("/preau/turn", &[]).await };
+    let answer = eventually("the first answer", poll).await;
+    let status: serde_json::Value = serde_json::from_slice(&answer.body).unwrap();
+    assert_eq!(status["state"], "invited");
 }
 
 #[tokio::test(flavor = "multi_thread")]
