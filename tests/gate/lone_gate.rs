@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use testkit::http::Browser;
-use testkit::{Cluster, eventually, until};
+use testkit::{Cluster, until};
 use tokio::time::sleep;
 
 use crate::site::{POOL, REGION, Site};
@@ -61,19 +61,9 @@ async fn gate_with_a_new_name_gets_the_slots_of_its_old_one() {
 #[ignore = "long: the gate waits to see whether its namesake still renews"]
 async fn newcomer_waits_for_a_gate_that_is_replaced_without_its_disk() {
     let (mut site, _users) = full_portal().await;
-    until("the cluster knows of the users", async || {
-        let report = site.cluster.leases(POOL).await[0].report;
-        report.is_some_and(|it| it.in_use == 2)
-    })
-    .await;
-    site.kill_gate(0);
-    std::fs::remove_file(site.gate_file(0, "lease")).unwrap();
-    site.spawn_gate(0);
-    let port = site.gate(0).port;
-    let poll = || async { User::new(port).get("/preau/turn", &[]).await };
-    let answer = eventually("the first answer", poll).await;
-    let status: serde_json::Value = serde_json::from_slice(&answer.body).unwrap();
-    assert_eq!(status["state"], "invited");
+    site.wait_for_report(2).await;
+    site.replace_gate(0).await;
+    assert_eq!(User::new(site.gate(0).port).state().await, "invited");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,12 +72,7 @@ async fn users_of_a_gate_never_notice_a_copy_of_it() {
     let (mut site, mut users) = full_portal().await;
     let (port, mut waiting) = (site.gate(0).port, User::new(site.gate(0).port));
     waiting.queue().await;
-    until("the cluster knows of the users", async || {
-        site.cluster.leases(POOL).await[0]
-            .report
-            .is_some_and(|it| it.in_use == 2)
-    })
-    .await;
+    site.wait_for_report(2).await;
     site.rename_gate(1, 0);
     for has_file in [false, true] {
         if has_file {

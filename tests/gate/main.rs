@@ -41,6 +41,7 @@ mod proxies;
 mod proxy_process;
 mod rate;
 mod records;
+mod replaced_gate;
 mod request_kinds;
 mod restore;
 mod room;

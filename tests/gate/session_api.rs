@@ -16,7 +16,7 @@ use crate::portal::id;
 use crate::site::{POOL, Site, run};
 use crate::user::{Answer, BROWSER, User, attribute};
 
-async fn start(capacity: usize, pool: &str, gates: usize) -> Site {
+pub async fn start(capacity: usize, pool: &str, gates: usize) -> Site {
     start_on(Cluster::start(1).await, capacity, pool, gates).await
 }
 

@@ -299,9 +299,7 @@ async fn stop_all_and_start_the_last(site: &mut Site) {
 async fn killed_gate_is_replaced_without_its_disk() {
     let mut full = Full::start().await;
     full.check_unnoticed(3).await;
-    full.site.kill_gate(0);
-    std::fs::remove_file(full.site.cluster.file("gate-0.lease")).unwrap();
-    full.site.spawn_gate(0);
+    full.site.replace_gate(0).await;
     full.site.wait_until_ready(0).await;
     for user in &full.waiting {
         user.wait_for_state("waiting").await;

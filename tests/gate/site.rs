@@ -8,7 +8,7 @@ use crowd::{Crowd, Tally};
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use testkit::network::{OWN_ADDRESS, Proxies};
-use testkit::{Cluster, Process, eventually, free_port, without_settings};
+use testkit::{Cluster, Process, eventually, free_port, until, without_settings};
 
 pub use needs::run;
 
@@ -248,6 +248,26 @@ impl Site {
                 .ok_or(format!("{value:?}"))
         })
         .await;
+    }
+
+    /// Waits until the cluster knows that the gates have this many users in.
+    pub async fn wait_for_report(&self, users: u64) {
+        until("the cluster knows of the users", async || {
+            let leases = self.cluster.leases(POOL).await;
+            let reports = leases.iter().filter_map(|it| it.report);
+            reports.map(|it| it.in_use).sum::<u64>() == users
+        })
+        .await;
+    }
+
+    /// Kills a gate, starts it without its disk, and waits only until it listens.
+    pub async fn replace_gate(&mut self, nth: usize) {
+        self.kill_gate(nth);
+        std::fs::remove_file(self.gate_file(nth, "lease")).unwrap();
+        self.spawn_gate(nth);
+        let operator = User::new(self.gate(nth).admin_port);
+        let check = || async { operator.clone().get("/healthz", &[]).await };
+        eventually("the gate listens", check).await;
     }
 
     pub fn spawn_gate(&mut self, nth: usize) {

@@ -23,7 +23,7 @@ pub struct Readiness {
     /// Time of the last health check that passed.
     passed: Mutex<Option<Instant>>,
     /// Time after it for which a balancer may still send users.
-    trusted_for: Duration,
+    pub trusted_for: Duration,
     is_stopping: AtomicBool,
     /// Whether other gates reach the portal, and this one doesn't.
     pub lacks_portal: AtomicBool,

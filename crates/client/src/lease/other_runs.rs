@@ -57,6 +57,7 @@ pub async fn last_run(
 async fn await_namesake(nodes: &Nodes, names: &Names) -> bool {
     let (mut first_seen, mut is_running) = (None, false);
     loop {
+        let mut pause = LOOK_EVERY;
         match leases(nodes, names).await {
             Ok(list) => {
                 let live = list
@@ -77,14 +78,17 @@ async fn await_namesake(nodes: &Nodes, names: &Names) -> bool {
                     );
                 }
                 let age = Duration::from_millis(list.cluster_time_ms.saturating_sub(reported_ms));
-                if age >= if is_running { SILENT } else { RENEWS_WITHIN } {
+                let silence = if is_running { SILENT } else { RENEWS_WITHIN };
+                if age >= silence {
                     return is_running;
                 }
+                // The gate holds its users' requests meanwhile.
+                pause = (silence - age).clamp(LOOK_EVERY / 20, LOOK_EVERY);
             }
             Err(_) if is_running => {}
             Err(_) => return false,
         }
-        sleep(LOOK_EVERY).await;
+        sleep(pause).await;
     }
 }
 

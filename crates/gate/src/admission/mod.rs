@@ -64,6 +64,7 @@ const CHECKS: (u32, u32) = (5, 10);
 pub struct Admission {
     /// The queue and its lease; empty until the coordinator has granted the first one.
     front_end: OnceLock<FrontEnd>,
+    opened: OnceLock<Instant>,
     status_cache: Arc<StatusCache>,
     statuses: Statuses,
     default_class: ArcSwapOption<String>,
@@ -165,6 +166,7 @@ impl Admission {
         let (page_s, work_s) = (options.grace_s, options.work_s);
         let this = Self {
             front_end: OnceLock::new(),
+            opened: OnceLock::new(),
             statuses: Statuses::new(Arc::clone(&status_cache), polls),
             status_cache,
             default_class: ArcSwapOption::empty(),
@@ -212,7 +214,13 @@ impl Admission {
     pub fn open(&self, front_end: FrontEnd) -> &FrontEnd {
         front_end.remember_timed_out();
         front_end.set_grace(self.grace);
+        self.opened.get_or_init(Instant::now);
         self.front_end.get_or_init(|| front_end)
+    }
+
+    /// Returns the time since [`Admission::open`]; `None` before it.
+    pub fn open_for(&self) -> Option<Duration> {
+        self.opened.get().map(Instant::elapsed)
     }
 
     /// Returns the lease, because the gate has stopped. The coordinator gives its slots to others at once.
@@ -320,10 +328,6 @@ impl Admission {
     }
 
     async fn find_place(&self, user: &User, activity: Activity) -> Found {
-        let is_seat = |token: &String| Kind::of(token) == Some(Kind::Seat);
-        if user.tokens.iter().any(is_seat) {
-            retry_while(Option::is_none, || self.front_end.get()).await;
-        }
         let Some(front_end) = self.front_end.get() else {
             return Found::NoPlace(self.unreachable());
         };

@@ -49,11 +49,11 @@ pub use transport::{Carrier, Http, IsPull, PEER_PATH, allowed_bytes};
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Longest time for another gate's answer. It may hold a request for 4 s, and proxies wait for 5 s.
 const CALL_TIMEOUT: Duration = Duration::from_millis(4_700);
-/// Time after the start for which requests wait for the first lease.
-const LEASE_WITHIN: Duration = Duration::from_secs(2);
-/// The same for a gate that has no lease to resume. It first makes sure for 3 s that no other gate
-/// runs under its name. Proxies wait only 5 s.
-const NEW_LEASE_WITHIN: Duration = Duration::from_millis(4_500);
+/// Longest time after its start for which a gate holds requests. Without a lease to resume, it
+/// first makes sure for 3 s that no other gate runs under its name. Proxies wait 5 s.
+const START_WITHIN: Duration = Duration::from_millis(4_500);
+/// Part of that time that may follow the first lease, while the gate meets the others.
+const JOIN_WITHIN: Duration = Duration::from_secs(2);
 
 /// Answers questions about any user of the region.
 #[derive(Debug)]
@@ -150,23 +150,11 @@ impl Region {
 
     /// Waits for a gate that has just started. Returns whether it takes users.
     pub async fn takes_users(&self) -> bool {
-        self.takes_users_within(LEASE_WITHIN).await
-    }
-
-    /// The same for one user. `Admission` lets a seat wait further for the lease by itself.
-    async fn takes(&self, user: &User) -> bool {
-        if self.admission.front_end().is_none() && !user.shows_seat() {
-            return self.takes_users_within(NEW_LEASE_WITHIN).await;
-        }
-        self.takes_users().await
-    }
-
-    async fn takes_users_within(&self, since_start: Duration) -> bool {
         loop {
             let is_out = self.is_out_of_service();
             let awaits = |it: &FrontEnd| it.peers().with(|gate, now| gate.awaits_lease(now));
             let lacks_lease = || self.is_shared() && self.admission.front_end().is_none_or(awaits);
-            if self.started.elapsed() >= since_start || !(is_out || lacks_lease()) {
+            if !self.is_starting() || !(is_out || lacks_lease()) {
                 return !is_out;
             }
             sleep(LOOK_EVERY).await;
@@ -182,7 +170,7 @@ impl Region {
         }
         let is_plain = front_end().is_some_and(|it| self.needs_no_call(it, user, &question));
         // The copies check the fence themselves, so a seated user's request takes no further lock.
-        if !is_plain && question.action() != Some(Action::Bypass) && !self.takes(user).await {
+        if !is_plain && question.action() != Some(Action::Bypass) && !self.takes_users().await {
             // With other keys, the gate would replace the user's token.
             return unreachable();
         }
@@ -232,7 +220,8 @@ impl Region {
 
     /// A balancer may send users to a gate as soon as it listens, moments before it has its lease.
     fn is_starting(&self) -> bool {
-        self.started.elapsed() < LEASE_WITHIN
+        let open_for = self.admission.open_for().unwrap_or_default();
+        self.started.elapsed() < START_WITHIN && open_for < JOIN_WITHIN
     }
 
     fn needs_no_call(&self, front_end: &FrontEnd, user: &User, question: &Question) -> bool {

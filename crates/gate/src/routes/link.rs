@@ -79,7 +79,7 @@ pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Questi
         skip_cookie: true,
         ..User::default()
     };
-    let Some(front_end) = room.admission.front_end() else {
+    let Some(front_end) = front_end(room).await else {
         return Decision::from(room.admission.unreachable()).into();
     };
     let link = Link::read(front_end, to).filter(|(link, _)| now_unix_s() < link.expires_unix_s);
@@ -106,10 +106,16 @@ pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Questi
 /// Sends a browser back to its portal, which decides whether the user is in.
 pub async fn back_to_portal(State(room): State<Arc<WaitingRoom>>, uri: Uri) -> Response {
     let to = uri.path_and_query().map_or("", |to| to.as_str());
-    match room.admission.front_end().and_then(|it| Link::read(it, to)) {
+    match front_end(&room).await.and_then(|it| Link::read(it, to)) {
         Some((link, path)) => see_other(&format!("{}{path}", link.portal)),
         None => no_store((StatusCode::NOT_FOUND, UNREADABLE).into_response()),
     }
+}
+
+/// Returns the queue, whose keys open a link. A gate that has just started may yet get it.
+async fn front_end(room: &WaitingRoom) -> Option<&FrontEnd> {
+    room.region.takes_users().await;
+    room.admission.front_end()
 }
 
 fn now_unix_s() -> i64 {

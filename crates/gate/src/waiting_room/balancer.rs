@@ -95,11 +95,19 @@ impl WaitingRoom {
         user: &User,
         headers: &HeaderMap,
     ) -> Response {
-        let is_cut = || user.shows_seat() && self.region.is_cut();
+        let is_cut = || user.shows_seat() && (self.region.is_cut() || self.may_be_mistaken());
         if is_from_balancer(headers) && (is_cut() || self.region.is_cut_from_seat(user)) {
             response.extensions_mut().insert(HangUp::ToOtherGate);
         }
         response
+    }
+
+    /// Whether a balancer may still take this gate, which has no lease, for the one before it.
+    /// Later, it may be the region's only gate, and its waiting page is better than an error.
+    fn may_be_mistaken(&self) -> bool {
+        self.region.is_shared()
+            && self.admission.front_end().is_none()
+            && self.started.elapsed() < self.readiness.trusted_for
     }
 
     /// Lets a user who may be in repeat a request, if the balancer has yet to notice that this gate
