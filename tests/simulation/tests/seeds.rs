@@ -84,6 +84,8 @@ fn fixed_seeds_of_gates_have_no_violations() {
     clean(910_108, 1, &["--gates"]);
     // A quiz goes on in a person's other session, whose answer was lost.
     clean(1_101_805, 1, &["--gates"]);
+    // A person's gate restarts, and another one still remembers the seat that she has left.
+    clean(208_220_204, 1, &["--gates"]);
 }
 
 #[test]

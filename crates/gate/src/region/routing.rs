@@ -175,7 +175,7 @@ impl Region {
         let Target::Gate(gate, is_final) = target else {
             return None;
         };
-        let remembered = self.admission.remembered(user);
+        let remembered = self.admission.remembered_for_others(front_end, user);
         // A gate holds a request only for a seat, or for a slot that may be moments away.
         let has_seat =
             user.shows_seat() || remembered.as_deref().and_then(Kind::of) == Some(Kind::Seat);

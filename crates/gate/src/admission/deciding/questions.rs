@@ -294,6 +294,15 @@ impl Admission {
         token.or_else(|| self.token_by_key(user))
     }
 
+    /// Returns that token for another gate, unless its user has logged out. A gate that has just
+    /// restarted doesn't know of the logout, and would give up the user's new place for the seat.
+    pub fn remembered_for_others(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
+        let peers = front_end.peers();
+        let has_left = |id| peers.with(|gate, _| gate.record(id).is_logged_out());
+        let token = self.remembered(user);
+        token.filter(|token| !unverified_id(token).is_some_and(has_left))
+    }
+
     /// Remembers a token for a user's person and credential.
     pub fn remember_for(&self, front_end: &FrontEnd, user: &User, token: &str) {
         if let Some(person) = &user.person {
