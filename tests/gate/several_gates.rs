@@ -29,8 +29,15 @@ async fn ticket(user: &mut User) -> Value {
 #[ignore = "long: waits for several renewals"]
 async fn any_gate_serves_any_user_and_a_logout_counts_at_all_of_them() {
     let mut full = Full::start().await;
-    full.check_unnoticed(12).await;
     let ports = full.ports.clone();
+    let prefetch = [BROWSER, &[("sec-purpose", "prefetch")]].concat();
+    for &port in &ports {
+        for (user, status) in [(&full.seated[0], 200), (&full.waiting[0], 503)] {
+            let answer = user.clone().at(port).get("/next", &prefetch).await;
+            assert_eq!(answer.unwrap().status, status);
+        }
+    }
+    full.check_unnoticed(12).await;
 
     let mut last = User::new(ports[0]);
     last.queue().await;

@@ -209,6 +209,10 @@ impl WaitingRoom {
             if !matches!(wanted.action, Some(Action::Background | Action::Bypass)) {
                 return Decision::from(Answer::Invitation(None)).into();
             }
+            // The table of seats has only those that have lately passed at this gate.
+            if self.admission.has_steady_seat(user) {
+                return Decision::pass(Basis::Session).into();
+            }
             return self.region.ask(&mut user.as_stranger(), question).await;
         }
         let reply = self.region.ask(user, question).await;

@@ -104,6 +104,20 @@ impl Admission {
             .is_some()
     }
 
+    /// Whether a user shows a seat of their own that is far from any end. It changes nothing.
+    pub fn has_steady_seat(&self, user: &User) -> bool {
+        let seat = user.tokens.first().filter(|_| user.shows_seat());
+        let Some((front_end, seat)) = self.front_end.get().zip(seat) else {
+            return false;
+        };
+        let is_steady = |id| {
+            front_end
+                .peers()
+                .with(|it, now| it.steady(now, id).is_some())
+        };
+        self.is_plainly_in(front_end, user) && front_end.id(seat).is_ok_and(is_steady)
+    }
+
     /// Lets the next requests of a user who is in pass by [`Admission::pass_seated`].
     pub fn remember_seated(&self, user: &User, answer: &Answer) {
         let seat = answer.token_of(user).filter(|_| user.credential.is_none());
