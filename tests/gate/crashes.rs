@@ -85,6 +85,8 @@ async fn users_of_a_killed_gate_continue_at_another_one() {
         return;
     };
     let mut site = Site::start(CAPACITY, 2).await;
+    // A user who enters in the gate's last 0.1 s is in no copy, and has no slot for over 10 s.
+    site.portal.count_as_out_after(Duration::from_secs(8));
     let running = Proxy::Nginx.start(&nginx, &site).await;
     let crowd = Crowd {
         rate: 40.0,
@@ -105,6 +107,8 @@ async fn users_of_a_killed_gate_continue_at_another_one() {
     println!("one gate was killed: {}", crowd.tally());
     let tally = crowd.finish().await;
     check("gone", &site, &tally, CAPACITY, OVERTAKING_AFTER_LOSS_S);
+    let absences = site.portal.requests().absences.len() as u64;
+    assert!(absences <= tally.interrupted_us.len(), "{absences} absent");
     assert_eq!(tally.refused.get("lost"), None, "{:?}", tally.refused);
     assert_eq!(
         site.portal.requests().sessions.len(),

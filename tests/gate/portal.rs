@@ -66,6 +66,9 @@ pub struct Requests {
     pub without_token: Vec<Instant>,
     /// Number of all requests.
     pub total: u64,
+    /// Pauses in sessions that are longer than [`Portal::count_as_out_after`] allows.
+    pub absences: Vec<(Instant, Instant)>,
+    out_after: Option<Duration>,
 }
 
 /// A session, as the portal sees it.
@@ -151,6 +154,12 @@ impl Portal {
         Vec::from_iter(self.recorder.visits.lock().unwrap().values().copied())
     }
 
+    /// Counts a user as out during a longer pause. Use it only for users who never pause that long
+    /// by themselves.
+    pub fn count_as_out_after(&self, pause: Duration) {
+        self.recorder.lock().out_after = Some(pause);
+    }
+
     /// Leaves the portal with one server, or gives it all the others back.
     pub fn set_slow(&self, is_slow: bool) {
         self.recorder.is_slow.store(is_slow, Ordering::Relaxed);
@@ -171,6 +180,7 @@ impl Requests {
             .sessions
             .values()
             .flat_map(|session| [(session.first, 1_i32), (session.last, -1)])
+            .chain(self.absences.iter().flat_map(|it| [(it.0, -1), (it.1, 1)]))
             .chain(
                 self.without_token
                     .iter()
@@ -281,7 +291,10 @@ async fn record(State(recorder): State<Arc<Recorder>>, request: Request, next: N
                     first: now,
                     last: now,
                 });
-                session.last = now;
+                let before = std::mem::replace(&mut session.last, now);
+                if requests.out_after.is_some_and(|it| now - before > it) {
+                    requests.absences.push((before, now));
+                }
             }
             Some((_, None)) => requests.with_ticket += 1,
             None => requests.without_token.push(now),
