@@ -217,7 +217,7 @@ async fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
         .json(&["region", "show", "ent", "normandie"]);
     assert_eq!(region["mode"], "paused");
     assert_eq!(region["reason"], "Le portail est en panne");
-    let audit = console.cluster.json(&["audit"]);
+    let audit = console.cluster.json(&["audit", "--pool", "ent"]);
     assert_eq!(
         audit["records"][0]["what"],
         "pool \"ent\", region \"normandie\": paused"

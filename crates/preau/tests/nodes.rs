@@ -136,7 +136,7 @@ async fn the_audit_trail_shows_who_changed_what_and_why() {
         assert!(line.contains(&part), "{part} is missing in {line}");
     }
 
-    let newest = &cluster.json(&["audit"])["records"][0];
+    let newest = &cluster.json(&["audit", "--pool", "other"])["records"][0];
     assert_eq!(newest["pool"], "other");
     let capacity = &newest["fields"][0];
     let expected = serde_json::json!({"field": "capacity", "from": null, "to": 5});

@@ -203,7 +203,7 @@ fn a_restricted_run_records_the_account_of_each_change() {
     let school = School::anywhere(home.path(), &portal(), &["--restrict"]);
     school.run("pool capacity ent 2").ok();
     let owner = school.started["admins"].as_str().unwrap().split(',').next();
-    let record = &school.run("audit --output json").json()["records"][0];
+    let record = &school.run("audit --pool ent --output json").json()["records"][0];
     assert_eq!(record["caller"].as_str(), owner);
     assert_eq!(record["address"], "127.0.0.1");
 }
