@@ -209,7 +209,7 @@ impl WaitingRoom {
             if !matches!(wanted.action, Some(Action::Background | Action::Bypass)) {
                 return Decision::from(Answer::Invitation(None)).into();
             }
-            // The table of seats has only those that have lately passed at this gate.
+            // The table has a seat only if a request has lately passed on it at this gate.
             if self.admission.has_steady_seat(user) {
                 return Decision::pass(Basis::Session).into();
             }

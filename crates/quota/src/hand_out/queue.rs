@@ -240,7 +240,7 @@ impl State {
 }
 
 /// Returns what the queues may have of `slots`, which the region can get beside those of its block
-/// holders. That may be less than its target, and the block holders' users go before spare slots.
+/// holders. If `slots` is below its target, the block holders' users go before spare slots.
 fn left_for_queues(region: &Region, parts: Parts, slots: u64) -> u64 {
     let lacking = parts.without_queue.saturating_sub(region.leases.plain_held);
     if lacking == 0 {
