@@ -136,7 +136,11 @@ async fn the_audit_trail_shows_who_changed_what_and_why() {
         assert!(line.contains(&part), "{part} is missing in {line}");
     }
 
-    let newest = &cluster.json(&["audit", "--pool", "other"])["records"][0];
+    // The node records its election in the background, so that record can be anywhere.
+    let trail = cluster.json(&["audit"]);
+    let mut records = trail["records"].as_array().unwrap().iter();
+    let newest = records.find(|it| it["what"] != "node 1: became the leader");
+    let newest = newest.unwrap();
     assert_eq!(newest["pool"], "other");
     let capacity = &newest["fields"][0];
     let expected = serde_json::json!({"field": "capacity", "from": null, "to": 5});
