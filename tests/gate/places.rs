@@ -144,16 +144,17 @@ async fn requests_without_the_cookie_do_not_take_a_users_place() {
     let status: serde_json::Value = serde_json::from_slice(&answer.body).unwrap();
     // Until the gate learns that the freed slot is taken, it asks for a new session for the app.
     let is_queued = status["token"].as_str().and_then(Kind::of) == Some(Kind::Ticket);
-    let (expected, retry_s) = if is_queued {
-        ("waiting", "2")
-    } else {
-        ("over", "10")
+    // The waiting user is then ahead of the app, unless both came in the same second.
+    let (expected, retry_s) = match (is_queued, status["ahead"].as_u64()) {
+        (true, Some(0)) => ("waiting", 2..=2),
+        (true, Some(1)) => ("waiting", 8..=12),
+        (false, None) => ("over", 10..=10),
+        _ => panic!("{status}"),
     };
     assert_eq!(status["state"], expected);
-    assert_eq!(
-        (answer.status.as_u16(), answer.header("retry-after")),
-        (429, retry_s)
-    );
+    assert_eq!(answer.status, 429);
+    let told_s: u64 = answer.header("retry-after").parse().unwrap();
+    assert!(retry_s.contains(&told_s), "{told_s} s for {status}");
 
     // A cache may store an image with its cookie. For that reason, a user whose turn has come gets the seat only with a
     // page.

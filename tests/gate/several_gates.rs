@@ -122,9 +122,16 @@ async fn a_person_or_an_app_has_one_place_whichever_gates_they_reach() {
         );
         // One device has a session of its own before the login.
         devices[who % 3].get_in().await;
+        if who >= 2 {
+            open(&mut devices[(who + 1) % 3], &login).await;
+        }
         join_all(devices.iter_mut().map(|device| open(device, &login))).await;
-        let ids = join_all(devices.iter_mut().map(|device| open(device, &login))).await;
-        assert_eq!(ids, [ids[0]; 3]);
+        // If another device logs in first, the person has two sessions until the next pull.
+        eventually("the devices share a session", async || {
+            let ids = join_all(devices.iter_mut().map(|device| open(device, &login))).await;
+            (ids == [ids[0]; 3]).then_some(()).ok_or(format!("{ids:?}"))
+        })
+        .await;
 
         let key = format!("app-{who}");
         for &port in ports.iter().cycle().take(6) {
