@@ -14,8 +14,8 @@ use serde::Serialize;
 
 use super::apply::Update;
 
-const NONE: &str = "the cluster has no earlier budget: the budget has not changed yet, or only \
-    before cluster version 5 or a restore";
+const NONE: &str = "the cluster has no earlier budget: an undo needs a change after the first \
+    budget, and none counts from before cluster version 5 or a restore";
 
 /// List the last changes of the budget, and undo them.
 #[derive(Debug, clap::Args)]
