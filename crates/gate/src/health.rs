@@ -187,7 +187,8 @@ impl Health {
         let address = peers
             .find(|it| !it.is_reachable && !it.is_retiring && !front_end.has_outlasted(it.issuer))?
             .address;
-        let cure = "start that gate, or check its network, `listen`, `advertise` and `keys`";
+        let cure = "if you have just replaced it, wait a minute; otherwise start that gate, or \
+                    check its network, `listen`, `advertise` and `keys`";
         let cure = api::resolve::failure(&address).unwrap_or_else(|| cure.into());
         Some(format!("the gate at {address} is out of reach; {cure}"))
     }

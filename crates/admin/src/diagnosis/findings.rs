@@ -226,8 +226,9 @@ impl Problem {
                 ),
                 match (restarted, holder == quota::LOST_CLUSTER) {
                     (true, _) => {
-                        "It runs again. Another gate may take these slots over within a minute. \
-                         If none does, wait, or stop it and declare it stopped. See its leases"
+                        "That holder has started again. Another gate may take these slots over \
+                         within a minute. If none does, wait until they expire, or stop the holder \
+                         and use `preau holder remove --stopped`. See its leases"
                     }
                     (_, true) => "Once every front-end is back or has stopped, free the slots",
                     _ => "Only if it has stopped, free the slots",
