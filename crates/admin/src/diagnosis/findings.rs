@@ -226,9 +226,10 @@ impl Problem {
                 ),
                 match (restarted, holder == quota::LOST_CLUSTER) {
                     (true, _) => {
-                        "That holder has started again. Another gate may take these slots over \
-                         within a minute. If none does, wait until they expire, or stop the holder \
-                         and use `preau holder remove --stopped`. See its leases"
+                        "That holder has started again. If its region has other gates, one may \
+                         take these slots over within a minute. Otherwise wait until they expire. \
+                         To free them sooner, stop the holder, run `preau holder remove NAME \
+                         --stopped`, and start it again. See its leases"
                     }
                     (_, true) => "Once every front-end is back or has stopped, free the slots",
                     _ => "Only if it has stopped, free the slots",
