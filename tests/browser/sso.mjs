@@ -29,6 +29,7 @@ const PAST_LOGOUT_MS = 25_000;
 const TURN = { timeout: 120_000 };
 const SAML_PASSWORD = 'input#password';
 const CAS_PASSWORD = 'input#passwordfield';
+const EMPTY = { contentType: 'text/html', body: '<link rel=icon href=data:,>' };
 // The hops of a logout that the ENT's servers see.
 const LOGOUT = [
   'moodle/login/logout.php',
@@ -99,8 +100,13 @@ async function computer(browser, firstUser) {
       await self.arrive(address);
       await page.waitForSelector('[data-state=waiting]');
     },
+    // Asks from another tab, because the waiting page reloads itself when its state changes.
     async expectWaiting() {
-      const { state } = await page.evaluate(async () => (await fetch('/preau/turn')).json());
+      const [tab, empty] = [await context.newPage(), new URL('/empty', page.url()).href];
+      await tab.route(empty, (route) => route.fulfill(EMPTY));
+      await tab.goto(empty);
+      const { state } = await tab.evaluate(async () => (await fetch('/preau/turn')).json());
+      await tab.close();
       expect(['waiting', 'checking'].includes(state), `${self.user} is ${state}`);
     },
     async leave() {
@@ -110,8 +116,7 @@ async function computer(browser, firstUser) {
     },
     // Leaves from an empty page, which makes no request that could take a slot again.
     async leaveForGood() {
-      const empty = { contentType: 'text/html', body: '<link rel=icon href=data:,>' };
-      await page.route(`${MAIL}/empty`, (route) => route.fulfill(empty), { times: 1 });
+      await page.route(`${MAIL}/empty`, (route) => route.fulfill(EMPTY), { times: 1 });
       await page.goto(`${MAIL}/empty`);
       await self.leave();
     },
