@@ -23,6 +23,8 @@ const SCHOOL = `https://school.ent.localhost:${OUTSIDE_PORT}`;
 const PAST_LIMIT_MS = (Number(SESSION_S) + Number(GRACE_S) + 2) * 1000;
 // A loan waits at most 10 s for its cookie.
 const PAST_LOAN_MS = 12_000;
+// A prefetch's loan waits for no cookie. It lasts 1 s, and then its gate returns the slot.
+const PAST_PREFETCH_MS = 4000;
 // A session lasts for 20 s after a page of its logout.
 const PAST_LOGOUT_MS = 25_000;
 // A turn takes a session's end and a poll of the waiting page.
@@ -253,6 +255,7 @@ async function speculate(browser) {
 
 async function latecomers(browser) {
   await speculate(browser);
+  await pause(PAST_PREFETCH_MS);
   const [slow, quick, later] =
     await Promise.all(['rtyler', 'msmith', 'later'].map((user) => computer(browser, user)));
   await slow.page.goto(PORTAL);
