@@ -374,3 +374,41 @@ fn a_region_remembers_a_limited_number_of_claims() {
     let states = claim(&mut state, second, 3, remembered_ms, most..most + 1);
     assert_eq!(states, [(most, ClaimState::Granted)]);
 }
+
+/// Lets a front-end restart while its claim waits for the issuer, and then claim the user as its
+/// own. Returns the answer to a third front-end's claim, after the issuer has gone.
+fn claim_after_a_restart(version: u8) -> ClaimState {
+    let mut region = Region::new();
+    region.run(Command::RaiseVersion(version)).unwrap();
+    region.play(&Event::Issue { front_end: 0 });
+    let issuer = region.tokens[&0];
+    let claim = |region: &mut Region, front_end, issuer| {
+        region.tokens.insert(0, issuer);
+        region.play(&Event::Claim {
+            front_end,
+            token: 0,
+        });
+        region.report(front_end, false);
+        match region.front_ends[front_end].has.contains(&0) {
+            true => ClaimState::Granted,
+            false => ClaimState::Pending,
+        }
+    };
+    assert_eq!(claim(&mut region, 1, issuer), ClaimState::Pending);
+    let kept = claim(&mut region, 1, quota::KEPT_BY_CLAIMER);
+    assert_eq!(kept, ClaimState::Granted);
+    region.play(&Event::Return { front_end: 0 });
+    region.play(&Event::Restore);
+    for _ in 0..12 {
+        region.play(&Event::Wait(1_000));
+        region.report(1, false);
+    }
+    claim(&mut region, 2, issuer)
+}
+
+#[test]
+fn front_end_that_kept_a_user_during_its_claim_is_asked_for_them() {
+    assert_eq!(claim_after_a_restart(5), ClaimState::Pending);
+    // The logs of earlier versions must give the same state as ever.
+    assert_eq!(claim_after_a_restart(4), ClaimState::Granted);
+}

@@ -58,7 +58,8 @@ pub(crate) enum Owner {
     },
     /// Nobody: the token is used up.
     UsedUp,
-    /// The lease that claimed it while `leases` were silent. Each of these still has to learn that it has lost the token.
+    /// The lease that got it without an answer from `leases`, mostly because they were silent. Each
+    /// of these still has to learn that it has lost the token.
     Silent {
         leases: Vec<LeaseId>,
         claimer: LeaseId,
@@ -171,6 +172,17 @@ impl Claims {
         }
         self.set_owner(id, now_s, Owner::Lease(claimer));
         ClaimState::Granted
+    }
+
+    /// Ends the wait of a claim that [`Claims::claim_kept`] has granted. Otherwise the next claim
+    /// would ask only the former owners, and not the front-end that has the user.
+    pub fn record_kept(&mut self, id: u64, lease: LeaseId, now_s: u32) {
+        let owner = self.tokens.get(&id).map(|token| token.owner.clone());
+        if let Some(Owner::Asked { leases, claimer }) = owner
+            && claimer == lease
+        {
+            self.set_owner(id, now_s, Owner::Silent { leases, claimer });
+        }
     }
 
     /// Records that the owner releases a claimed token, or has used it up. Answers of other leases are ignored.

@@ -14,7 +14,7 @@ impl State {
         index: LeaseIndex,
         queue: &QueueReport,
     ) -> Vec<(u64, ClaimState)> {
-        let now_s = self.now.second();
+        let (now_s, version) = (self.now.second(), self.version());
         let leases = &self.leases;
         let lease = &leases[index];
         let region = &mut self.pools[lease.pool].regions[lease.region];
@@ -46,7 +46,11 @@ impl State {
                 ids
             };
             let state = if claim.issuer == KEPT_BY_CLAIMER {
-                region.claims.claim_kept(claim.id, lease.id, now_s, contact)
+                let state = region.claims.claim_kept(claim.id, lease.id, now_s, contact);
+                if version >= 5 {
+                    region.claims.record_kept(claim.id, lease.id, now_s);
+                }
+                state
             } else {
                 region
                     .claims

@@ -17,6 +17,7 @@
 //! | | lending limits, bookings and the trickle; new users per minute; recovery from outages |
 //! | | earlier revisions of the budget; the audit trail in backups |
 //! | | a class saves up no turns from one queue to the next |
+//! | | a front-end that restarts during its claim for a user is recorded as their owner |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
