@@ -1,6 +1,7 @@
 //! Builds the programs of earlier releases.
 
 use std::fs::File;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -15,12 +16,13 @@ const RELEASES: &[(&str, &str, u8)] = &[
     ("e2bb11d7c8a49f5c2024bb40d26d1901e77c4ae8", "0.2.0", 2),
     ("0b34a1f2ae44deeb0e5d27477155929758238fa1", "0.3.0", 3),
     ("25885de6e8cb72b91db4da88d7cfe4b7f511372f", "0.4.0", 4),
+    ("d1d9e27164abf946be9576a6f6896d946ea1341f", "0.5.0", 5),
 ];
 
 /// A release that has been built.
 #[derive(Debug)]
 pub struct Release {
-    /// Its `preau`.
+    /// Its `preau`, or the program of [`with_rules`].
     pub program: PathBuf,
     /// Version that `preau --version` prints.
     pub version: &'static str,
@@ -54,33 +56,73 @@ fn release(&(commit, version, cluster_version): &(&str, &'static str, u8)) -> Op
     })
 }
 
-/// Builds a release, unless it was built before. `None` if this source tree has no history.
+/// Builds a program with the `quota` of each release. `source` takes the release's cluster version.
+pub fn with_rules(source: impl Fn(u8) -> String) -> impl Iterator<Item = Release> {
+    RELEASES
+        .iter()
+        .filter_map(move |&(commit, version, cluster_version)| {
+            let (main, mut hasher) = (source(cluster_version), DefaultHasher::new());
+            main.hash(&mut hasher);
+            let name = format!("rules-{commit}-{:x}", hasher.finish());
+            let program = build_once(commit, &name, |dir, tree| {
+                let programs = tree.join("crates/quota/src/bin");
+                std::fs::create_dir(&programs).unwrap();
+                std::fs::write(programs.join("rules.rs"), main).unwrap();
+                let flags = [
+                    "--locked".into(),
+                    "--package=quota".into(),
+                    unoptimised("quota"),
+                ];
+                build(dir, tree, "rules", &flags)
+            })?;
+            Some(Release {
+                program,
+                version,
+                cluster_version,
+            })
+        })
+}
+
 fn program(commit: &str) -> Option<PathBuf> {
+    build_once(commit, &format!("preau-{commit}"), |dir, tree| {
+        let mut flags = vec!["--locked".to_owned()];
+        flags.extend(["quota", "front_end", "client", "sim"].map(unoptimised));
+        // With the tests' features, cargo reuses the dependencies that `.ci/run` has copied here.
+        if tree.join("tests/features").exists() {
+            flags.push("--all-features".into());
+        }
+        build(dir, tree, "preau", &flags)
+    })
+}
+
+fn unoptimised(package: &str) -> String {
+    format!("--config=profile.dev.package.{package}.opt-level=0")
+}
+
+/// Builds a program from a release's tree, unless it was built before under this name. `None` if
+/// this source tree has no history.
+fn build_once(
+    commit: &str,
+    name: &str,
+    build: impl FnOnce(&Path, &Path) -> PathBuf,
+) -> Option<PathBuf> {
     let (dir, _only_build) = build_dir();
-    let (program, source) = (dir.join(format!("preau-{commit}")), dir.join("source"));
+    let (program, tree) = (dir.join(name), dir.join("source"));
     if program.exists() {
         return Some(program);
     }
-    if source.exists() {
-        std::fs::remove_dir_all(&source).unwrap();
+    if tree.exists() {
+        std::fs::remove_dir_all(&tree).unwrap();
     }
-    std::fs::create_dir_all(&source).unwrap();
+    std::fs::create_dir_all(&tree).unwrap();
     let archive = dir.join("source.tar");
     let mut git = Command::new("git");
     git.args(["archive", commit, "--output"]).arg(&archive);
     needs::or_skip(needs::run(git.current_dir(repository())))?;
     // The releases share their dependencies. With fresh file times, cargo builds the rest again.
     let mut tar = Command::new("tar");
-    needs::run(tar.arg("-xmf").arg(&archive).current_dir(&source)).unwrap();
-    let mut flags = vec!["--locked".to_owned()];
-    for name in ["quota", "front_end", "client", "sim"] {
-        flags.push(format!("--config=profile.dev.package.{name}.opt-level=0"));
-    }
-    // With the tests' features, cargo reuses the dependencies that `.ci/run` has copied here.
-    if source.join("tests/features").exists() {
-        flags.push("--all-features".into());
-    }
-    std::fs::rename(build(&dir, &source, "preau", &flags), &program).unwrap();
+    needs::run(tar.arg("-xmf").arg(&archive).current_dir(&tree)).unwrap();
+    std::fs::rename(build(&dir, &tree), &program).unwrap();
     Some(program)
 }
 

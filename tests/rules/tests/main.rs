@@ -19,5 +19,6 @@ mod golden;
 mod largest_numbers;
 mod queues;
 mod refusals;
+mod releases;
 mod scenarios;
 mod token_claims;
