@@ -24,7 +24,6 @@ enum Vice {
     Hoards,
     Backdates,
     Lags,
-    RunsAhead,
     Complains,
 }
 
@@ -40,9 +39,9 @@ struct Mood {
 
 impl Mood {
     fn new(capacity: u64, random: &mut Rng) -> Self {
-        use Vice::{Backdates, Complains, Hoards, Lags, RunsAhead};
+        use Vice::{Backdates, Complains, Hoards, Lags};
         let most = capacity * pick(random, &[0, 1, 1, 3, 10]) / 10;
-        let vices = [Hoards, Hoards, Backdates, Lags, RunsAhead, Complains];
+        let vices = [Hoards, Hoards, Backdates, Lags, Complains];
         Self {
             crowd: random.u64(..=most),
             spare: pick(random, &[0, 1, 2, 4, 16]),
@@ -58,6 +57,8 @@ pub struct FrontEnd {
     region: &'static str,
     capacity: u64,
     kind: Kind,
+    /// One in so many groups of users brings old tickets.
+    old_tickets: u32,
     mood: Mood,
     next_ms: u64,
     epoch: u64,
@@ -79,6 +80,7 @@ impl FrontEnd {
             region,
             capacity,
             kind: pick(random, &[Kind::Block, Kind::Queue, Kind::Gate, Kind::Gate]),
+            old_tickets: pick(random, &[2, 10, 1_000]),
             mood: Mood::new(capacity, random),
             next_ms: 0,
             epoch: 1,
@@ -93,7 +95,7 @@ impl FrontEnd {
         }
     }
 
-    /// Returns its next request, if that is due.
+    /// Returns its next request, if that is due. `now_ms` is its own estimate of cluster time.
     pub fn request(&mut self, state: &State, now_ms: u64, random: &mut Rng) -> Option<Proposal> {
         if now_ms < self.next_ms {
             return None;
@@ -157,6 +159,9 @@ impl FrontEnd {
         for users in [0; 2].map(|_| random.u32(..=missing.div_ceil(4))) {
             if users > 0 && self.waiting.len() < Bucket::EXACT {
                 let class = pick(random, &[0, 0, 0, 1, 2, 3]);
+                // Users with an old ticket have been overtaken.
+                let second =
+                    second - u32::from(one_in(random, self.old_tickets)) * random.u32(..60);
                 *self.waiting.entry((class, second)).or_default() += users;
                 self.counts.arrived += users;
             }
@@ -177,7 +182,6 @@ impl FrontEnd {
         let second = (now_ms / 1_000) as u32;
         match self.mood.vice {
             Some(Vice::Backdates) => second - 30,
-            Some(Vice::RunsAhead) => second + 3,
             _ => second,
         }
     }

@@ -24,12 +24,18 @@ pub fn generate(newest: u8, seed: u64) -> Vec<LogEntry> {
     };
     let upgrade_at = random.usize(..ENTRIES / 2);
     let (mut state, mut log) = (State::default(), Vec::new());
-    let mut now_ms = 1_000_000;
+    let (mut now_ms, mut ahead_ms) = (1_000_000, 0);
     while log.len() < ENTRIES {
         now_ms += match random.u16(..1_000) {
-            0 => random.u64(..40_000),
+            0 => random.u64(..40) * 1_000,
+            // Round times often meet a deadline exactly.
+            _ if seed.is_multiple_of(2) => random.u64(..3) * 200,
             _ => random.u64(..400),
         };
+        // Without a leader, cluster time stands still, and the front-ends get ahead of it.
+        if one_in(random, 40) {
+            ahead_ms = pick(random, &[0, 0, 2_500]);
+        }
         let version = if log.len() < upgrade_at {
             first
         } else {
@@ -40,7 +46,7 @@ pub fn generate(newest: u8, seed: u64) -> Vec<LogEntry> {
             proposals.push(Command::RaiseVersion(version).into());
         } else {
             for (at, it) in front_ends.iter_mut().enumerate() {
-                if let Some(request) = it.request(&state, now_ms, random) {
+                if let Some(request) = it.request(&state, now_ms + ahead_ms, random) {
                     senders.push(at);
                     proposals.push(request);
                 }

@@ -1,5 +1,5 @@
 //! Replays generated logs through each release's own `quota` and through today's. Both must give
-//! the same answers and the same snapshot after every entry, or a cluster splits during an upgrade.
+//! the same answers and snapshots, or a cluster splits during an upgrade.
 //!
 //! `PREAU_REPLAY_SEEDS=A..B` chooses the seeds.
 
@@ -55,7 +55,7 @@ fn compare(release: &Release, seed: u64) {
 #[test]
 #[ignore = "long: builds the rules of each release"]
 fn each_release_replays_generated_logs_like_today() {
-    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..12".into());
+    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..40".into());
     let (from, to) = seeds.split_once("..").unwrap();
     for release in releases::with_rules(source) {
         for seed in from.parse().unwrap()..to.parse().unwrap() {

@@ -84,6 +84,12 @@ impl Operator {
     fn edits(&self, state: &State, random: &mut Rng) -> Vec<Edit> {
         let now_s = state.now_ms() as i64 / 1_000;
         let mut edits = Vec::new();
+        if one_in(random, 8) {
+            let region = Some(pick(random, &REGIONS).to_owned());
+            let mode = pick(random, &[Mode::Paused, Mode::Open, Mode::Open]);
+            let set = |(class, _): (&str, _)| set_mode(region.clone(), Some(class.into()), mode);
+            return CLASSES.map(set).map(Edit::Change).into();
+        }
         if state.version() >= 2 && one_in(random, 5) {
             let until_s = random.bool().then(|| now_s + random.i64(1..60));
             let term = pick(random, &[Term::Usual, Term::Override { until_s }]);
@@ -222,6 +228,10 @@ fn mode(state: &State, random: &mut Rng) -> Change {
         };
         (region, class, pick(random, modes))
     };
+    set_mode(region, class, mode)
+}
+
+fn set_mode(region: Option<String>, class: Option<String>, mode: Mode) -> Change {
     Change::SetMode {
         pool: POOL.into(),
         region,
