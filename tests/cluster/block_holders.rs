@@ -104,3 +104,29 @@ async fn doctor_names_holders_that_are_dead_deaf_or_above_their_target() {
     let advice = cluster.wait_for_finding("has the same name").await;
     assert!(!advice.contains("holder remove"), "{advice}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a wish lapses after 10 s"]
+async fn script_that_pauses_renews_with_its_last_wish() {
+    let cluster = Cluster::start(1).await;
+    let run = |line: &str| cluster.json(&Vec::from_iter(line.split(' ')));
+    cluster.operate("pool set demo --capacity 120").await;
+    cluster.operate("region set demo normandie").await;
+    cluster
+        .operate("region set demo bretagne --nominal 30")
+        .await;
+    let borrower = run("lease take demo normandie portal-7 --wanted 1000")["lease_id"].take();
+    let owner = run("lease take demo bretagne portal-9 --wanted 30")["lease_id"].take();
+    until("the lapse", async || run("pool show demo")["wanted"] == 120).await;
+    assert_eq!(
+        run("holder list --holder portal-9")["holders"][0]["wanted"],
+        30
+    );
+    assert_eq!(
+        run(&format!("lease renew {borrower} --kept 90"))["slots"],
+        90
+    );
+    assert_eq!(run(&format!("lease renew {owner}"))["slots"], 30);
+    cluster.operate("pool set demo --capacity 2000").await;
+    assert_eq!(run(&format!("lease renew {borrower}"))["slots"], 1_000);
+}

@@ -385,6 +385,10 @@ const BLOCK_LEASES: &[(&str, u64, u64)] = &[
         10,
     ),
     ("mode ent paused reason=x; capacity ent slots=4", 0, 10),
+    ("mode ent frozen reason=x; capacity ent slots=4", 4, 4),
+    ("mode ent frozen reason=x; region ent corse ceiling=4", 4, 4),
+    ("mode ent frozen reason=x; reserve ent other slots=96", 4, 4),
+    ("mode ent frozen reason=x; portal ent corse slots=4", 4, 10),
     // The holder names no classes, so only all of them together stop it.
     ("mode ent class=a paused reason=x", 12, 12),
     (

@@ -128,6 +128,9 @@ for zone in 'Zone B' Corse; do
 done
 printf 'date,zone,nom_jour_ferie\n%s-05-01,Métropole,1er mai' $year >jours_feries_metropole.csv"#;
 
+/// A reader's pause before a step of the tutorial. A silent holder's wish lapses meanwhile.
+const READING: Duration = Duration::from_secs(15);
+
 /// How long a server may take to listen. `cargo run` may have to compile first.
 const START: Duration = Duration::from_secs(1_200);
 
@@ -318,6 +321,9 @@ impl Site {
             } else {
                 if last.starts_with("preau report") {
                     machine.run(WAIT_FOR_FIGURES);
+                }
+                if page == TUTORIAL && last.starts_with("preau lease") {
+                    sleep(READING);
                 }
                 if block.commands.contains("school_calendar") {
                     machine.run(DOWNLOAD_HOLIDAYS);

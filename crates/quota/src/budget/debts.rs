@@ -7,6 +7,7 @@ use crate::budget::allowances::Allowances;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::RegionIndex;
+use crate::messages::settings::rules::Mode;
 use crate::messages::time::ClusterTime;
 
 impl Pool {
@@ -17,13 +18,31 @@ impl Pool {
     /// other region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
         let others = self.demand.without(region);
-        if !region.admits && (others.short == 0 || mutation::on("keep-while-stopped")) {
+        let harms_none = others.short == 0 || mutation::on("keep-while-stopped");
+        if !region.admits && harms_none && !self.is_frozen_above_limits(region) {
             return region.leases.own();
         }
         let guaranteed = region.need().min(self.guarantee(region));
         let left = self.usable().saturating_sub(others.users);
         let most = region.ceiling.unwrap_or(u64::MAX);
         self.target(region).max(guaranteed.max(left).min(most))
+    }
+
+    /// Whether a region is frozen above its ceiling or the capacity. Unlike a paused one, it admits
+    /// users, so it wouldn't come down by itself.
+    fn is_frozen_above_limits(&self, region: &Region) -> bool {
+        let most = region.ceiling.unwrap_or(u64::MAX);
+        self.accounts.version() >= 6
+            && self.status_in(region).mode == Mode::Frozen
+            && (self.held > self.usable() || region.leases.own() > most)
+    }
+
+    /// Slots that a frozen region may fill again. An operator's limit for its portal lowers them,
+    /// but a slow portal doesn't: a frozen region would never get those slots back.
+    pub fn frozen_target(&self, region: &Region) -> u64 {
+        let is_bound = self.accounts.version() >= 6 && self.status_in(region).mode == Mode::Frozen;
+        let limit = region.portal.slots.filter(|_| is_bound);
+        self.lasting_target(region).min(limit.unwrap_or(u64::MAX))
     }
 
     /// Slots that the cluster reclaims from a region after the reclaim time.

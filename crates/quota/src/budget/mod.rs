@@ -16,3 +16,4 @@ pub(crate) mod region;
 pub(crate) mod reserves;
 pub(crate) mod sharing;
 pub(crate) mod shortage;
+pub(crate) mod wishes;

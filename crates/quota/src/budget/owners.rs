@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
+use crate::budget::sharing::guaranteed;
 use crate::limits::TTL_MS;
 use crate::messages::time::ClusterTime;
 
@@ -50,6 +51,18 @@ impl Pool {
         if self.demand.unmet > 0 {
             let regions = self.regions.values_mut();
             regions.for_each(|region| region.note_request(now.second()));
+        }
+    }
+
+    /// Fits the kept slots into those that exist, after the capacity has fallen. A region that
+    /// counted on the others wouldn't ask for its guarantee.
+    pub fn cut_kept_slots(&mut self) {
+        let (exist, kept) = (self.unheld(), self.demand.kept);
+        let regions = self.regions.iter().filter(|(_, it)| it.kept.slots > 0);
+        for index in Vec::from_iter(regions.map(|(index, _)| index)) {
+            self.change_region(index, |region| {
+                region.kept.slots = guaranteed(region.kept.slots, exist, kept.into());
+            });
         }
     }
 

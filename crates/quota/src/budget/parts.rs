@@ -65,7 +65,7 @@ impl Pool {
             let amount = region.parts(self.target(region)).without_queue;
             region.demands.part(index, lease.demand(), amount)
         } else {
-            self.lease_share(index, lease)
+            self.part_of_region(index, lease, self.frozen_target(region))
         };
         let target = match self.recalled(region) {
             0 => share,
@@ -76,8 +76,14 @@ impl Pool {
 
     /// Slots that a live lease may keep for any time, even if its holder wants fewer.
     pub fn lease_share(&self, index: LeaseIndex, lease: &Lease) -> u64 {
+        let lasting = self.lasting_target(&self.regions[lease.region]);
+        self.part_of_region(index, lease, lasting)
+    }
+
+    /// A live lease's part of the slots that its region may keep.
+    fn part_of_region(&self, index: LeaseIndex, lease: &Lease, lasting: u64) -> u64 {
         let region = &self.regions[lease.region];
-        let (leases, lasting) = (&region.leases, self.lasting_target(region));
+        let leases = &region.leases;
         let (held, part, count) = match self.status_in(region).mode {
             Mode::Draining => return 0,
             Mode::Open if lease.queue.is_none() => {

@@ -15,6 +15,7 @@ use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
 use crate::budget::sharing::{Guarantees, RegionRequest, fill, share_by_name};
+use crate::budget::wishes::LapsedWishes;
 use crate::index::{LeaseId, LeaseIndex, RegionIndex, Slab};
 use crate::leases::holders::Holders;
 use crate::leases::lease::{Granted, Lease};
@@ -47,6 +48,7 @@ pub(crate) struct Pool {
     pub regions: Slab<RegionIndex, Region>,
     pub holders: Holders,
     pub lifetimes: Lifetimes,
+    pub lapsed: LapsedWishes,
     pub accounts: &'static dyn Accounts,
 
     /// Slots counted against the capacity.
@@ -77,6 +79,8 @@ pub(crate) struct Pool {
 
 /// The part of the [hand-out](crate::hand_out) that keeps a pool's sums and answers reads.
 pub(crate) trait Accounts: std::fmt::Debug + Sync + std::panic::RefUnwindSafe {
+    /// Returns the cluster version.
+    fn version(&self) -> u8;
     /// Returns what a region adds to the pool's demand, after it has given back `freed` slots.
     fn count_demand(&self, region: &mut Region, guarantee: u64, freed: u64) -> Demand;
     /// Does what concerns all regions, and is therefore done once for each batch.
@@ -118,6 +122,7 @@ impl Pool {
             regions: Slab::default(),
             holders: Holders::default(),
             lifetimes: Lifetimes::default(),
+            lapsed: LapsedWishes::default(),
             held: 0,
             with_queue: 0,
             demand: Demand::default(),
@@ -166,6 +171,13 @@ impl Pool {
     /// Slots that no lease has, and that are kept for no region.
     pub fn free(&self) -> u64 {
         self.unheld().saturating_sub(self.demand.kept)
+    }
+
+    /// Records the part of a block holder's wish that doesn't count.
+    pub fn set_lapsed(&mut self, lease: LeaseIndex, slots: u64) {
+        if self.accounts.version() >= 6 {
+            self.lapsed.set(lease, slots);
+        }
     }
 
     /// Slots that a region's nominal and its bookings guarantee.
@@ -223,7 +235,10 @@ impl Pool {
             }
             match new {
                 Some(demand) => region.demands.insert(lease, demand),
-                None => drop(region.end_turn(lease)),
+                None => {
+                    region.end_turn(lease);
+                    self.lapsed.set(lease, 0);
+                }
             }
         }
         let taken = now.held.saturating_sub(before.held);

@@ -16,10 +16,11 @@ impl State {
             let granted = pool.grant(kept, kept);
             return self.reclaim(index, granted, true);
         }
+        let returned = self.leases[index].slots.saturating_sub(kept);
         let wanted = self.record_wish(index, kept, wished);
         let (lease, pool) = self.lease_and_pool(index);
         pool.rebalance_if_due(now);
-        let (region, target) = (&pool.regions[lease.region], pool.block_target(index, lease));
+        let (region, mut target) = (&pool.regions[lease.region], pool.block_target(index, lease));
         // A new lease has had no pause.
         let pause_ms = match lease.granted.ttl_ms {
             0 => 0,
@@ -36,6 +37,13 @@ impl State {
                 let part = region.parts(pool.target(region)).without_queue;
                 more = more.min(part.saturating_sub(region.leases.plain_held));
             }
+        }
+        // A silent holder may be a person or a script, for whom these slots were given back.
+        // The next request can have them, so they idle for one round at most.
+        let left_for_others = returned.min(pool.lapsed.sum() - pool.lapsed.of(index));
+        let most = pool.unheld().saturating_sub(left_for_others);
+        if left_for_others > 0 && more > most {
+            (more, target) = (most, kept + most);
         }
         if let announced @ 1.. = region.announced() {
             // A lease grows from the kept slots first, and these are for users of the queue.
@@ -66,14 +74,15 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         let region = &pool.regions[lease.region];
         // Users of shut classes are no demand: other regions can use the slots.
-        let wished = match wished > kept && region.admits && pool.is_stopped(region) {
+        let counted = match wished > kept && region.admits && pool.is_stopped(region) {
             true => kept,
             false => wished,
         };
+        pool.set_lapsed(index, wished - counted);
         let longest_s = pool.rules.reclaim_after_ms() / 1_000;
         let region = &mut pool.regions[lease.region];
         let before = (lease.slots, lease.wanted, region.deferred);
-        let wanted = region.wanted_in_turn(index, (kept, wished), (now_s, longest_s));
+        let wanted = region.wanted_in_turn(index, (kept, counted), (now_s, longest_s));
         if before != (kept, wanted, region.deferred) {
             self.set_lease(index, Phase::Live, kept, wanted);
         }

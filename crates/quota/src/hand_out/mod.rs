@@ -56,7 +56,8 @@ impl State {
             2 => &Legacy(2),
             3 => &Legacy(3),
             4 => &Legacy(4),
-            _ => &Current,
+            5 => &Current(5),
+            _ => &Current(6),
         }
     }
 }
@@ -85,8 +86,9 @@ impl HandOut for Legacy {
     }
 }
 
+/// The rules from cluster version 5 on.
 #[derive(Debug)]
-struct Current;
+struct Current(u8);
 
 impl HandOut for Current {
     fn to_block(&self, state: &mut State, index: LeaseIndex, kept: u64, wanted: u64) -> Granted {
@@ -114,16 +116,25 @@ impl HandOut for Current {
 }
 
 impl Accounts for Current {
+    fn version(&self) -> u8 {
+        self.0
+    }
+
     fn count_demand(&self, region: &mut Region, guarantee: u64, freed: u64) -> Demand {
         region.count_demand(guarantee, freed)
     }
 
     fn settle(&self, pool: &mut Pool, now: ClusterTime) {
+        let is_overdrawn = self.0 >= 6 && pool.demand.kept > pool.unheld();
+        if is_overdrawn {
+            pool.cut_kept_slots();
+        }
         if pool.has_expiry || pool.demand.unready > 0 {
             pool.serve_owners(now);
         }
         // Sessions above a portal's limit can fill a pool that needs no rebalance.
-        if pool.has_new_shares || !pool.is_contended() && pool.demand.unmet > pool.free() {
+        let is_full = !pool.is_contended() && pool.demand.unmet > pool.free();
+        if pool.has_new_shares || is_full || is_overdrawn {
             pool.note_requests(now);
             pool.note_debts(now);
         }

@@ -84,7 +84,7 @@ impl State {
                 let excess = held.saturating_sub(region.parts(pool.target(region)).with_queue);
                 slots - part_of(excess, slots, held)
             }
-            _ => slots - part_of(pool.debt(region), slots, region.leases.own()),
+            _ => slots - part_of(excess(pool, region), slots, region.leases.own()),
         };
         let answer = QueueAnswer {
             admissions: decision.admissions.into(),
@@ -200,11 +200,9 @@ impl State {
         }
         let (region, in_use) = (&pool.regions[lease.region], lease.expect_queue().in_use);
         let owed = match pool.recalled(region) {
-            0 => pool.debt(region),
+            0 => excess(pool, region),
             // Until an idle slot is given back, it helps no owner.
-            _ => pool
-                .debt(region)
-                .max(region.leases.own() - pool.guarantee(region)),
+            _ => excess(pool, region).max(region.leases.own() - pool.guarantee(region)),
         };
         let free = lease
             .slots
@@ -237,6 +235,14 @@ impl State {
             reserves.promise(&lease.holder, lease.epoch, confirmed, sharers, room)
         })
     }
+}
+
+/// Slots that a region which isn't open gives back as its sessions end.
+fn excess(pool: &Pool, region: &Region) -> u64 {
+    region
+        .leases
+        .own()
+        .saturating_sub(pool.frozen_target(region))
 }
 
 /// Returns what the queues may have of `slots`, which the region can get beside those of its block

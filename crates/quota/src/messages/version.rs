@@ -18,6 +18,8 @@
 //! | | earlier revisions of the budget; the audit trail in backups |
 //! | | a class saves up no turns from one queue to the next |
 //! | | a front-end that restarts during its claim for a user is recorded as their owner |
+//! | 6 | lowered limits bind a frozen region, and the slots that are kept for a region |
+//! | | a lease remembers a wish that has lapsed |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -29,7 +31,7 @@ use crate::messages::settings::edit::Edit;
 /// Version of a new state.
 pub const FIRST_VERSION: u8 = 1;
 /// Newest version that this release supports.
-pub const NEWEST_VERSION: u8 = 5;
+pub const NEWEST_VERSION: u8 = 6;
 
 /// The version of a state.
 #[derive(Debug, Clone, Copy)]

@@ -83,6 +83,7 @@ pub(super) enum Field {
         region: String,
         allowances: Allowances,
     },
+    LapsedWishes(Vec<(LeaseId, u64)>),
 }
 
 impl State {
@@ -174,6 +175,11 @@ impl State {
         let wishing = Vec::from_iter(wishing.map(|lease| (lease.id, lease.patience)));
         if !wishing.is_empty() {
             fields.push(Field::Patience(wishing));
+        }
+        let lapsed = self.pools_by_name().flat_map(|pool| pool.lapsed.iter());
+        let lapsed = Vec::from_iter(lapsed.map(|(index, slots)| (self.leases[index].id, slots)));
+        if !lapsed.is_empty() {
+            fields.push(Field::LapsedWishes(lapsed));
         }
         fields
     }
@@ -317,6 +323,15 @@ impl State {
                     (lease.phase == Phase::Live && lease.queue.is_none()).then_some(())?;
                     lease.patience = patience;
                     self.stale_queues.add(index, lease.stale_at()?);
+                }
+            }
+            Field::LapsedWishes(leases) => {
+                for &(lease, slots) in leases {
+                    let index = self.leases.find(lease).ok()?;
+                    let (lease, pool) = self.lease_and_pool(index);
+                    let is_plain = lease.phase == Phase::Live && lease.queue.is_none();
+                    (is_plain && slots <= MAX_SLOTS).then_some(())?;
+                    pool.set_lapsed(index, slots);
                 }
             }
         }

@@ -97,7 +97,9 @@ impl State {
     /// Drops what a silent block holder has wished for beyond its slots.
     fn drop_wish(&mut self, index: LeaseIndex) {
         let (lease, pool) = self.lease_and_pool(index);
-        pool.regions[lease.region].end_turn(index);
+        let turn = pool.regions[lease.region].end_turn(index);
+        let lapsed = lease.wanted.saturating_sub(lease.slots) + turn.map_or(0, |it| it.deferred);
+        pool.set_lapsed(index, pool.lapsed.of(index) + lapsed);
         self.change_lease(index, |lease| {
             (lease.wanted, lease.patience) = (lease.wanted.min(lease.slots), 0);
         });

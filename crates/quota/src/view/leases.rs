@@ -28,7 +28,8 @@ pub struct LeaseView {
     pub seq: u64,
     /// Slots counted against the budget.
     pub slots: u64,
-    /// Slots wanted.
+    /// Slots wanted. Without a queue, they are those of the last request, also once that wish has
+    /// lapsed.
     pub wanted: u64,
     /// Slots that the sharing rules give the lease.
     pub target: u64,
@@ -99,6 +100,12 @@ impl State {
         self.lease_view(self.leases.find(lease).ok()?)
     }
 
+    /// Returns the part of a lease's `wanted` that its region's demand no longer counts.
+    pub fn lapsed_wish(&self, lease: LeaseId) -> u64 {
+        let lapsed = |index| self.pools[self.leases[index].pool].lapsed.of(index);
+        self.leases.find(lease).map_or(0, lapsed)
+    }
+
     /// Returns the number of a lease's last request, and its target while it is live.
     pub fn lease_target(&self, lease: LeaseId) -> Option<(u64, Option<u64>)> {
         let index = self.leases.find(lease).ok()?;
@@ -163,7 +170,7 @@ impl State {
             epoch: lease.epoch,
             seq: lease.seq,
             slots: lease.slots,
-            wanted: lease.wanted + turn.map_or(0, |turn| turn.deferred),
+            wanted: lease.wanted + turn.map_or(0, |turn| turn.deferred) + pool.lapsed.of(index),
             target,
             expires_ms: lease.until.0,
             phase,

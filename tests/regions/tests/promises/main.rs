@@ -4,6 +4,7 @@
 mod cluster;
 mod foreign;
 mod lending;
+mod lowered;
 mod rate;
 mod seeds;
 mod stories;

@@ -341,7 +341,8 @@ impl Run {
         for region in self.state.regions("ent") {
             let mine = || leases.iter().filter(|l| l.region == region.name);
             assert_eq!(mine().map(|l| l.slots).sum::<u64>(), region.held);
-            assert_eq!(mine().map(|l| l.wanted).sum::<u64>(), region.wanted);
+            let counted = mine().map(|l| l.wanted - self.state.lapsed_wish(l.lease));
+            assert_eq!(counted.sum::<u64>(), region.wanted);
             assert_eq!(mine().count() as u64, region.leases);
         }
         for lease in &leases {

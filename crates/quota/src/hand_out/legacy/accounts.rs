@@ -15,6 +15,10 @@ use crate::messages::time::ClusterTime;
 pub(crate) struct Legacy(pub u8);
 
 impl Accounts for Legacy {
+    fn version(&self) -> u8 {
+        self.0
+    }
+
     /// All demand is a need. `kept` counts overtaken users, and `unmet` the assured among them.
     fn count_demand(&self, region: &mut Region, _: u64, _: u64) -> Demand {
         let (usable, held) = (region.usable().unwrap_or(u64::MAX), region.leases.held);
