@@ -46,6 +46,12 @@ pub struct RegionCount {
     /// Slots without a session that the cluster can't know to be idle. They are those of block
     /// holders, dead front-ends and made-up users.
     pub withheld: u64,
+    /// Its limit of new users per minute, without the part of its dead front-ends.
+    #[serde(default)]
+    pub rate: Option<u64>,
+    /// Slots that may idle for users who wait for that rate.
+    #[serde(default)]
+    pub kept_for_rate: u64,
     /// Slots that the cluster has reclaimed, and that may still carry sessions.
     pub reclaimed: u64,
     /// Users who are in.

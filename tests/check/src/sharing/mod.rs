@@ -107,16 +107,20 @@ impl Pool<'_> {
         })
     }
 
-    /// An owner has what it has asked for since a reclaim time and a lease lifetime.
+    /// An owner has what it has asked for since a reclaim time and a lease lifetime, or its users
+    /// enter as fast as its rate allows.
     fn bounded_return(&self, region: usize, judged: &mut Judged) -> Finding {
         (0..self.standings.len()).find_map(|at| {
-            let start = self.time.before(at, self.return_ns(at))?;
-            let served = self.standings[at][region].served;
+            let start = self
+                .time
+                .before(at, self.return_ns(at) + self.pace_ns(region, at))?;
+            let Standing { served, steady, .. } = self.standings[at][region];
             judged.add(
                 Subject::Returns,
                 self.standings[start][region].lacks_guarantee(),
             );
-            let is_late = (start..=at).all(|at| served < self.standings[at][region].steady);
+            let is_late =
+                served < steady && (start..=at).all(|at| served < self.standings[at][region].asked);
             let due = self.standings[at][region].due;
             is_late.then(|| {
                 (
@@ -131,7 +135,8 @@ impl Pool<'_> {
     fn at_once(&self, region: usize) -> Finding {
         (0..self.standings.len()).find_map(|at| {
             let it = Some(self.standings[at][region]).filter(|it| it.served < it.steady)?;
-            let start = self.time.before(at, self.return_ns(at)).unwrap_or(0);
+            let ago_ns = self.return_ns(at) + self.pace_ns(region, at);
+            let start = self.time.before(at, ago_ns).unwrap_or(0);
             let ahead = self.time.counts[start..]
                 .iter()
                 .take_while(|it| it.at_ns <= self.time.counts[at].at_ns + self.time.lag_ns);
@@ -146,6 +151,12 @@ impl Pool<'_> {
         })
     }
 
+    /// Time until returned slots show in the pace of a region with a rate.
+    fn pace_ns(&self, region: usize, at: usize) -> u64 {
+        let rate = self.time.of(region, at).rate;
+        rate.map_or(0, |_| self.time.rate_lag_ns())
+    }
+
     fn return_ns(&self, at: usize) -> u64 {
         let census = self.time.counts[at];
         (census.reclaim_ms + census.ttl_ms) * MS + self.time.lag_ns
@@ -158,16 +169,16 @@ impl Pool<'_> {
         let may_keep = |at: usize| {
             let asked = self
                 .others(region, at)
-                .map(|(_, it)| it.unlent.max(it.most_users + it.withheld + it.spare));
+                .map(|(_, it)| it.unlent.max(it.most_users + it.idle() + it.spare));
             let left = self.time.counts[at].capacity.saturating_sub(asked.sum());
             left.max(count(at).nominal)
-                .saturating_sub(self.standings[at][region].withheld)
+                .saturating_sub(self.standings[at][region].idle())
         };
         let mut last_excuse = None;
         (1..self.standings.len()).find_map(|at| {
             let (now, it) = (count(at), self.standings[at][region]);
             let has_queue = now.waiting > 0 || now.queued > count(at - 1).queued;
-            if !it.is_sound || has_queue && it.most_users + it.withheld > now.nominal {
+            if !it.is_sound || has_queue && it.most_users + it.idle() > now.nominal {
                 last_excuse = Some(at);
             }
             let start = self.time.before(at, self.return_ns(at)).unwrap_or(0);
@@ -207,7 +218,7 @@ impl Pool<'_> {
             let spare = |it: &Standing| if it.is_short() { 0 } else { it.spare };
             let explained = all
                 .iter()
-                .map(|it| it.unlent.max(it.served + it.withheld + spare(it)));
+                .map(|it| it.unlent.max(it.served + it.idle() + spare(it)));
             let idle = census.capacity.saturating_sub(explained.sum());
             since_ns = (is_judged && idle > 0).then(|| since_ns.unwrap_or(census.at_ns));
             let waiting = self.time.of(region, at).waiting;

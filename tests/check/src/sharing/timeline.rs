@@ -9,6 +9,9 @@ const HAND_OVER_NS: u64 = 5_000 * MS;
 /// Arrivals justify spare slots for this long.
 const RECENT_NS: u64 = 20_000 * MS;
 
+/// A rate is judged over this time, since a region pays for a burst with a pause.
+const PACE_NS: u64 = 20_000 * MS;
+
 /// The counts of a pool by time. `at` is a position in it, and `region` one in each count.
 pub struct Timeline<'a> {
     pub counts: Vec<&'a Census>,
@@ -44,6 +47,7 @@ impl<'a> Timeline<'a> {
         let around = (start..=end).map(|at| self.of(region, at));
         let (now, first) = (self.of(region, at), self.of(region, start));
         let withheld = around.clone().map(|it| it.withheld + it.reclaimed).max()?;
+        let kept_for_rate = around.clone().map(|it| it.kept_for_rate).max()?;
         let is_cut_off = around.clone().any(|it| it.is_cut_off);
         let is_sound = !is_cut_off && !around.clone().any(|it| it.hinders_itself);
         let users = (at..=end).map(|at| self.of(region, at));
@@ -59,18 +63,49 @@ impl<'a> Timeline<'a> {
         let nominal = (at..=end).map(|at| self.of(region, at).nominal).min()?;
         let newcomers = now.arrived.saturating_sub(first.arrived);
         let stayed = (now.sessions + now.waiting).saturating_sub(newcomers);
+        let served = now.sessions + last.entered.saturating_sub(now.entered);
+        let paced = served.saturating_add(self.behind_rate(region, at, end));
         Some(Standing {
             is_cut_off,
             is_sound,
             withheld,
+            kept_for_rate,
             spare,
             unlent: around.map(|it| it.unlent).max()?,
-            served: now.sessions + last.entered.saturating_sub(now.entered),
-            wanted: up_to(now.ceiling.unwrap_or(u64::MAX)),
-            due: up_to(nominal),
-            steady: up_to(nominal).min(stayed),
+            served,
+            wanted: up_to(now.ceiling.unwrap_or(u64::MAX)).min(paced),
+            due: up_to(nominal).min(paced),
+            steady: up_to(nominal).min(stayed).min(paced),
+            asked: up_to(nominal).min(stayed),
             most_users: first.sessions + first.waiting + last.arrived.saturating_sub(first.arrived),
         })
+    }
+
+    /// Further users whom the region's rate lets in. It must be too slow both before and after
+    /// that time, because a rate can't be saved up, and so makes up for no earlier shortage.
+    fn behind_rate(&self, region: usize, at: usize, end: usize) -> u64 {
+        let start = self.before(at, self.rate_lag_ns()).unwrap_or(0);
+        if (start..=end).all(|at| self.of(region, at).rate.is_none()) {
+            return u64::MAX;
+        }
+        let until_ns = self.counts[at].at_ns + self.rate_lag_ns();
+        let until = self.counts.partition_point(|it| it.at_ns <= until_ns) - 1;
+        let behind = |from: usize, to: usize| {
+            let counts = (from..=to).map(|at| self.of(region, at));
+            let rate = counts.clone().filter_map(|it| it.rate).min()?;
+            let time_ns = self.counts[to].at_ns - self.counts[from].at_ns;
+            let allowed = rate * (time_ns.saturating_sub(self.lag_ns) / MS) / 60_000;
+            let entered = self.of(region, to).entered - self.of(region, from).entered;
+            let waiting = counts.map(|it| it.waiting).min()?;
+            Some(allowed.saturating_sub(entered).min(waiting))
+        };
+        let both = behind(start, end).into_iter().chain(behind(at, until));
+        both.min().unwrap_or(0)
+    }
+
+    /// Time for which a region's pace is watched, before it counts as too slow.
+    pub fn rate_lag_ns(&self) -> u64 {
+        PACE_NS + self.lag_ns
     }
 }
 
@@ -82,22 +117,31 @@ pub struct Standing {
     /// Whether it is neither cut off nor hinders itself.
     pub is_sound: bool,
     pub withheld: u64,
+    pub kept_for_rate: u64,
     pub unlent: u64,
     /// Most spare slots that its arrivals justify.
     pub spare: u64,
     /// Its sessions, and the users who enter within the lag.
     pub served: u64,
-    /// Its users under the ceiling. This and the next two are 0 unless it is sound.
+    /// Its users under the ceiling, as far as its rate could have let them in. This and the next
+    /// three are 0 unless it is sound.
     pub wanted: u64,
     /// Its users within the guarantee.
     pub due: u64,
     /// `due` without newcomers. The demand may have dipped between their arrivals.
     pub steady: u64,
+    /// `steady` with the users who wait for the rate.
+    pub asked: u64,
     /// Most users that the cluster can know of.
     pub most_users: u64,
 }
 
 impl Standing {
+    /// Slots that it may hold without a session.
+    pub fn idle(&self) -> u64 {
+        self.withheld + self.kept_for_rate
+    }
+
     pub fn lacks_guarantee(&self) -> bool {
         self.served < self.due
     }

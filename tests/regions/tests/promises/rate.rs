@@ -1,7 +1,8 @@
 //! The limit of new users per minute, counted at the portal.
 
-use quota::RegionSetting::NewUsersPerMinute;
-use quota::{LimitedBy, Mode, NEWEST_VERSION, Rules, SessionRules};
+use check::Judged;
+use quota::RegionSetting::{LendingLimit, NewUsersPerMinute};
+use quota::{Edit, EditRegion, LimitedBy, Mode, NEWEST_VERSION, Rules, SessionRules};
 
 use crate::cluster::{POOL, START_MS};
 use crate::stories::FOR_EVER;
@@ -139,5 +140,23 @@ fn block_holders_share_the_rate_whichever_renews_first() {
         let entered = Vec::from_iter(world.front_ends.iter().map(|it| it.portal.count.entered));
         let least = entered.iter().min().unwrap();
         assert!(least * holders as u64 >= users * 2 / 3, "{entered:?}");
+    }
+}
+
+/// The judge knows of a rate of 600, and the cluster applies another.
+#[test]
+fn judge_finds_an_owner_that_gets_less_than_its_rate_allows() {
+    for (applied, is_fair) in [(600, true), (300, false)] {
+        let mut world = World::new(NEWEST_VERSION, 1, 5_000, &[2_000, 0]);
+        world.stay_ms = FOR_EVER;
+        world.set(BRETAGNE, LendingLimit(Some(0)));
+        world.set(BRETAGNE, NewUsersPerMinute(Some(600)));
+        let edit = EditRegion::new(POOL, "bretagne", NewUsersPerMinute(Some(applied)));
+        world.net.links.edit(0, Edit::Region(edit));
+        world.add(BRETAGNE, Queue, 2_000);
+        world.add(CORSE, Queue, 9_000);
+        world.run(100);
+        let found = world.judge(&mut Judged::default());
+        assert_eq!(found.is_empty(), is_fair, "{found:?}");
     }
 }

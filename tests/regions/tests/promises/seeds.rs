@@ -119,7 +119,7 @@ fn misbehave(world: &mut World, random: &mut Rng) {
     }
 }
 
-/// Changes what a region lends or has booked, or Bretagne's rate.
+/// Changes what a region lends or has booked, or its rate.
 fn change_lending(world: &mut World, random: &mut Rng) {
     let (all, capacity) = (&world.pool.regions, world.pool.capacity);
     let region = random.usize(..all.len());
@@ -136,8 +136,8 @@ fn change_lending(world: &mut World, random: &mut Rng) {
             region,
             RegionSetting::LendingLimit(pick(random, &[None, Some(0), Some(slots)])),
         ),
-        3 => world.set(
-            BRETAGNE,
+        3 | 4 => world.set(
+            region,
             RegionSetting::NewUsersPerMinute(Some(slots).filter(|&it| it > 0)),
         ),
         _ => {}

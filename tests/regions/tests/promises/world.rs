@@ -47,6 +47,12 @@ pub struct FrontEnd {
     program: Program,
 }
 
+impl FrontEnd {
+    fn has_vice(&self, vice: Vice) -> bool {
+        matches!(&self.program, Program::Foreign(it) if it.vice == Some(vice))
+    }
+}
+
 pub struct World {
     pub net: Network<Cluster>,
     pub front_ends: Vec<FrontEnd>,
@@ -315,15 +321,18 @@ impl World {
                 .max(set.booked);
             region.nominal = region.nominal.max(set.booked);
             let own = self.front_ends.iter().filter(|it| it.region == at);
-            let made_up = own.map(|it| match &it.program {
+            let made_up = own.clone().map(|it| match &it.program {
                 Program::Foreign(it) => it.made_up(),
                 Program::Gate(..) => 0,
             });
             let reported = region.waiting + made_up.sum::<u64>();
             if let Some(users) = set.new_users_per_minute {
+                // A silent queue may be cut off, so the cluster leaves it its part of the rate.
+                let dead = own.clone().filter(|it| it.has_vice(Vice::Dead)).count() as u64;
+                let all = (own.clone().count() as u64).max(1);
+                region.rate = Some(users * (all - dead) / all);
                 // Its guarantee waits for its users, and so do the slots for their next minute.
-                region.hinders_itself = true;
-                region.withheld += reported.min(
+                region.kept_for_rate = reported.min(
                     region
                         .nominal
                         .saturating_sub(region.sessions)
@@ -338,15 +347,7 @@ impl World {
                 .filter(|it| it.0 == region.name);
             region.reclaimed = reclaimed.map(|it| it.1).sum::<u64>();
             // The cluster can't tell such a queue from one that is about to enter.
-            let stalls = |it: &FrontEnd| match &it.program {
-                Program::Foreign(it) => it.vice == Some(Vice::Stalls),
-                Program::Gate(..) => false,
-            };
-            if self
-                .front_ends
-                .iter()
-                .any(|it| it.region == at && stalls(it))
-            {
+            if own.clone().any(|it| it.has_vice(Vice::Stalls)) {
                 region.withheld += reported;
             }
         }
@@ -362,6 +363,9 @@ impl World {
                 " | {} of {}, {mode:?}, holds {held}/{target}:",
                 count.name, count.nominal
             );
+            if let Some(rate) = count.rate {
+                print!(" rate {rate}, entered {},", count.entered);
+            }
             for it in self.front_ends.iter().filter(|it| it.region == at) {
                 let kind = match &it.program {
                     Program::Gate(..) => "gate".into(),
