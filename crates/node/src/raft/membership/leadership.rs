@@ -1,5 +1,7 @@
 //! Hands leadership to another member.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -26,6 +28,14 @@ impl Members {
         let _changing = self.start_change()?;
         let metrics = self.metrics_as_leader()?;
         let members = &metrics.membership_config;
+        // A leader takes no writes while it waits for its successor.
+        let is_candidate = |&id: &u64| id != metrics.id && [0, id].contains(&to);
+        let candidates = BTreeSet::from_iter(members.voter_ids().filter(is_candidate));
+        if !candidates.is_empty() {
+            let harm = format!("node {} stays the leader", metrics.id);
+            self.check_working(&candidates, 1, &harm).await?;
+        }
+        let metrics = self.metrics_as_leader()?;
         let to = match to {
             0 => successor(&metrics).ok_or_else(|| {
                 MemberError::Refused("no other voter has caught up; retry later".into())
@@ -40,11 +50,6 @@ impl Members {
         };
         if to == metrics.id {
             return Ok(to);
-        }
-        if lag(&metrics, to).is_none_or(|lag| lag > CAUGHT_UP) {
-            return Err(MemberError::Refused(format!(
-                "node {to} has not caught up; retry later"
-            )));
         }
         record.await?;
         self.make_leader(to).await?;
@@ -78,14 +83,16 @@ impl Members {
     }
 }
 
-/// Returns the other voter that lacks the fewest entries, if one has caught up.
+/// Returns the other voter that lacks the fewest entries, if one has caught up. In an idle cluster
+/// a dead voter lacks none either, so the latest answer decides between equals.
 fn successor(metrics: &Metrics) -> Option<u64> {
     let members = &metrics.membership_config;
+    let answered = |id| metrics.heartbeat.as_ref().and_then(|it| *it.get(&id)?);
     members
         .voter_ids()
         .filter(|&id| id != metrics.id)
-        .filter_map(|id| Some((lag(metrics, id)?, id)))
-        .filter(|(lag, _)| *lag <= CAUGHT_UP)
+        .filter_map(|id| Some((lag(metrics, id)?, Reverse(answered(id).map(|at| *at)), id)))
+        .filter(|(lag, ..)| *lag <= CAUGHT_UP)
         .min()
-        .map(|(_, id)| id)
+        .map(|(.., id)| id)
 }

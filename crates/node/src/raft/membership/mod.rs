@@ -5,6 +5,7 @@ mod founding;
 mod last_node;
 mod leadership;
 mod moving;
+mod quorum;
 
 pub use last_node::{Continued, LastNodeError, continue_alone};
 
@@ -165,7 +166,7 @@ impl Members {
     /// Makes a learner a voter, in place of the member `replaces` if it isn't 0. A repeated call changes nothing.
     ///
     /// # Errors
-    /// If a node is not a member, or the learner has not caught up.
+    /// If a node is not a member, the learner has not caught up, or no majority would be working.
     pub async fn promote(
         &self,
         node_id: u64,
@@ -198,6 +199,9 @@ impl Members {
                 "node {node_id} {state}; retry when it lacks at most {CAUGHT_UP}"
             )));
         }
+        let voters = members.voter_ids().filter(|&id| id != replaces);
+        self.check_quorum(&voters.chain([node_id]).collect())
+            .await?;
         record.await?;
         let mut changes = vec![ChangeMembers::AddVoterIds(BTreeSet::from([node_id]))];
         changes.extend(is_replaced.then(|| removal(members, replaces)));
@@ -207,7 +211,7 @@ impl Members {
     /// Removes a voter or a learner. A leader that removes itself hands its leadership over.
     ///
     /// # Errors
-    /// If the node is not a member, or is the only voter.
+    /// If the node is not a member or is the only voter, or if no majority would be working.
     pub async fn remove(
         &self,
         node_id: u64,
@@ -223,6 +227,8 @@ impl Members {
                 "node {node_id} is the only voter; add and promote another one first"
             )));
         }
+        let voters = members.voter_ids().filter(|&id| id != node_id);
+        self.check_quorum(&voters.collect()).await?;
         record.await?;
         self.change(removal(&members, node_id)).await
     }
