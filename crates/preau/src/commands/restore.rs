@@ -25,12 +25,15 @@ Examples:
   preau init
   preau restore ent.backup")]
 pub struct Args {
-    /// A file that `preau backup` wrote.
+    /// A file that `preau backup` wrote; - reads stdin.
     file: PathBuf,
     /// Replace the budget and the roles that the cluster has. This blocks its free slots: to take a
     /// change back, use `preau budget undo`.
     #[arg(long)]
     replace: bool,
+    /// Restore a backup although it has no pool.
+    #[arg(long)]
+    allow_empty: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -38,6 +41,11 @@ pub struct Args {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (backup, state) = backup::read(&args.file)?;
     let content = Content::of(&state);
+    if content.pools == 0 && !args.allow_empty {
+        let (file, content) = (args.file.display(), content.text());
+        let why = format!("{file} would bring no budget back: it has {content}");
+        return Err(Failure::usage(why).hint("Take an earlier backup, or pass --allow-empty."));
+    }
     let cluster = args.cluster.cluster_to_change().await?;
     let now = cluster.pools("", false).await?;
     if !args.replace && !now.pools.is_empty() {

@@ -1,0 +1,122 @@
+//! Reads and writes a backup's file. A new backup never costs the last good one.
+
+use std::fs::{self, File};
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::{Path, PathBuf};
+
+use admin::failure::Failure;
+use admin::output::warn;
+use jiff::Timestamp;
+use quota::State;
+use quota::limits::MAX_BACKUP_BYTES;
+use tempfile::NamedTempFile;
+
+use super::{Content, succession};
+
+/// Advice if the cluster has no pool.
+const RESTORE_FIRST: &str = "If its nodes have lost their data, bring the last backup back: \
+    preau restore FILE. Otherwise check --nodes.";
+
+pub fn is_stdout(path: &Path) -> bool {
+    path == Path::new("-") || path == Path::new("/dev/stdout")
+}
+
+/// Returns the bytes of a backup's file, and the state in them. `-` is stdin.
+pub fn read(path: &Path) -> Result<(Vec<u8>, State), Failure> {
+    let (file, most) = (path.display(), MAX_BACKUP_BYTES as u64);
+    let bytes = match path == Path::new("-") {
+        true => text_file::bytes(io::stdin(), most),
+        false => File::open(path).and_then(|it| text_file::bytes(it, most)),
+    };
+    let bytes = bytes.map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
+    let state = State::restore(&bytes).map_err(|error| {
+        Failure::usage(format!("{file}: {error}")).hint("It is no whole backup: take another copy.")
+    })?;
+    Ok((bytes, state))
+}
+
+/// Writes a backup to stdout. An empty one fails, so that a script keeps its last file.
+pub fn print(bytes: &[u8], state: &State) -> Result<(), Failure> {
+    let mut out = io::stdout().lock();
+    if out.is_terminal() {
+        return Err(Failure::usage("FILE: - given, but stdout is a terminal")
+            .hint("Redirect it to a new file, or name a file."));
+    }
+    if state.pools().next().is_none() {
+        let why = "the cluster has no pool, so there is nothing to back up";
+        return Err(Failure::operation(why).hint(RESTORE_FIRST));
+    }
+    let written = out.write_all(bytes).and_then(|()| out.flush());
+    // Unlike for a table, a reader that has gone is a failure.
+    written.map_err(|error| Failure::operation(format!("can't write to stdout: {error}")))
+}
+
+/// Writes a backup to a file. Returns the new name of the earlier file, if that is kept.
+pub fn write(path: &Path, bytes: &[u8], state: &State) -> Result<Option<PathBuf>, Failure> {
+    let file = path.display();
+    let failed = |error: io::Error| Failure::operation(format!("can't write {file}: {error}"));
+    let (found, is_empty) = (fs::metadata(path).ok(), state.pools().next().is_none());
+    if found.as_ref().is_some_and(|it| !it.is_file()) {
+        // A pipe or a device must not be replaced.
+        return fs::write(path, bytes).map(|()| None).map_err(failed);
+    }
+    let found = found.filter(|it| it.len() > 0);
+    let loss = match found.as_ref().map(|_| read(path)) {
+        None => None,
+        Some(Err(_)) => Some("was no backup that this program can read".into()),
+        Some(Ok((_, old))) if is_empty && old.pools().next().is_some() => {
+            let old = Content::of(&old).text();
+            let why = format!("the cluster has no pool, so {file} stays as it is. It has {old}");
+            return Err(Failure::operation(why).hint(RESTORE_FIRST));
+        }
+        Some(Ok((_, old))) => succession::loss(&old, state),
+    };
+    let new = synced(path, bytes).map_err(failed)?;
+    let mut kept = None;
+    if let Some((found, loss)) = found.zip(loss) {
+        let name = keep(path, &found).map_err(failed)?;
+        warn(&format!("{file} {loss}; it is kept as {}", name.display()));
+        kept = Some(name);
+    }
+    replace(path, new).map_err(failed)?;
+    if is_empty {
+        warn(&format!("the cluster has no pool. {RESTORE_FIRST}"));
+    }
+    Ok(kept)
+}
+
+/// Gives a file a second name, with the time at which it was written.
+fn keep(path: &Path, found: &fs::Metadata) -> io::Result<PathBuf> {
+    let written = Timestamp::try_from(found.modified()?).unwrap_or_default();
+    let mut name = path.as_os_str().to_owned();
+    name.push(written.strftime(".%Y-%m-%dT%H-%M-%SZ").to_string());
+    while Path::new(&name).exists() {
+        name.push("+");
+    }
+    // Some file systems have no links.
+    fs::hard_link(path, &name).or_else(|_| fs::rename(path, &name))?;
+    Ok(name.into())
+}
+
+/// Replaces a file atomically. Only its owner can read it.
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace(path, synced(path, bytes)?)
+}
+
+/// Writes a temporary file beside `path`. Its mode is 0600.
+fn synced(path: &Path, bytes: &[u8]) -> io::Result<NamedTempFile> {
+    let mut file = NamedTempFile::new_in(dir_of(path))?;
+    file.write_all(bytes)?;
+    file.as_file().sync_all()?;
+    Ok(file)
+}
+
+fn replace(path: &Path, new: NamedTempFile) -> io::Result<()> {
+    new.persist(path)?;
+    File::open(dir_of(path))?.sync_all()
+}
+
+fn dir_of(path: &Path) -> &Path {
+    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+    dir.unwrap_or(Path::new("."))
+}
