@@ -1,5 +1,6 @@
 //! A small certificate authority, for organisations that have none of their own, and for tests.
 
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io;
 use std::io::Write as _;
@@ -11,8 +12,9 @@ use rcgen::{
     RevokedCertParams, SanType, SerialNumber,
 };
 use time::{Duration, OffsetDateTime};
-use tokio_rustls::rustls::pki_types::CertificateDer;
-use webpki::EndEntityCert;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
+use webpki::{BorrowedCertRevocationList, EndEntityCert, KeyUsage};
 
 use crate::files::Files;
 
@@ -165,32 +167,76 @@ impl Authority {
         })
     }
 
+    /// Whether the authority's certificate vouches for this one. An expired one may be either's.
+    pub fn may_have_issued(&self, certificate: &CertificateDer<'_>) -> bool {
+        let own = CertificateDer::pem_slice_iter(self.certificate_pem.as_bytes());
+        let own = Vec::from_iter(own.flatten());
+        let anchors = Vec::from_iter(own.iter().flat_map(webpki::anchor_from_trusted_cert));
+        let Ok(certificate) = EndEntityCert::try_from(certificate) else {
+            return false;
+        };
+        let (now, usage) = (UnixTime::now(), KeyUsage::client_auth());
+        let algorithms = webpki::ALL_VERIFICATION_ALGS;
+        let checked =
+            certificate.verify_for_usage(algorithms, &anchors, &[], now, usage, None, None);
+        !matches!(
+            checked,
+            Err(webpki::Error::UnknownIssuer
+                | webpki::Error::InvalidSignatureForPublicKey
+                | webpki::Error::CaUsedAsEndEntity)
+        )
+    }
+
     /// Returns a list that revokes these certificates, in PEM. It is valid until it is replaced.
     ///
     /// # Errors
     /// If a certificate is malformed.
     pub fn revocation_list(&self, revoked: &[CertificateDer<'_>]) -> Result<String, Error> {
+        self.extended_list(&[], revoked)
+    }
+
+    /// Like [`Authority::revocation_list`], with all that an earlier list in PEM revokes.
+    ///
+    /// # Errors
+    /// If that list or a certificate is malformed.
+    pub fn extended_list(
+        &self,
+        list: &[u8],
+        revoked: &[CertificateDer<'_>],
+    ) -> Result<String, Error> {
+        let mut serials = BTreeSet::new();
+        for list in CertificateRevocationListDer::pem_slice_iter(list) {
+            let list = list.map_err(|_| Error::CouldNotParseCertificate)?;
+            let list = BorrowedCertRevocationList::from_der(&list).map_err(malformed)?;
+            for entry in &list {
+                serials.insert(entry.map_err(malformed)?.serial_number.to_vec());
+            }
+        }
+        for certificate in revoked {
+            let certificate = EndEntityCert::try_from(certificate).map_err(malformed)?;
+            serials.insert(certificate.serial().to_vec());
+        }
         let now = OffsetDateTime::now_utc();
-        let revoke = |certificate: &CertificateDer<'_>| {
-            let certificate = EndEntityCert::try_from(certificate);
-            let certificate = certificate.map_err(|_| Error::CouldNotParseCertificate)?;
-            Ok(RevokedCertParams {
-                serial_number: SerialNumber::from_slice(certificate.serial()),
-                revocation_time: now,
-                reason_code: None,
-                invalidity_date: None,
-            })
+        let revoke = |serial: &Vec<u8>| RevokedCertParams {
+            serial_number: SerialNumber::from_slice(serial),
+            revocation_time: now,
+            reason_code: None,
+            invalidity_date: None,
         };
         let params = CertificateRevocationListParams {
             this_update: now - BACKDATED,
             next_update: now + Duration::days(36_500),
             crl_number: SerialNumber::from(now.unix_timestamp().unsigned_abs()),
             issuing_distribution_point: None,
-            revoked_certs: revoked.iter().map(revoke).collect::<Result<_, Error>>()?,
+            revoked_certs: serials.iter().map(revoke).collect(),
             key_identifier_method: KeyIdMethod::Sha256,
         };
         params.signed_by(&self.issuer)?.pem()
     }
+}
+
+fn malformed(_: webpki::Error) -> Error {
+    Error::CouldNotParseCertificate
 }
 
 fn authority_params() -> CertificateParams {

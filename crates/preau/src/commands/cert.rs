@@ -1,6 +1,6 @@
 //! `preau cert`: certificates for organisations that have no authority of their own.
 
-use std::fs::{DirBuilder, OpenOptions};
+use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,6 @@ use admin::output::Output;
 use clap::Subcommand;
 use node::DEFAULT_PEER_NAME;
 use serde::Serialize;
-use tls::CertificateDer;
 use tls::authority::{Authority, Subject};
 
 /// Create certificates for nodes, front-ends and operators.
@@ -130,7 +129,7 @@ impl Ca {
         let authority = Authority::new(self.days).map_err(impossible)?;
         let (certificate, key) = (authority.certificate_pem(), authority.key_pem());
         let mut files = write_pair(&self.out, "ca", certificate, &key)?;
-        files.push(write_list(&self.out, &authority, &[])?);
+        files.push(write_list(&self.out, authority.revocation_list(&[]))?);
         Ok(files)
     }
 }
@@ -150,13 +149,19 @@ impl New {
             // A server without the name that would make it a node.
             false => Subject::node(&self.name, self.hosts.clone(), self.days),
         };
-        let issued = load(&self.ca)?.issue(&subject);
-        let issued = issued.map_err(|error| {
+        let authority = load(&self.ca)?;
+        let issued = authority.issue(&subject).map_err(|error| {
             Failure::usage(format!(
                 "{:?}: {error}; expected a DNS name, a URI or an IP address",
                 self.name
             ))
         })?;
+        if !authority.may_have_issued(&issued.certificate) {
+            return Err(Failure::usage(format!(
+                "--ca: in {}, ca.key is not the key of ca.pem; put that key back",
+                self.ca.display()
+            )));
+        }
         let name = self.name.replace(['/', ':'], "_");
         let files = tls::Files::in_dir(&self.out, &name);
         // The authority's own files are in the same directory.
@@ -198,6 +203,9 @@ impl New {
 impl Revoke {
     fn run(&self) -> Result<Vec<PathBuf>, Failure> {
         let authority = load(&self.ca)?;
+        // Each of two revocations at once would write a list without the other.
+        let locked = File::open(&self.ca).and_then(|it| it.lock().map(|()| it));
+        let _only_revocation = locked.map_err(|error| failed(&self.ca, &error))?;
         let revoked = self.ca.join("revoked");
         DirBuilder::new()
             .recursive(true)
@@ -205,6 +213,16 @@ impl Revoke {
             .map_err(|error| failed(&revoked, &error))?;
         let from = |ending: &str| self.ca.join(format!("{}.{ending}", self.name));
         let mut certificates = tls::certificates("NAME", &from("pem")).map_err(invalid)?;
+        if !certificates
+            .iter()
+            .take(1)
+            .all(|it| authority.may_have_issued(it))
+        {
+            return Err(Failure::usage(format!(
+                "NAME: {} given, expected a certificate that the authority in --ca has issued",
+                from("pem").display()
+            )));
+        }
         for path in pem_files(&revoked, |_| true)? {
             certificates.extend(tls::certificates("--ca", &path).map_err(invalid)?);
         }
@@ -219,7 +237,9 @@ impl Revoke {
             let to = revoked.join(format!("{}-{name}", certificates.len()));
             std::fs::rename(&path, &to).map_err(|error| failed(&to, &error))?;
         }
-        let list = write_list(&self.ca, &authority, &certificates)?;
+        // The folder of revoked certificates may have been tidied away.
+        let earlier = tls::pem(&self.ca.join("crl.pem")).unwrap_or_default();
+        let list = write_list(&self.ca, authority.extended_list(&earlier, &certificates))?;
         // A name can be revoked again after it has got a new certificate.
         let number = certificates.len();
         for ending in ["pem", "key"] {
@@ -254,10 +274,9 @@ fn pem_files(dir: &Path, test: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, Fa
 /// Writes the list of revoked certificates.
 fn write_list(
     dir: &Path,
-    authority: &Authority,
-    revoked: &[CertificateDer<'_>],
+    list: Result<String, impl std::fmt::Display>,
 ) -> Result<PathBuf, Failure> {
-    let list = authority.revocation_list(revoked).map_err(impossible)?;
+    let list = list.map_err(impossible)?;
     // Nodes may read the list at any time, so the new one replaces it at once.
     let (new, crl) = (dir.join("crl.pem.new"), dir.join("crl.pem"));
     std::fs::write(&new, list).map_err(|error| failed(&new, &error))?;
@@ -290,6 +309,14 @@ fn write_pair(dir: &Path, name: &str, cert: &str, key: &str) -> Result<Vec<PathB
     let mut builder = DirBuilder::new();
     builder.recursive(true);
     builder.create(dir).map_err(|error| failed(dir, &error))?;
+    // A new key beside an old certificate would look like a pair.
+    let cert_file = dir.join(format!("{name}.pem"));
+    if cert_file.exists() {
+        return Err(failed(
+            &cert_file,
+            &std::io::ErrorKind::AlreadyExists.into(),
+        ));
+    }
     let write = |ending: &str, text: &str, mode: u32| -> Result<PathBuf, Failure> {
         let path = dir.join(format!("{name}.{ending}"));
         let mut options = OpenOptions::new();
