@@ -47,6 +47,21 @@ async fn upgrade(old: &Path) {
     assert!(service.gap < MAX_GAP, "{service}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_of_release_0_5_0_is_restored_with_its_settings_and_audit_trail() {
+    let cluster = Cluster::start(1).await;
+    let file = testkit::paths::repository().join("tests/cluster/backup-0.5.0.bin");
+    cluster
+        .run_eventually(&["restore", file.to_str().unwrap()])
+        .await;
+    assert!(
+        cluster
+            .run(&["export"])
+            .contains("new_users_per_minute = 60")
+    );
+    assert!(cluster.run(&["audit"]).contains("2027-01-04"));
+}
+
 /// CI runs this beside the tests that wait, ahead of the tests that need the program.
 #[test]
 #[ignore = "builds the release ahead of time"]

@@ -493,10 +493,16 @@ mod tests {
         check_opens_whole(include_str!("lease-0.4.0.txt"));
     }
 
+    #[test]
+    fn the_file_of_release_0_5_0_opens_whole() {
+        check_opens_whole(include_str!("lease-0.5.0.txt"));
+    }
+
     fn check_opens_whole(sample: &str) {
         let run = parse(sample.as_bytes()).unwrap().unwrap();
-        assert!(run.gates.promises.has_partners());
-        let lines = sample.strip_prefix("preau-lease-2 ").unwrap().lines();
+        let (format, lines) = sample.split_once(' ').unwrap();
+        assert_eq!(run.gates.promises.has_partners(), format == FENCED_FORMAT);
+        let lines = lines.lines();
         let written = [
             serde_json::to_string(&run),
             serde_json::to_string(&run.seats),

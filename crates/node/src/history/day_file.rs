@@ -151,6 +151,19 @@ mod tests {
     }
 
     #[test]
+    fn file_of_release_0_5_0_opens_whole() {
+        let file = include_bytes!("day-0.5.0.bin");
+        assert_eq!(frames(file).last().expect("a frame").end, file.len());
+        for frame in frames(file) {
+            let it = frame.pools(Some("ent")).expect("figures").remove(0);
+            let figures = v1::PoolMinute::decode(&*it.figures).expect("a minute");
+            assert_eq!(figures.encode_to_vec(), it.figures);
+            assert_eq!((figures.capacity, &*figures.regions[0].name), (5, "ecole"));
+            assert_eq!(it.sharing.expect("shares").regions[0].guarantee, 5);
+        }
+    }
+
+    #[test]
     fn a_file_ends_with_its_first_damaged_frame() {
         let mut file = Vec::new();
         for minute in 0..3 {

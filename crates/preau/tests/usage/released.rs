@@ -117,7 +117,7 @@ impl Interface {
         self.add_settings("gate -c -", "", &tables.split('|').collect::<Vec<_>>());
         self.add("settings of gate at the top", gate::Options::KEYS);
         let tables = "|[arrivals]|[sessions]|[patience]|[retry]|[overload]|[pages]|[rules]|\
-            [front_ends]|[[class]]|[bots]|[[region]]";
+            [front_ends]|[[class]]|[bots]|[lending]|[[region]]";
         let tables: Vec<_> = tables.split('|').collect();
         self.add_settings("replay /dev/stdin", "", &tables);
         let tables = ["", "[[region]]\nname = 'a'\ndemand = 1\nnominal = 1"];
@@ -131,7 +131,12 @@ impl Interface {
             "[[pool.region]]\nname = 'a'\nnominal = 0",
             "[[access]]\nname = 'a'\nrole = 'admin'",
         ];
-        self.add_settings("apply -f -", "[[pool]]\nname = 'a'\ncapacity = 1", &tables);
+        let pool = "[[pool]]\nname = 'a'\ncapacity = 1";
+        self.add_settings("apply -f -", pool, &tables);
+        let region = format!("{pool}\n[[pool.region]]\nname = 'a'\nnominal = 1");
+        let booking =
+            "[[pool.booking]]\nname = 'a'\nregion = 'a'\nat = '2999-01-01'\nends = '9:00'";
+        self.add_settings("apply -f -", &region, &[booking]);
     }
 
     fn add_metrics(&mut self) {
@@ -201,6 +206,12 @@ const CHANGES: &str = "\
     lease take|other b gone --wanted 0
     holder remove|gone --stopped
     pool capacity|other 1
+    region set|ent a --lending-limit 0 --new-users-per-minute 600
+    booking set|ent a exam --at 2999-01-01T08:00Z --ends 2999-01-01T09:00Z
+    booking set|ent a oral --at 2999-01-02T08:00Z --ends 2999-01-02T09:00Z
+    booking remove|ent a oral
+    pool set|undone --capacity 1
+    budget undo
     pool set|spare --capacity 1
     pool remove|spare
     pool drain|ent --reason a
@@ -212,7 +223,8 @@ const CHANGES: &str = "\
     pass add|old --pool ent --class all --until 1h --most 1
     pass remove|old --pool ent
     pass add|exam --pool ent --class all --until 1h --most 1
-    backup|DIR/backup";
+    backup|DIR/backup
+    backup --inspect|DIR/backup";
 
 /// Commands whose output is complete once the gate has reported.
 const READS: &str = "\
@@ -229,6 +241,8 @@ const READS: &str = "\
     lease list
     access list
     pass list
+    booking list
+    budget history
     audit";
 
 #[tokio::test]

@@ -45,3 +45,9 @@ fn messages_of_release_0_4_0_keep_their_form() {
 fn responses_of_release_0_4_0_keep_their_form() {
     check::<Response>(include_str!("responses-0.4.0.jsonl"));
 }
+
+/// Its responses are those of 0.4.0.
+#[test]
+fn messages_of_release_0_5_0_keep_their_form() {
+    check::<Message<'_>>(include_str!("messages-0.5.0.jsonl"));
+}
