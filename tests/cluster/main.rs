@@ -26,5 +26,6 @@ mod outside_program;
 mod pause_and_calendar;
 mod python_client;
 mod simulator_agreement;
+mod slips;
 mod slow_link;
 mod upgrade;

@@ -36,7 +36,7 @@ async fn seat(holder: &Holder, users: usize) -> Vec<Seat> {
 /// Lets users in at both gates, all at once.
 async fn enter(site: &Site, users: usize) -> Vec<User> {
     let all = (0..users).map(|nth| async move {
-        let mut user = User::new(site.gate(nth % 2).port);
+        let mut user = User::new(site.gate(nth % site.gates().len()).port);
         user.get_in().await;
         user
     });
@@ -109,4 +109,68 @@ async fn debt_of_two_slots_ends_no_session() {
         let page = pupil.get("/", crate::user::BROWSER).await.unwrap();
         assert_eq!(page.status, 200);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: users wait at a frozen portal"]
+async fn frozen_pool_comes_down_to_a_lowered_capacity() {
+    let site = Site::start_with(Cluster::start(1).await, "", "", 12, 2).await;
+    site.wait_until_met().await;
+    let mut pupils = enter(&site, 12).await;
+    for nth in 0..12 {
+        User::new(site.gate(nth % 2).port).queue().await;
+    }
+    site.cluster
+        .run(&["pool", "freeze", POOL, "--reason", "Test"]);
+    site.cluster.run(&["pool", "capacity", POOL, "4"]);
+    for pupil in &mut pupils[..8] {
+        pupil.leave().await;
+    }
+    until("the new capacity", async || {
+        site.cluster.json(&["pool", "show", POOL])["held"] == 4
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a symptom must last"]
+async fn doctor_names_a_region_whose_booked_slots_a_lowered_capacity_has_taken() {
+    let (site, holder) = two_regions("").await;
+    let [at, ends] = [2, 3_600].map(|seconds| {
+        let time = jiff::Timestamp::now() + Duration::from_secs(seconds);
+        time.strftime("%FT%TZ").to_string()
+    });
+    let booking = format!("booking set {POOL} {REGION} exam --at {at} --ends {ends}");
+    site.cluster.operate(&booking).await;
+    let _seats = seat(&holder, 15).await;
+    let mut pupils = enter(&site, 15).await;
+    site.cluster.run(&["pool", "capacity", POOL, "16"]);
+    for (nth, pupil) in pupils[..14].iter_mut().enumerate() {
+        pupil.leave().await;
+        User::new(site.gate(nth % 2).port).queue().await;
+    }
+    site.cluster.wait_for_finding("it has lacked 7 of 8").await;
+    assert_eq!(site.cluster.preau(&["doctor"]).code, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_for_a_stopped_holder_leave_a_running_gate_alone() {
+    let mut site = Site::start_with(Cluster::start(1).await, "", "", SLOTS, 1).await;
+    enter(&site, 1).await;
+    let lease = site.cluster.leases(POOL).await.remove(0);
+    let (id, gate) = (lease.lease_id.to_string(), &*lease.holder);
+    for command in [
+        &["holder", "remove", gate][..],
+        &["lease", "return", &id],
+        &["lease", "take", POOL, REGION, gate, "--wanted", "1"],
+    ] {
+        assert!(site.cluster.preau(command).failed(1).contains("is running"));
+    }
+    let leases = site.cluster.leases(POOL).await;
+    assert_eq!(
+        Vec::from_iter(leases.iter().map(|it| it.lease_id)),
+        [lease.lease_id]
+    );
+    site.kill_gate(0);
+    site.cluster.run(&["holder", "remove", gate]);
 }

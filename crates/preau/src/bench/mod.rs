@@ -262,9 +262,6 @@ impl Lease {
         let mut addresses = own
             .as_ref()
             .map_or_else(|| self.nodes.clone(), Children::addresses);
-        if self.front_end_cert.is_some() {
-            pool::check_unused(&addresses, &operator).await?;
-        }
         let mut leaders = Leaders::with(&addresses, &operator)?;
         let found = leaders.wait(PREPARE_WITHIN).await;
         found.map_err(
@@ -273,6 +270,9 @@ impl Lease {
                 false => failure,
             },
         )?;
+        if own.is_none() {
+            pool::check_unused(&addresses, &operator).await?;
+        }
         // The leader comes first, because a follower would only forward calls to it.
         if let Some(leader) = leaders.seen() {
             addresses.sort_by_key(|address| *address != leader.address);

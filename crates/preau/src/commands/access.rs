@@ -155,7 +155,16 @@ async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
         pools,
     };
     let done = format!("{:?} has the role {}", entry.name, role_name(entry.role()));
+    // An earlier role may be news to the admin, but must not keep this one from being given.
+    let mut before = cluster.access().await.unwrap_or_default();
+    before.retain(|it| it.name == entry.name && *it != entry);
     let changed = cluster.configure(vec![Change::SetAccess(entry)], 0).await?;
+    for it in before {
+        let (role, pools, regions) = (role_name(it.role()), all(&it.pools), all(&it.regions));
+        note(&format!(
+            "this replaces the role {role} (pools: {pools}; regions: {regions})"
+        ));
+    }
     output.show(&changed, |changed| changed.text(&done))
 }
 
@@ -242,12 +251,15 @@ impl Grant {
     }
 }
 
+fn all(names: &[String]) -> String {
+    match names {
+        [] => "all".to_owned(),
+        names => names.join(", "),
+    }
+}
+
 impl Listed {
     fn text(&self) -> String {
-        let all = |names: &[String]| match names {
-            [] => "all".to_owned(),
-            names => names.join(", "),
-        };
         let mut rows = table(&["NAME", "ROLE", "POOLS", "REGIONS"]);
         for entry in &self.access {
             rows.add_row([

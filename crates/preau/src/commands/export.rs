@@ -18,7 +18,7 @@ use serde::Serialize;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  preau export > budget.toml
+  preau export > exported.toml
   preau export --output json")]
 pub struct Args {
     /// Print the usual values, and not the limits of an emergency. Apply that file with
@@ -47,6 +47,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Settings::of_cluster(&regions)
     };
     let mut budget = export::text_with(&now.pools, &settings, &access);
+    if now.pools.is_empty() {
+        warn("the cluster has no pool, so the file has none: don't let it replace your budget");
+    }
     // Any other caller reads only their own role.
     if matches!(&access[..], [only] if only.role() != v1::Role::Admin) {
         let why = "unless you are an admin, the file lacks all roles but your own";

@@ -10,6 +10,7 @@ use clap::Subcommand;
 use serde::Serialize;
 
 use super::lease::Filter;
+use super::running::refuse_if_running;
 
 /// List and remove holders, the front-ends that hold leases.
 #[derive(Debug, clap::Args)]
@@ -147,6 +148,10 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
         request_id: request_id(),
         stopped: args.stopped,
     };
+    if !args.stopped {
+        let harm = "block its slots for a lease lifetime";
+        refuse_if_running(&cluster, (&request.pool, &args.holder), harm).await?;
+    }
     let answer = cluster
         .call(|channel| {
             let request = request.clone();

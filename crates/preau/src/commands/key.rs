@@ -29,7 +29,7 @@ enum Command {
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  preau key new > keys
+  test -s keys || preau key new > keys    # a replaced key ends all sessions
   preau key new --id 2 >> keys")]
 struct New {
     /// Id of the key, 0 to 255, unique in the key file.

@@ -12,6 +12,8 @@ use clap::Subcommand;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
+use super::running::refuse_if_running;
+
 /// List, take, renew and return leases by hand.
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -59,6 +61,8 @@ struct Take {
 }
 
 /// Renew a lease, and change how many slots it has.
+///
+/// After about 10 s without a renewal, other holders can get the slots that this one still wants.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -104,7 +108,7 @@ Columns:
   STATE       live, or closing: superseded or removed, and counted until it expires
   SLOTS       slots that the lease has
   TARGET      slots that the sharing rules give it now
-  WANTED      slots that the holder asks for
+  WANTED      slots that the holder last asked for; they stop counting while it is silent
   IN USE      slots with a session; - if the holder does not report it
   QUEUED      users who wait at the holder; - if it does not report them
   EPOCH, SEQ  number of the holder's run, and of its last request
@@ -223,6 +227,9 @@ async fn take(args: &Take, output: Output) -> Result<(), Failure> {
     let (pool, region) = cluster
         .region_name((&args.pool, &args.region), false)
         .await?;
+    if args.epoch.is_none() {
+        refuse_if_running(&cluster, (&pool, &args.holder), "take its lease away").await?;
+    }
     let request = v1::LeaseRequest {
         pool,
         region,
@@ -281,7 +288,14 @@ async fn give_back(args: &Return, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let seq = match args.seq {
         Some(seq) => seq,
-        None => find(&cluster, args.lease).await?.seq + 1,
+        None => {
+            let lease = find(&cluster, args.lease).await?;
+            if lease.state() == v1::LeaseState::Live {
+                let harm = "give its users' slots to others";
+                refuse_if_running(&cluster, (&lease.pool, &lease.holder), harm).await?;
+            }
+            lease.seq + 1
+        }
     };
     let request = v1::ReturnRequest {
         lease_id: args.lease,

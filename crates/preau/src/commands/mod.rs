@@ -21,6 +21,7 @@ pub mod pool;
 pub mod region;
 pub mod report;
 pub mod restore;
+mod running;
 pub mod status;
 pub mod ticket;
 pub mod watch;

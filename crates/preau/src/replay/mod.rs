@@ -2,6 +2,7 @@
 
 mod table;
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -64,7 +65,8 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
     if let Some(path) = &args.report {
         // Fail now if the file can't be written, not after minutes of simulation.
-        write(path, "")?;
+        let opened = File::options().create(true).append(true).open(path);
+        opened.map_err(|why| unwritable(path, &why))?;
     }
     let started = Instant::now();
     let mut morning = Morning::of(file, args.seed);
@@ -88,7 +90,7 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
         .collect();
     if let Some(path) = &args.report {
         let page = sim::report(&morning, &runs).map_err(Failure::operation)?;
-        write(path, &page)?;
+        std::fs::write(path, page).map_err(|why| unwritable(path, &why))?;
     }
     match runs.as_slice() {
         [one] => output.show(one, |_| table::results(&runs)),
@@ -96,9 +98,8 @@ pub fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-fn write(path: &Path, page: &str) -> Result<(), Failure> {
-    std::fs::write(path, page)
-        .map_err(|e| Failure::usage(format!("--report: can't write {}: {e}", path.display())))
+fn unwritable(path: &Path, why: &std::io::Error) -> Failure {
+    Failure::usage(format!("--report: can't write {}: {why}", path.display()))
 }
 
 fn parse_policies(names: &[String]) -> Result<Vec<PolicyKind>, String> {

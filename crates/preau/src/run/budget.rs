@@ -7,7 +7,7 @@ use admin::cluster::Cluster;
 use admin::diagnosis::{Outcome, Survey};
 use admin::emergency::usual_capacity;
 use admin::failure::Failure;
-use admin::output::{note, thousands};
+use admin::output::{note, thousands, warn};
 use api::v1;
 use api::v1::change::Change;
 use budget_file::{Pool, Region};
@@ -30,9 +30,15 @@ const LEASE_WITHIN: Duration = Duration::from_secs(10);
 /// Makes the node a cluster of its own, unless it is one already. Returns once it leads.
 ///
 /// With `new_cluster`, the node would first wait 10 s for a call from an older cluster.
-pub async fn form(cluster: &Cluster, node: SocketAddr) -> Result<(), Failure> {
+pub async fn form(cluster: &Cluster, node: SocketAddr, ran_before: bool) -> Result<(), Failure> {
     let status = cluster.status().await?;
     if status.cluster_id.is_empty() {
+        if ran_before {
+            warn(
+                "the node's data from the last start is gone, so the pool starts over with its \
+                 defaults. If you have a backup, run: preau restore FILE --replace",
+            );
+        }
         let members = vec![v1::MemberAddress {
             node_id: status.node_id,
             address: node.to_string(),

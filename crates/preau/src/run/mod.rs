@@ -197,7 +197,7 @@ async fn start(
 ) -> Result<(Gate, Console), Failure> {
     let cluster = Cluster::new(&config.nodes, Options::default(), TIMEOUT)
         .map_err(|error| Failure::operation(error.to_string()))?;
-    budget::form(&cluster, node).await?;
+    budget::form(&cluster, node, last.is_some()).await?;
     let (pool, region) = (config.pool.clone(), config.region.clone());
     let is_new = last
         .as_ref()

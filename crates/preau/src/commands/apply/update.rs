@@ -90,6 +90,7 @@ impl Update {
             print_line(&text)?;
         }
         warnings::print(&from, budget, self.prune);
+        warnings::warn_of_lockout(&access, budget, self.prune);
         overrides.iter().for_each(Overridden::print);
         let mut applied = Applied {
             applied: false,

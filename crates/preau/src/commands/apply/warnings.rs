@@ -37,6 +37,23 @@ pub fn print(now: &[v1::Pool], budget: &Budget, prune: bool) {
     }
 }
 
+/// Warns if a file with roles takes away those of all admins. A mistyped name counts as an admin.
+pub fn warn_of_lockout(now: &[v1::AccessEntry], budget: &Budget, prune: bool) {
+    let is_admin = |it: &&v1::AccessEntry| it.role() == v1::Role::Admin;
+    let stays =
+        |admin: &v1::AccessEntry| match budget.access.iter().find(|it| it.name == admin.name) {
+            Some(it) => is_admin(&it),
+            None => !prune,
+        };
+    let admins = Vec::from_iter(now.iter().filter(is_admin));
+    if !admins.is_empty() && !admins.iter().any(|it| stays(it)) {
+        warn(
+            "none of today's admins keeps that role with this file, and `preau budget undo` \
+             doesn't bring roles back. Only a certificate with a new admin's exact name can",
+        );
+    }
+}
+
 /// A region without sessions can be removed, although its front-ends run.
 fn warn_of_front_ends(pool: &v1::Pool, budget: &Budget) {
     let name = pool.status.as_ref().map_or("", |it| &it.name);

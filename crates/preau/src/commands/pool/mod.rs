@@ -15,6 +15,7 @@ use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
 
+use super::apply::warn_of_removal;
 use limits::Limits;
 
 /// List, show, set and remove pools; open, pause, drain, freeze and close them.
@@ -145,8 +146,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let cluster = args.cluster.cluster_to_change().await?;
             let name = cluster.pool_name(&args.name, false).await?;
             let done = format!("pool {name:?} removed");
-            let change = Change::RemovePool(v1::RemovePool { name });
+            let before = cluster.pools(&name, false).await.unwrap_or_default().pools;
+            let change = Change::RemovePool(v1::RemovePool { name: name.clone() });
             let changed = cluster.configure(vec![change], 0).await?;
+            let regions = before.iter().flat_map(|it| &it.regions);
+            for region in regions.filter(|it| it.leases > 0) {
+                warn_of_removal(&name, &region.name, region.leases);
+            }
             output.show(&changed, |c| c.text(&done))
         }
         Command::Open(it) => mode::run(&it.mode, v1::Mode::Open, &it.limits, output).await,

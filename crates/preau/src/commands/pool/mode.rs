@@ -87,6 +87,14 @@ pub async fn run(
         Ok((changes, edits))
     };
     let changed = cluster.edit_pool(&args.name, decide).await?;
+    // A script's variable may be unset.
+    for (flag, name) in [("region", &args.region), ("class", &args.class)] {
+        if name.as_deref() == Some("") {
+            warn(&format!(
+                "--{flag} is empty, so this applies to every {flag}"
+            ));
+        }
+    }
     if let Some(until) = &args.until {
         until.print_reading("--until");
     }

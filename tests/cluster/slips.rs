@@ -1,0 +1,218 @@
+//! The admin means another node, file or holder, or a job runs at the worst moment.
+
+use std::path::Path;
+use std::process::Stdio;
+
+use rustix::process::Signal;
+use serde_json::Value;
+use testkit::{Cluster, Ran, command, preau};
+
+fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
+async fn with_budget(nodes: u64) -> Cluster {
+    let cluster = Cluster::start(nodes).await;
+    cluster.operate("pool set ent --capacity 100").await;
+    cluster.operate("region set ent corse").await;
+    cluster
+}
+
+/// Returns the leader, and then the followers.
+async fn roles(cluster: &Cluster) -> [u64; 3] {
+    let leader = cluster.leader().await;
+    [0, 1, 2].map(|nth| (leader + nth - 1) % 3 + 1)
+}
+
+#[track_caller]
+fn assert_refused(cluster: &Cluster, command: &str, down: u64) {
+    let error = cluster.preau(&words(command)).failed(1);
+    let named = format!("node {down} at {} did not answer", cluster.address(down));
+    assert!(error.contains(&named), "{command}: {error}");
+    cluster.run(&words("lease take ent corse portal --wanted 1"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: each refusal waits for the dead node"]
+async fn change_of_the_members_that_needs_a_dead_node_is_refused() {
+    let mut cluster = with_budget(3).await;
+    let [leader, follower, dead] = roles(&cluster).await;
+    cluster.add(4);
+    let learner = format!("member add 4={}", cluster.address(4));
+    cluster.operate(&learner).await;
+    cluster.wait_until_stored().await;
+    cluster.kill(dead);
+    // At once, while the leader has yet to miss an answer.
+    assert_refused(&cluster, &format!("member remove {follower}"), dead);
+    assert_refused(&cluster, &format!("member remove {leader}"), dead);
+    assert_refused(&cluster, &format!("leader transfer --to {dead}"), dead);
+    cluster.signal(4, Signal::STOP);
+    cluster.run(&words("pool set ent --capacity 101"));
+    let error = cluster
+        .preau_at(leader, &words("member promote 4"))
+        .failed(1);
+    assert!(error.contains(" and node 4 at "), "{error}");
+    cluster.signal(4, Signal::CONT);
+    assert!(!cluster.run(&["audit"]).contains("removed"));
+
+    let moved = cluster.json(&words("leader transfer"));
+    assert_eq!(moved["leader_id"], follower);
+    cluster.operate(&format!("member remove {dead}")).await;
+    cluster.operate("member promote 4").await;
+}
+
+async fn lose_data(cluster: &mut Cluster) {
+    cluster.kill(1);
+    cluster.delete_data(1);
+    cluster.spawn(1);
+    cluster.found().await;
+}
+
+fn inspect(file: &str) -> Value {
+    preau(&["backup", file, "--inspect", "--output", "json"]).json()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hourly_backup_never_costs_the_last_good_one() {
+    let mut cluster = with_budget(1).await;
+    let file = cluster.file("ent.backup").display().to_string();
+    let backup = ["backup", &file];
+    cluster.run(&backup);
+    cluster.operate("pool set ent --capacity 120").await;
+    assert_eq!(cluster.json(&backup)["kept"], Value::Null);
+    let good = std::fs::read(&file).unwrap();
+
+    lose_data(&mut cluster).await;
+    assert!(cluster.preau(&backup).failed(1).contains("no pool"));
+    assert!(
+        cluster
+            .preau(&words("backup -"))
+            .failed(1)
+            .contains("no pool")
+    );
+    assert_eq!(std::fs::read(&file).unwrap(), good);
+    let empty = cluster.file("empty.backup").display().to_string();
+    assert!(cluster.preau(&["backup", &empty]).err.contains("no pool"));
+    assert!(
+        cluster
+            .preau(&["restore", &empty])
+            .failed(2)
+            .contains("0 pools")
+    );
+    cluster.run(&["restore", &empty, "--allow-empty"]);
+
+    // A job has made the same names again, in more steps than the lost cluster took.
+    for capacity in 1..9 {
+        cluster
+            .operate(&format!("pool set ent --capacity {capacity}"))
+            .await;
+    }
+    cluster.operate("region set ent corse").await;
+    let kept = |cluster: &Cluster| cluster.json(&backup)["kept"].as_str().map(String::from);
+    assert_eq!(std::fs::read(kept(&cluster).unwrap()).unwrap(), good);
+    assert_eq!(inspect(&file)["budget"][0]["capacity"], 8);
+    assert_eq!(kept(&cluster), None);
+
+    cluster.operate("region remove ent corse").await;
+    assert_eq!(inspect(&kept(&cluster).unwrap())["regions"], 1);
+    std::fs::write(&file, "[[pool]]").unwrap();
+    assert_eq!(std::fs::read(kept(&cluster).unwrap()).unwrap(), b"[[pool]]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_goes_through_pipes_without_a_file() {
+    let (old, new) = (with_budget(1).await, Cluster::start(1).await);
+    let dir = tempfile::tempdir().unwrap();
+    let at = |cluster: &Cluster, verb| {
+        let mut preau = command();
+        preau.args([verb, "-", "--nodes", cluster.address(1)]);
+        preau.current_dir(&dir);
+        preau
+    };
+    let mut backup = at(&old, "backup").stdout(Stdio::piped()).spawn().unwrap();
+    let restored = at(&new, "restore")
+        .stdin(backup.stdout.take().unwrap())
+        .output();
+    assert!(backup.wait().unwrap().success());
+    assert!(Ran::from(restored.unwrap()).ok().contains("1 pool"));
+    assert_eq!(new.run(&["export"]), old.run(&["export"]));
+    assert_eq!(std::fs::read_dir(&dir).unwrap().count(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_say_what_a_slip_would_hide() {
+    let cluster = Cluster::start_secure(1).await;
+    let warning = |command: &str, input| {
+        let ran = cluster.preau_with(&words(command), input);
+        assert_eq!(ran.code, 0, "{ran}");
+        ran.err
+    };
+    assert!(warning("export", "").contains("no pool"));
+    cluster.operate("pool set ent --capacity 100").await;
+    cluster.operate("region set ent corse").await;
+    let paused = warning("pool pause ent --region= --reason Test", "");
+    assert!(paused.contains("every region"), "{paused}");
+    cluster
+        .operate("access grant gate front-end --region corse")
+        .await;
+    let moved = warning("access grant gate front-end", "");
+    assert!(moved.contains("regions: corse"), "{moved}");
+    let mistyped = "[[access]]\nname = 'mee'\nrole = 'admin'\n[[pool]]\nname = 'ent'\ncapacity = 1";
+    assert!(warning("apply -f - --prune --dry-run", mistyped).contains("admins"));
+    assert!(!warning("apply -f - --dry-run", mistyped).contains("admins"));
+
+    cluster.new_cert(&["gate"]);
+    cluster
+        .preau_as("gate", &words("lease take ent corse gate --wanted 1"))
+        .ok();
+    assert!(warning("pool remove ent", "").contains("1 front-end"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn benchmark_leaves_a_real_pool_of_its_name_alone() {
+    let cluster = Cluster::start(1).await;
+    cluster.operate("pool set bench --capacity 100").await;
+    cluster.operate("region set bench lycee").await;
+    let ran = cluster.preau_at(1, &words("bench lease --holders 1 --seconds 1"));
+    assert!(ran.code == 1 && ran.err.contains("\"lycee\""), "{ran}");
+    cluster.run(&words("region show bench lycee"));
+}
+
+#[test]
+fn slips_with_certificates_lose_no_revocation_and_no_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let cert = |line: &str| {
+        let ran = command()
+            .arg("cert")
+            .args(words(line))
+            .current_dir(&dir)
+            .output();
+        Ran::from(ran.unwrap())
+    };
+    let path = |name: &str| dir.path().join(name);
+    let size = |list: &Path| std::fs::read(list).unwrap().len();
+    for line in ["ca --out a", "ca --out b", "new other --ca b --out a"] {
+        cert(line).ok();
+    }
+    let mut sizes = vec![size(&path("a/crl.pem"))];
+    for name in ["one", "two"] {
+        cert(&format!("new {name} --ca a --out a")).ok();
+        cert(&format!("revoke {name} --ca a")).ok();
+        std::fs::remove_dir_all(path("a/revoked")).unwrap();
+        sizes.push(size(&path("a/crl.pem")));
+    }
+    assert!(sizes[2] > sizes[1] + 30 && sizes[1] > sizes[0], "{sizes:?}");
+    for name in ["other", "ca"] {
+        cert(&format!("revoke {name} --ca a")).failed(2);
+    }
+
+    std::fs::rename(path("a/ca.key"), path("safe.key")).unwrap();
+    cert("ca --out a").failed(1);
+    assert!(!path("a/ca.key").exists());
+    std::fs::copy(path("b/ca.key"), path("a/ca.key")).unwrap();
+    assert!(
+        cert("new three --ca a --out a")
+            .failed(2)
+            .contains("ca.key")
+    );
+}
