@@ -195,7 +195,7 @@ impl Authority {
         self.extended_list(&[], revoked)
     }
 
-    /// Like [`Authority::revocation_list`], with all that an earlier list in PEM revokes.
+    /// Like [`Authority::revocation_list`], and keeps the entries of an earlier list in PEM.
     ///
     /// # Errors
     /// If that list or a certificate is malformed.

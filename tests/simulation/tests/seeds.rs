@@ -45,7 +45,13 @@ fn clean(from: u64, count: u64, options: &[&str]) -> String {
 #[test]
 #[ignore = "long: many seeds"]
 fn fixed_seeds_have_no_violations() {
-    clean(0, 4, &[]);
+    clean(0, 1, &[]);
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn further_seeds_have_no_violations() {
+    clean(1, 3, &[]);
 }
 
 #[test]
@@ -75,7 +81,13 @@ fn the_same_seed_gives_the_same_run_of_gates() {
 #[test]
 #[ignore = "long: many seeds"]
 fn fixed_seeds_of_gates_have_no_violations() {
-    clean(0, 16, &["--gates"]);
+    clean(0, 3, &["--gates"]);
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn further_seeds_of_gates_have_no_violations() {
+    clean(3, 13, &["--gates"]);
     // A person's second device comes to another gate, which was cut just as she entered.
     clean(801_432, 1, &["--gates"]);
     // The same without a token, after she has entered behind the cut.

@@ -54,8 +54,8 @@ impl Pool {
         }
     }
 
-    /// Fits the kept slots into those that exist, after the capacity has fallen. A region that
-    /// counted on the others wouldn't ask for its guarantee.
+    /// Lowers the kept slots to the free ones, after the capacity has fallen. A region that counted
+    /// on slots which no longer exist wouldn't ask for its guarantee.
     pub fn cut_kept_slots(&mut self) {
         let (exist, kept) = (self.unheld(), self.demand.kept);
         let regions = self.regions.iter().filter(|(_, it)| it.kept.slots > 0);

@@ -38,8 +38,8 @@ impl State {
                 more = more.min(part.saturating_sub(region.leases.plain_held));
             }
         }
-        // A silent holder may be a person or a script, for whom these slots were given back.
-        // The next request can have them, so they idle for one round at most.
+        // The holder may have given these slots back for a script that pauses. Its next request
+        // can have them, so they idle for one round at most.
         let left_for_others = returned.min(pool.lapsed.sum() - pool.lapsed.of(index));
         let most = pool.unheld().saturating_sub(left_for_others);
         if left_for_others > 0 && more > most {

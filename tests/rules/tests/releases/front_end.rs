@@ -32,7 +32,7 @@ struct Mood {
     crowd: u64,
     spare: u64,
     pause_ms: u64,
-    /// One in so many sessions ends between two requests.
+    /// Mean length of a session, in requests.
     stay: u32,
     vice: Option<Vice>,
 }
@@ -57,7 +57,7 @@ pub struct FrontEnd {
     region: &'static str,
     capacity: u64,
     kind: Kind,
-    /// One in so many groups of users brings old tickets.
+    /// Mean number of groups of users for each group with old tickets.
     old_tickets: u32,
     mood: Mood,
     next_ms: u64,

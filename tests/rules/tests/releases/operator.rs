@@ -22,7 +22,7 @@ const ENTRIES: [&str; 3] = ["morning", "noon", "night"];
 pub struct Operator {
     /// The pool's usual capacity.
     pub capacity: u64,
-    /// One in so many log entries has a request of the operator.
+    /// Mean number of log entries between two of its requests.
     calm: u32,
     requests: i64,
     backup: Option<Vec<u8>>,
