@@ -80,7 +80,7 @@ impl FrontEnd {
             region,
             capacity,
             kind: pick(random, &[Kind::Block, Kind::Queue, Kind::Gate, Kind::Gate]),
-            old_tickets: pick(random, &[2, 10, 1_000]),
+            old_tickets: pick(random, &[2, 2, 10, 1_000]),
             mood: Mood::new(capacity, random),
             next_ms: 0,
             epoch: 1,

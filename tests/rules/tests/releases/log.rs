@@ -13,8 +13,10 @@ const ENTRIES: usize = 2_000;
 pub fn generate(newest: u8, seed: u64) -> Vec<LogEntry> {
     let random = &mut Rng::with_seed(seed << 8 | u64::from(newest));
     let mut operator = Operator::new(random);
+    // Queues of one region must wait for each other, which has rules of its own.
+    let regions = pick(random, &[1, 2, 3, 3]);
     let mut front_ends = Vec::from_iter((0..random.usize(3..10)).map(|nth| {
-        let region = REGIONS[random.usize(..REGIONS.len())];
+        let region = REGIONS[random.usize(..regions)];
         FrontEnd::new(format!("portal-{nth}"), region, operator.capacity, random)
     }));
     // One cluster in three is upgraded on the way.
@@ -33,8 +35,8 @@ pub fn generate(newest: u8, seed: u64) -> Vec<LogEntry> {
             _ => random.u64(..400),
         };
         // Without a leader, cluster time stands still, and the front-ends get ahead of it.
-        if one_in(random, 40) {
-            ahead_ms = pick(random, &[0, 0, 2_500]);
+        if one_in(random, 20) {
+            ahead_ms = pick(random, &[0, 0, 2_500, 6_000]);
         }
         let version = if log.len() < upgrade_at {
             first

@@ -55,7 +55,7 @@ fn compare(release: &Release, seed: u64) {
 #[test]
 #[ignore = "long: builds the rules of each release"]
 fn each_release_replays_generated_logs_like_today() {
-    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..20".into());
+    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..40".into());
     let (from, to) = seeds.split_once("..").unwrap();
     for release in releases::with_rules(source) {
         for seed in from.parse().unwrap()..to.parse().unwrap() {
