@@ -57,8 +57,17 @@ async fn change_of_the_members_that_needs_a_dead_node_is_refused() {
 
     let moved = cluster.json(&words("leader transfer"));
     assert_eq!(moved["leader_id"], follower);
-    cluster.operate(&format!("member remove {dead}")).await;
-    cluster.operate("member promote 4").await;
+    // The wrong node goes, but a majority works.
+    let ran = cluster.preau(&words(&format!(
+        "member replace {leader} 4={}",
+        cluster.address(4)
+    )));
+    assert!(
+        ran.code == 0 && ran.err.contains(&format!("node {dead} at ")),
+        "{ran}"
+    );
+    let ran = cluster.preau_at(follower, &words(&format!("member remove {dead}")));
+    assert!(ran.code == 0 && ran.err.contains("2 voters"), "{ran}");
 }
 
 async fn lose_data(cluster: &mut Cluster) {
@@ -117,6 +126,8 @@ async fn hourly_backup_never_costs_the_last_good_one() {
     assert_eq!(inspect(&kept(&cluster).unwrap())["regions"], 1);
     std::fs::write(&file, "[[pool]]").unwrap();
     assert_eq!(std::fs::read(kept(&cluster).unwrap()).unwrap(), b"[[pool]]");
+    let restored = cluster.preau(&["restore", &file, "--replace"]);
+    assert!(restored.err.contains("was kept as"), "{restored}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

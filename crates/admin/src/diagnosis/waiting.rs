@@ -130,7 +130,11 @@ fn full_text(pool: &Pool, region: &Region, limits: &[RegionLimits]) -> String {
         other.unlent.checked_sub(pool.regions[at].held)
     });
     let capacity = counted(pool.capacity, "slot");
-    match (unlent.sum(), pool.regions.len()) {
+    // Booked slots are not idle while borrowers still have them.
+    let idle = unlent
+        .sum::<u64>()
+        .min(pool.capacity.saturating_sub(pool.held));
+    match (idle, pool.regions.len()) {
         (0, 1) => format!("the portal is full, with a capacity of {capacity}"),
         (0, _) if region.held > region.target => format!(
             "the pool is full, and the region is above its share of {}",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use admin::cluster::{self, budget, request_id};
 use admin::failure::Failure;
-use admin::output::{Output, counted, row, table};
+use admin::output::{Output, counted, note, row, table};
 use api::v1;
 use clap::Subcommand;
 use serde::Serialize;
@@ -44,6 +44,8 @@ struct List {
 }
 
 /// Remove a holder that is gone for good.
+///
+/// Without --stopped, the command refuses a gate that still renews its lease.
 ///
 /// Stop the front-end first. If it still runs and is cut off from the cluster, it keeps admitting users on its reserve,
 /// which this command frees at once. Its other slots become free when its leases expire, or at once with --stopped.
@@ -158,6 +160,9 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
             async move { budget(channel).remove_holder(request).await }
         })
         .await?;
+    if !args.stopped && answer.slots > 0 {
+        note("its slots stay blocked for up to a lease lifetime; --stopped frees them at once");
+    }
     let removed = Removed {
         holder: args.holder.clone(),
         leases: answer.leases,

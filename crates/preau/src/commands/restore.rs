@@ -63,6 +63,13 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if !now.pools.is_empty() {
         warn(UNDO);
     }
+    if let Some(kept) = backup::kept_copies(&args.file).pop() {
+        warn(&format!(
+            "an earlier backup was kept as {}. If a job has run since the loss, that is the good \
+             one: compare them with `preau backup FILE --inspect`",
+            kept.display()
+        ));
+    }
     send(&cluster, &backup, args.replace).await?;
     output.show(&content, |content| {
         format!("restored: {}{RECOVERS}", content.text())

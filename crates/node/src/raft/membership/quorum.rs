@@ -56,13 +56,15 @@ impl Members {
             answered.is_none_or(|at| at.elapsed() >= within / 2)
         };
         // Without a majority of today's voters, the entry is stuck although `nodes` may have it.
-        let mut suspects = nodes.clone();
-        if is_enough(&metrics) {
-            suspects.extend(metrics.membership_config.voter_ids());
-        }
+        let voters = BTreeSet::from_iter(metrics.membership_config.voter_ids());
+        let (suspects, harm, cure) = match metrics.cluster_committed.map(|it| it.index) > before {
+            true => (nodes.clone(), harm, "Start, replace or remove"),
+            false => (voters, "no change is possible without a majority", "Start"),
+        };
         let lacking = suspects.into_iter().filter(|id| lacks(&metrics, id));
         let (down, behind): (Vec<u64>, Vec<u64>) = lacking.partition(is_silent);
         if down.is_empty() && behind.is_empty() {
+            // They have answered at the last moment.
             return Ok(());
         }
         Err(match down.is_empty() {
@@ -72,8 +74,8 @@ impl Members {
                 named(&metrics, &behind)
             )),
             false => MemberError::Unreachable(format!(
-                "{} did not answer within {within:.0?}: {harm}. Start, replace or remove the node \
-                 that is down first",
+                "{} did not answer within {within:.0?}: {harm}. {cure} the node that is down \
+                 first",
                 named(&metrics, &down)
             )),
         })

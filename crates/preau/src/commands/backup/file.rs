@@ -7,12 +7,15 @@ use std::path::{Path, PathBuf};
 use admin::failure::Failure;
 use admin::output::warn;
 use jiff::Timestamp;
+use jiff::civil::DateTime;
 use quota::State;
 use quota::limits::MAX_BACKUP_BYTES;
 use tempfile::NamedTempFile;
 
 use super::{Content, succession};
 
+/// Ending of the name of a file that a new backup has not replaced.
+const KEPT: &str = ".%Y-%m-%dT%H-%M-%SZ";
 /// Advice if the cluster has no pool.
 const RESTORE_FIRST: &str = "If its nodes have lost their data, bring the last backup back: \
     preau restore FILE. Otherwise check --nodes.";
@@ -89,13 +92,28 @@ pub fn write(path: &Path, bytes: &[u8], state: &State) -> Result<Option<PathBuf>
 fn keep(path: &Path, found: &fs::Metadata) -> io::Result<PathBuf> {
     let written = Timestamp::try_from(found.modified()?).unwrap_or_default();
     let mut name = path.as_os_str().to_owned();
-    name.push(written.strftime(".%Y-%m-%dT%H-%M-%SZ").to_string());
+    name.push(written.strftime(KEPT).to_string());
     while Path::new(&name).exists() {
         name.push("+");
     }
     // Some file systems have no links.
     fs::hard_link(path, &name).or_else(|_| fs::rename(path, &name))?;
     Ok(name.into())
+}
+
+/// Returns the earlier files of this name that were kept, the newest last.
+pub fn kept_copies(path: &Path) -> Vec<PathBuf> {
+    let own = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_kept = |name: &str| {
+        let ending = name.strip_prefix(&*own).unwrap_or_default();
+        DateTime::strptime(KEPT, ending.trim_end_matches('+')).is_ok()
+    };
+    let entries = fs::read_dir(dir_of(path)).into_iter().flatten().flatten();
+    let names = entries.map(|it| it.file_name());
+    let kept = names.filter(|it| is_kept(&it.to_string_lossy()));
+    let mut kept = Vec::from_iter(kept.map(|it| path.with_file_name(it)));
+    kept.sort();
+    kept
 }
 
 /// Replaces a file atomically. Only its owner can read it.

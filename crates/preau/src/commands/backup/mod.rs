@@ -13,7 +13,7 @@ use api::v1;
 use quota::State;
 use serde::Serialize;
 
-pub use file::{read, write_private};
+pub use file::{kept_copies, read, write_private};
 
 /// Write a backup of the budget, the access list and the audit trail to a file.
 ///
@@ -24,14 +24,14 @@ pub use file::{read, write_private};
 /// A file that exists is replaced as a whole: after a crash it is either the old or the new one.
 ///
 /// A backup never costs the last good one. If the file is from another cluster, has a pool or
-/// region that this one lacks, or is no backup, it is kept as FILE.TIME. If the cluster has no pool
-/// at all, the command fails and leaves the file alone.
+/// region that this one lacks, or is no backup, it is kept as FILE.TIME. A cluster without pools
+/// never replaces a file that has some: the command fails. With stdout, name a new file each time.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   preau backup ent.backup
   preau backup /var/backups/preau-$(date +%F-%H)
-  preau backup - > new.backup && mv new.backup ent.backup
+  preau backup - > ent-$(date +%F-%H%M).backup
   preau backup ent.backup --inspect")]
 pub struct Args {
     /// File to write; - is stdout, or stdin with --inspect.

@@ -9,7 +9,7 @@ use admin::cluster::{self, Cluster, cluster as service};
 use admin::diagnosis::NO_CLUSTER;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, table, thousands};
+use admin::output::{Output, table, thousands, warn};
 use api::status::Reason;
 use api::v1;
 use clap::Subcommand;
@@ -20,6 +20,9 @@ pub use address::Member;
 
 /// Pause before asking again whether a new node has caught up.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// Silence after which a member counts as down, in milliseconds. No working link takes so long.
+const SILENT_MS: u64 = 3_000;
 
 /// List, add, promote, replace, move and remove the nodes of a cluster.
 #[derive(Debug, clap::Args)]
@@ -168,9 +171,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                 node_id: args.node_id,
             };
             let cluster = args.cluster.cluster_to_change().await?;
+            let before = cluster.leader_status().await.unwrap_or_default().members;
             cluster
                 .call(|channel| async move { service(channel).remove_member(request).await })
                 .await?;
+            warn_of_weakness(&before, args.node_id, None);
             done(args.node_id, "removed", output)
         }
     }
@@ -221,9 +226,26 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
         }
         sleep(RETRY_AFTER).await;
     }
+    warn_of_weakness(&members, old, Some(new));
     output.show(&Replaced { old, new }, |it| {
         format!("node {} replaced by node {}", it.old, it.new)
     })
+}
+
+/// Warns if the voters that a change leaves suggest a mistyped id.
+fn warn_of_weakness(before: &[v1::Member], removed: u64, added: Option<u64>) {
+    let stays = |it: &&v1::Member| it.voter && it.node_id != removed && Some(it.node_id) != added;
+    let is_silent = |it: &&&v1::Member| it.last_seen_ms.is_none_or(|ms| ms > SILENT_MS);
+    let others = Vec::from_iter(before.iter().filter(stays));
+    for it in others.iter().filter(is_silent) {
+        warn(&format!(
+            "node {} at {} is still a voter, and doesn't answer",
+            it.node_id, it.address
+        ));
+    }
+    if others.len() + usize::from(added.is_some()) == 2 {
+        warn("the cluster has 2 voters now, and stops if either fails; add a third");
+    }
 }
 
 /// Says how far a new member is from its vote.
