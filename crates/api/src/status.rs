@@ -145,7 +145,7 @@ table! {
         "The cluster or the node is not ready for this change. The message says why: for example, the node belongs to another cluster, has not caught up or is the only voter."
         "Follow the message, then send the request again.";
     MemberUnreachable "MEMBER_UNREACHABLE" FailedPrecondition []
-        "A node does not answer: one that the request names, or one without which the change would leave no majority."
+        "A node that the request names, or that a majority would need, does not answer."
         "Check that the node runs and that its address is right, then send the request again.";
     NoAccess "NO_ACCESS" PermissionDenied []
         "The caller's name has no role in this cluster."

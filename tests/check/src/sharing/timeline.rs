@@ -81,8 +81,8 @@ impl<'a> Timeline<'a> {
         })
     }
 
-    /// Returns the users by which a region lags behind its rate. It must be too slow both before and
-    /// after that time, because a rate can't be saved up, and so makes up for no earlier shortage.
+    /// Returns the users by which a region lags behind its rate. It must be too slow both before
+    /// and after that time, because a rate can't be saved up to make up for an earlier shortage.
     fn behind_rate(&self, region: usize, at: usize, end: usize) -> u64 {
         let start = self.before(at, self.rate_lag_ns()).unwrap_or(0);
         if (start..=end).all(|at| self.of(region, at).rate.is_none()) {

@@ -46,7 +46,8 @@ fn compare(release: &Release, seed: u64) {
     for (nth, (entry, (released, today))) in entries.iter().zip(lines).enumerate() {
         assert!(
             released == today,
-            "release {}, seed {seed}, entry {nth}: {entry:?}\nrelease: {released}\n  today: {today}",
+            "release {}, seed {seed}, entry {nth}: {entry:?}\n\
+             release: {released}\n  today: {today}",
             release.version
         );
     }
@@ -55,7 +56,7 @@ fn compare(release: &Release, seed: u64) {
 #[test]
 #[ignore = "long: builds the rules of each release"]
 fn each_release_replays_generated_logs_like_today() {
-    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..40".into());
+    let seeds = std::env::var("PREAU_REPLAY_SEEDS").unwrap_or("0..48".into());
     let (from, to) = seeds.split_once("..").unwrap();
     for release in releases::with_rules(source) {
         for seed in from.parse().unwrap()..to.parse().unwrap() {
