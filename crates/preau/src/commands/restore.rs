@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use admin::cluster::{self, Cluster, budget, request_id};
 use admin::failure::Failure;
 use admin::output::time::local_text;
-use admin::output::{Output, counted, thousands, warn};
+use admin::output::{Output, counted, note, thousands, warn};
 use api::v1;
 use quota::limits::MAX_RESTORE_PART_BYTES;
 
@@ -63,12 +63,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     if !now.pools.is_empty() {
         warn(UNDO);
     }
-    if let Some(kept) = backup::kept_copies(&args.file).pop() {
-        warn(&format!(
-            "an earlier backup was kept as {}. If a job has run since the loss, that is the good \
-             one: compare them with `preau backup FILE --inspect`",
-            kept.display()
-        ));
+    for kept in backup::kept_copies(&args.file) {
+        if let Ok((_, state)) = backup::read(&kept) {
+            let (kept, content) = (kept.display(), Content::of(&state).text());
+            note(&format!("an earlier backup was kept as {kept}: {content}"));
+        }
     }
     send(&cluster, &backup, args.replace).await?;
     output.show(&content, |content| {

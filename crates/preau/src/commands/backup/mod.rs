@@ -31,7 +31,7 @@ pub use file::{kept_copies, read, write_private};
 Examples:
   preau backup ent.backup
   preau backup /var/backups/preau-$(date +%F-%H)
-  preau backup - > ent-$(date +%F-%H%M).backup
+  (umask 077; preau backup - > ent-$(date +%F-%H%M).backup)
   preau backup ent.backup --inspect")]
 pub struct Args {
     /// File to write; - is stdout, or stdin with --inspect.

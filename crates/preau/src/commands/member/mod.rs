@@ -9,7 +9,7 @@ use admin::cluster::{self, Cluster, cluster as service};
 use admin::diagnosis::NO_CLUSTER;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, table, thousands, warn};
+use admin::output::{Output, counted, table, thousands, warn};
 use api::status::Reason;
 use api::v1;
 use clap::Subcommand;
@@ -239,12 +239,16 @@ fn warn_of_weakness(before: &[v1::Member], removed: u64, added: Option<u64>) {
     let others = Vec::from_iter(before.iter().filter(stays));
     for it in others.iter().filter(is_silent) {
         warn(&format!(
-            "node {} at {} is still a voter, and doesn't answer",
+            "node {} at {} is still a voter, and doesn't answer; start or replace it",
             it.node_id, it.address
         ));
     }
-    if others.len() + usize::from(added.is_some()) == 2 {
-        warn("the cluster has 2 voters now, and stops if either fails; add a third");
+    let voters = others.len() + usize::from(added.is_some());
+    if voters < 3 && voters < before.iter().filter(|it| it.voter).count() {
+        let voters = counted(voters as u64, "voter");
+        warn(&format!(
+            "with {voters}, the cluster stops if one fails; run three"
+        ));
     }
 }
 
