@@ -47,7 +47,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Settings::of_cluster(&regions)
     };
     let mut budget = export::text_with(&now.pools, &settings, &access);
-    if now.pools.is_empty() {
+    // A cluster that has just started empty has at most its first admin.
+    if now.pools.is_empty() && access.len() <= 1 {
         warn("the cluster has no pool, so the file has none: don't let it replace your budget");
     }
     // Any other caller reads only their own role.
