@@ -21,7 +21,7 @@ pub use address::Member;
 /// Pause before asking again whether a new node has caught up.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// Silence after which a member counts as down, in milliseconds. No working link takes so long.
+/// Silence after which a member counts as down, in milliseconds: five round trips overseas.
 const SILENT_MS: u64 = 3_000;
 
 /// List, add, promote, replace, move and remove the nodes of a cluster.
