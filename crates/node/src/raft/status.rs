@@ -4,11 +4,12 @@ use std::panic::AssertUnwindSafe;
 
 use futures_util::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::type_config::alias::InstantOf;
 use openraft::{Instant as _, ServerState};
 use tokio::sync::watch;
 
 use super::storage::Raft;
-use super::types::{Disk, LogId, Metrics};
+use super::types::{Disk, LogId, Metrics, TypeConfig};
 
 /// The member that leads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,26 +115,35 @@ fn members(metrics: &Metrics) -> Vec<MemberStatus> {
     let mut statuses: Vec<MemberStatus> = members
         .nodes()
         .map(|(&node_id, node)| {
-            let replicated = metrics.replication.as_ref();
-            let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&node_id));
             let is_me = node_id == metrics.id && metrics.state.is_leader();
-            let seen = answered.and_then(|at| at.as_ref());
             MemberStatus {
                 node_id,
                 address: node.addr.clone(),
                 voter: members.voter_ids().any(|id| id == node_id),
-                matched_index: replicated
-                    .and_then(|r| r.get(&node_id))
-                    .and_then(|id| id.as_ref().map(|id| id.index)),
+                matched_index: matched_index(metrics, node_id),
                 last_seen_ms: match is_me {
                     true => Some(0),
-                    false => seen.map(|at| at.elapsed().as_millis() as u64),
+                    false => {
+                        answered_at(metrics, node_id).map(|at| at.elapsed().as_millis() as u64)
+                    }
                 },
             }
         })
         .collect();
     statuses.sort_by_key(|member| member.node_id);
     statuses
+}
+
+/// Returns the last index on a member's disk, if this node leads and knows it.
+pub(super) fn matched_index(metrics: &Metrics, node_id: u64) -> Option<u64> {
+    let matched = metrics.replication.as_ref()?.get(&node_id)?.as_ref()?;
+    Some(matched.index)
+}
+
+/// Returns when a member last answered, if this node leads and has heard from it.
+pub(super) fn answered_at(metrics: &Metrics, node_id: u64) -> Option<InstantOf<TypeConfig>> {
+    let answered = metrics.heartbeat.as_ref()?.get(&node_id)?.as_ref()?;
+    Some(**answered)
 }
 
 /// Waits until openraft's metrics meet a condition. Returns `false` if openraft stops before.

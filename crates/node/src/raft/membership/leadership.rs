@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::{CAUGHT_UP, MemberError, Members, lag};
-use crate::raft::status::wait_until;
+use crate::raft::status::{answered_at, wait_until};
 use crate::raft::types::Metrics;
 
 /// How long the new leader may take until it leads.
@@ -87,11 +87,10 @@ impl Members {
 /// a dead voter lacks none either, so the latest answer decides between equals.
 fn successor(metrics: &Metrics) -> Option<u64> {
     let members = &metrics.membership_config;
-    let answered = |id| metrics.heartbeat.as_ref().and_then(|it| *it.get(&id)?);
     members
         .voter_ids()
         .filter(|&id| id != metrics.id)
-        .filter_map(|id| Some((lag(metrics, id)?, Reverse(answered(id).map(|at| *at)), id)))
+        .filter_map(|id| Some((lag(metrics, id)?, Reverse(answered_at(metrics, id)), id)))
         .filter(|(lag, ..)| *lag <= CAUGHT_UP)
         .min()
         .map(|(.., id)| id)

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 use super::error::RequestError;
 use super::leader_lease::until_next_answer;
 use super::network::Peers;
+use super::status::matched_index;
 use super::storage::Raft;
 use super::types::{Disk, Metrics, StoredMembership, TypeConfig};
 use crate::config::{ConfigError, MAX_MEMBERS, check_address, invalid};
@@ -308,6 +309,6 @@ fn removal(members: &StoredMembership, node_id: u64) -> ChangeMembers<u64, Basic
 
 /// Returns how many log entries a member lacks, if the leader knows.
 fn lag(metrics: &Metrics, node_id: u64) -> Option<u64> {
-    let matched = metrics.replication.as_ref()?.get(&node_id)?.as_ref()?;
-    Some(metrics.last_log_index?.saturating_sub(matched.index))
+    let matched = matched_index(metrics, node_id)?;
+    Some(metrics.last_log_index?.saturating_sub(matched))
 }

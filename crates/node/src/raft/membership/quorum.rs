@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::{MemberError, Members};
 use crate::raft::leader_lease::{longest_silence, until_next_answer};
-use crate::raft::status::wait_until;
+use crate::raft::status::{answered_at, matched_index, wait_until};
 use crate::raft::types::Metrics;
 
 impl Members {
@@ -34,10 +34,7 @@ impl Members {
     ) -> Result<(), MemberError> {
         until_next_answer(&self.raft).await;
         let before = self.metrics_as_leader()?.last_log_index;
-        let lacks = |metrics: &Metrics, id: &u64| {
-            let matched = metrics.replication.as_ref().and_then(|it| *it.get(id)?);
-            matched.map(|it| it.index) <= before
-        };
+        let lacks = |metrics: &Metrics, id: &u64| matched_index(metrics, *id) <= before;
         let is_enough = |it: &Metrics| nodes.iter().filter(|id| !lacks(it, id)).count() >= needed;
         let within = 2 * longest_silence(&self.raft);
         let stored = async {
@@ -52,7 +49,7 @@ impl Members {
         }
         let metrics = self.metrics_as_leader()?;
         let is_silent = |id: &u64| {
-            let answered = metrics.heartbeat.as_ref().and_then(|it| *it.get(id)?);
+            let answered = answered_at(&metrics, *id);
             answered.is_none_or(|at| at.elapsed() >= within / 2)
         };
         // Without a majority of today's voters, the entry is stuck although `nodes` may have it.
