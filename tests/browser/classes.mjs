@@ -32,6 +32,9 @@ try {
   await is(first, 'portal');
   const parent = await open('/parents/notes');
   await is(parent, 'before');
+  // The gate reads the calendar up to a second after it has learnt of the closure. A page from
+  // before that gets the time with its next poll.
+  await parent.getByText('Ouverture prévue').first().waitFor({ timeout: TIMEOUT });
   const told = await parent.textContent('#turn');
   expect(/Ouverture prévue/.test(told) && /17 h 30/.test(told), told);
   await check(parent, 'closed');
