@@ -22,6 +22,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(out.join("preau.v1.bin"), descriptors.encode_to_vec())?;
     let mut config = Config::new();
     config.bytes(["."]).service_generator(Box::new(Services));
+    config.btree_map([".preau.v1.EntryDates", ".preau.v1.PoolLayers"]);
     // Most answers are plain grants, and a tenth of the size.
     config.boxed(".preau.v1.HoldResponse.response.reported");
     config.boxed(".preau.v1.HoldResponse.response.renewed");

@@ -1,5 +1,6 @@
 //! The changes of a pool's calendar in each region during seven days, in local time.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use api::v1;
@@ -180,7 +181,7 @@ fn days_of(
         }
     }
     days.iter_mut()
-        .for_each(|day| day.changes.sort_by_key(|it| it.unix_s));
+        .for_each(|day| day.changes.sort_by_key(Change::order));
     Some(days)
 }
 
@@ -204,6 +205,17 @@ impl Change {
             class,
             capacity,
         }
+    }
+
+    /// Of the entries for one time, the last is the one that wins.
+    fn order(&self) -> (i64, usize, Reverse<Option<u64>>) {
+        let actions = ["open", "resume", "pause", "close", "capacity"];
+        let rank = actions.iter().position(|it| *it == self.action);
+        (
+            self.unix_s,
+            rank.unwrap_or(actions.len()),
+            Reverse(self.capacity.filter(|_| rank.is_some())),
+        )
     }
 
     fn text(&self) -> String {

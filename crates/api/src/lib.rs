@@ -12,6 +12,7 @@ mod convert;
 mod gate;
 pub mod health;
 mod hold;
+mod layers;
 mod names;
 mod option;
 mod pass;

@@ -10,7 +10,7 @@ use terminal::calendar::{local_time, when_text};
 use terminal::counted;
 use terminal::toml_file::TomlTable;
 
-use super::region::Region;
+use super::region::{Region, Regions};
 use super::school::Schools;
 use super::settings::ByRegion;
 use super::time_zones;
@@ -27,11 +27,10 @@ pub(super) fn take_all(
     schools: &Schools,
     settings: &mut ByRegion,
 ) -> Result<(), String> {
-    let names = Vec::from_iter(regions.iter().map(|it| it.name.as_str()));
+    let by_name = Regions::new(regions);
     for mut table in table.tables("booking", MAX_CALENDAR_ENTRIES)? {
-        let region = table.one_of("region", "a region of this pool in the file", &names)?;
-        let regions = match (region, table.flag("for_each_region")?) {
-            (Some(at), false) => &regions[at..=at],
+        let regions = match (by_name.take(&mut table)?, table.flag("for_each_region")?) {
+            (Some(region), false) => std::slice::from_ref(region),
             (None, true) => regions,
             (None, false) => {
                 return Err(table.missing("region", "a region, or for_each_region = true"));

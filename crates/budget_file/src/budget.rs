@@ -1,6 +1,5 @@
 //! A whole budget file.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use api::v1::AccessEntry;
@@ -12,7 +11,7 @@ use terminal::toml_file::{self, TomlTable};
 
 use super::access;
 use super::pool::Pool;
-use super::settings::Settings;
+use super::settings::{Marks, Settings};
 
 /// The pools and roles of a file, in its order.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,6 +23,8 @@ pub struct Budget {
     notes: Vec<String>,
     /// The lending limits, rates and bookings of the regions. [`Budget::changes`] lacks them.
     pub settings: Settings,
+    /// Whether `preau apply` leaves overrides alone, as with `--keep-overrides`.
+    pub keeps_overrides: bool,
 }
 
 impl Budget {
@@ -40,6 +41,7 @@ impl Budget {
             access: Vec::new(),
             notes: Vec::new(),
             settings: Settings::default(),
+            keeps_overrides: false,
         }
     }
 
@@ -63,21 +65,28 @@ impl Budget {
     pub fn parse_in(text: &str, folder: Option<&Path>) -> Result<Self, String> {
         let pool = |table: &mut TomlTable<'_>| Pool::take_with_settings(table, folder);
         let mut file = TomlTable::parse(text)?;
-        let pools = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.0.name)?;
-        let pools = pools
-            .into_iter()
-            .map(|(pool, own)| ((pool.name.clone(), own), pool));
-        let (mut settings, pools): (BTreeMap<_, _>, _) = pools.unzip();
-        settings.retain(|_, own| !own.is_empty());
+        let tables = file.named_tables(("pool", MAX_POOLS), "pool", pool, |it| &it.0.name)?;
+        let (mut pools, mut settings) = (Vec::new(), Settings::default());
+        for (pool, own, marks) in tables {
+            settings
+                .0
+                .extend((!own.is_empty()).then(|| (pool.name.clone(), own)));
+            settings
+                .1
+                .extend((marks != Marks::default()).then(|| (pool.name.clone(), marks)));
+            pools.push(pool);
+        }
         let tables = ("access", MAX_ACCESS);
         let access = file.named_tables(tables, "caller", access::take, |it| &it.name)?;
+        let keeps_overrides = file.flag("keep_overrides")?;
         let notes = file.take_notes();
         file.finish()?;
         Ok(Self {
             pools,
             access,
             notes,
-            settings: Settings(settings),
+            settings,
+            keeps_overrides,
         })
     }
 

@@ -9,8 +9,10 @@ use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SL
 use terminal::toml_file::TomlTable;
 
 use super::dates::Limits;
-use super::region::Region;
+use super::pool::Pool;
+use super::region::{Region, Regions};
 use super::school::Schools;
+use super::settings::Marks;
 use super::time_zones;
 use super::times::Times;
 pub use super::times::parse_minute;
@@ -25,13 +27,19 @@ type Group = (Vec<v1::CalendarEntry>, Option<Limits>);
 /// Takes the calendar of a pool. An entry `for_each_region` becomes one entry for each.
 pub(super) fn take(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
-    rules: &v1::Rules,
+    pool: &Pool,
     schools: &Schools,
+    marks: &mut Marks,
 ) -> Result<Vec<v1::CalendarEntry>, String> {
-    let (mut groups, mut names) = (Vec::new(), BTreeSet::new());
+    let (mut groups, mut names, regions) =
+        (Vec::new(), BTreeSet::new(), Regions::new(&pool.regions));
     for mut table in table.tables("calendar", MAX_CALENDAR_ENTRIES)? {
-        let (entries, limits) = take_entry(&mut table, regions, rules, schools)?;
+        let (entries, limits) = take_entry(&mut table, &regions, &pool.rules, schools)?;
+        if table.flag("late")? {
+            marks
+                .since_s
+                .extend(entries.iter().map(|it| (it.name.clone(), i64::MIN)));
+        }
         if let Some(twice) = entries.iter().find(|it| !names.insert(it.name.clone())) {
             return Err(table.duplicate(&twice.name, "entry of a calendar"));
         }
@@ -96,14 +104,12 @@ fn never_opened(all: &[v1::CalendarEntry]) -> Option<&v1::CalendarEntry> {
 
 fn take_entry(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
+    regions: &Regions<'_>,
     rules: &v1::Rules,
     schools: &Schools,
 ) -> Result<Group, String> {
     let name = table.required_name()?;
-    let names: Vec<&str> = regions.iter().map(|it| it.name.as_str()).collect();
-    let region = table.one_of("region", "a region of this pool in the file", &names)?;
-    let region = region.map(|at| &regions[at]);
+    let (region, regions) = (regions.take(table)?, regions.all);
     let names: Vec<&str> = rules.classes.iter().map(|it| it.name.as_str()).collect();
     let class = table.one_of("class", "a class of this pool in the file", &names)?;
     let class = class.map(|at| &rules.classes[at]);

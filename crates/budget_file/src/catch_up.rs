@@ -1,4 +1,5 @@
-//! Brings a cluster to where new hours have led by now, so that it agrees with `preau plan`.
+//! Brings a cluster below version 6 to where new hours have led by now. From that version on, the
+//! leader does so.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,7 @@ use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use api::v1::change::Change;
 use jiff::Timestamp;
-use quota::{Mode, RunCalendarEntry, State, Term};
+use quota::{Mode, State, Term};
 use terminal::modes::{mode_name, mode_of, place_text};
 
 use super::budget::Budget;
@@ -58,9 +59,20 @@ impl CatchUp {
         );
         old.clone().chain(&file.calendar).next()?;
         // The cluster says what is wrong with a pool.
-        let planned = Budget::of(file.clone())
-            .state_after(Some(Timestamp::now().as_second()), past_modes(now, file))
-            .ok()?;
+        let mut alone = Budget::of(file.clone());
+        let dated = file
+            .dated_in(std::slice::from_ref(now), &alone.settings)
+            .into_iter();
+        let since_s = dated
+            .map(|(it, since_s)| (it.message.name.clone(), since_s))
+            .collect();
+        alone
+            .settings
+            .1
+            .entry(file.name.clone())
+            .or_default()
+            .since_s = since_s;
+        let planned = alone.state_at(Some(Timestamp::now().as_second())).ok()?;
         let mut found = Self {
             pool: file.name.clone(),
             ..Self::default()
@@ -151,20 +163,6 @@ impl CatchUp {
                 .push(Change::SetCapacity(v1::SetCapacity { pool, capacity }));
         }
     }
-}
-
-/// Returns the file's openings and closures for one date that the cluster has run.
-fn past_modes(now: &v1::Pool, file: &Pool) -> Vec<RunCalendarEntry> {
-    Vec::from_iter(now.calendar.iter().filter_map(|it| {
-        let (entry, occurrence_s) = (it.entry.as_ref()?, it.last_unix_s?);
-        let is_mode = !matches!(entry.action, Some(Action::SetCapacity(_)));
-        let counts = is_mode && entry.when == Some(When::AtUnixS(occurrence_s));
-        (counts && file.calendar.contains(entry)).then(|| RunCalendarEntry {
-            pool: file.name.clone(),
-            entry: entry.name.clone(),
-            occurrence_s,
-        })
-    }))
 }
 
 fn place(entry: &v1::CalendarEntry) -> Place<'_> {

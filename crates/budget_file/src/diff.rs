@@ -5,8 +5,8 @@ use std::fmt;
 
 use api::v1;
 use api::v1::change::Change;
-use quota::EditRegion;
-use quota::limits::MAX_CHANGES;
+use quota::limits::MAX_EDITS;
+use quota::{EditPool, EditRegion, PoolEdit};
 use serde::Serialize;
 use terminal::failure::Failure;
 use terminal::thousands;
@@ -18,7 +18,7 @@ use super::pool::Pool;
 use super::region::Region;
 use super::rules;
 use super::settings::Settings;
-use super::values::{Field, Value, Values, differences, value_text};
+use super::values::{Field, Value, Values, differences, text, value_text};
 
 /// The fields of a pool or region are printed on one line up to this length, else on a line each.
 const MAX_LINE_CHARS: usize = 120;
@@ -29,16 +29,19 @@ pub struct Diff {
     changes: Vec<Step>,
     /// Items that the file does not name, and that stay.
     left_alone: Vec<Item>,
-    /// Changes that the calendars would have made by now. They follow all other changes.
+    /// Changes that the calendars of a cluster without layers would have made by now.
+    /// They follow all other changes.
     #[serde(skip)]
     pub late: Vec<Change>,
     /// Changes of lending limits, rates and bookings. They follow [`Diff::changes`].
     #[serde(skip)]
     pub edits: Vec<EditRegion>,
+    #[serde(skip)]
+    dates: Vec<EditPool>,
 }
 
 /// A pool, a region of a pool, or the role of a caller.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 enum Item {
     Pool { pool: String },
@@ -86,6 +89,7 @@ impl Diff {
             left_alone: Vec::new(),
             late: Vec::new(),
             edits: Vec::new(),
+            dates: Vec::new(),
         };
         let status = |pool: &v1::Pool| pool.status.clone().unwrap_or_default();
         for pool in &file.pools {
@@ -99,15 +103,25 @@ impl Diff {
             }
         }
         diff.add_access(access, file, prune)?;
-        let changes: usize = diff.changes.iter().map(|step| step.changes.len()).sum();
-        if changes > MAX_CHANGES {
+        diff.check_size(MAX_EDITS)?;
+        Ok(diff)
+    }
+
+    /// Refuses more changes than a request can have.
+    ///
+    /// # Errors
+    /// If there are more than `most`.
+    pub fn check_size(&self, most: usize) -> Result<(), Failure> {
+        let changes: usize = self.changes.iter().map(|step| step.changes.len()).sum();
+        let changes = changes + self.edits.len() + self.late.len();
+        if changes > most {
             return Err(Failure::usage(format!(
                 "the file needs {} changes, expected at most {} at a time: apply it in parts",
                 thousands(changes as u64),
-                thousands(MAX_CHANGES as u64)
+                thousands(most as u64)
             )));
         }
-        Ok(diff)
+        Ok(())
     }
 
     fn add_pool(
@@ -166,6 +180,8 @@ impl Diff {
 
     /// Adds the lending limits, rates and bookings in which the file's regions differ from `now`.
     pub fn add_settings(&mut self, now: &Settings, file: &Budget) {
+        let steps = self.changes.iter().enumerate();
+        let steps = BTreeMap::from_iter(steps.map(|(at, step)| (step.item.clone(), at)));
         for Pool {
             name: pool,
             regions,
@@ -180,18 +196,85 @@ impl Diff {
                 self.edits.extend(edits);
                 let fields = differences(now.values(pool, name), file.settings.values(pool, name));
                 let item = Item::region(pool, name);
-                match self.changes.iter_mut().find(|step| step.item == item) {
-                    Some(step) => step.fields.extend(fields),
-                    None => self.changes.push(Step {
-                        is_void: false,
-                        action: Action::Change,
-                        item,
-                        fields,
-                        changes: Vec::new(),
-                    }),
-                }
+                self.add_fields(steps.get(&item).copied(), item, fields);
             }
         }
+    }
+
+    /// Adds the entries with a last date that the file counts and the cluster would not, or the
+    /// other way round.
+    pub fn add_dates(&mut self, (now, settings): (&[v1::Pool], &Settings), file: &Budget) {
+        for pool in &file.pools {
+            let (mut all, mut before, mut after) = (Vec::new(), Values::new(), Values::new());
+            for (entry, otherwise_s) in pool.dated_in(now, settings) {
+                let name = &entry.message.name;
+                let since_s = file
+                    .settings
+                    .since_s(&pool.name, name)
+                    .unwrap_or(otherwise_s);
+                if entry.counts(since_s) != entry.counts(otherwise_s) {
+                    let value = |at_s| {
+                        text(
+                            format!("calendar {name:?} late"),
+                            entry.counts(at_s).to_string(),
+                        )
+                    };
+                    before.push(value(otherwise_s));
+                    after.push(value(since_s));
+                    all.push((name.clone(), since_s));
+                }
+            }
+            if !all.is_empty() {
+                self.dates
+                    .push(EditPool::new(&pool.name, PoolEdit::Since(all)));
+                self.add_result(&pool.name, before, after);
+            }
+        }
+    }
+
+    /// Adds fields of a pool that change without a change of their own.
+    pub fn add_result(&mut self, pool: &str, before: Values, after: Values) {
+        let fields = differences(before, after);
+        if !fields.is_empty() {
+            self.add_fields(None, Item::pool(pool), fields);
+        }
+    }
+
+    fn add_fields(&mut self, step: Option<usize>, item: Item, fields: Vec<Field>) {
+        match step {
+            Some(at) => self.changes[at].fields.extend(fields),
+            None => self.changes.push(Step {
+                is_void: false,
+                action: Action::Change,
+                item,
+                fields,
+                changes: Vec::new(),
+            }),
+        }
+    }
+
+    /// Returns the request for a cluster with layers. It names each pool of the file.
+    pub fn own_edits(&self, now: &[v1::Pool], file: &Budget) -> Vec<v1::Edit> {
+        let mut edits = Vec::new();
+        for pool in &file.pools {
+            // All values of a new pool are its own.
+            if now
+                .iter()
+                .flat_map(|it| &it.status)
+                .any(|it| it.name == pool.name)
+            {
+                edits.push(EditPool::new(&pool.name, PoolEdit::Own).into());
+            }
+        }
+        edits.extend(self.changes().into_iter().map(v1::Edit::from));
+        edits.extend(self.edits.iter().cloned().map(v1::Edit::from));
+        edits.extend(self.dates.iter().cloned().map(v1::Edit::from));
+        let lowered = file
+            .pools
+            .iter()
+            .filter(|it| file.settings.is_lowered(&it.name));
+        edits.extend(lowered.map(|it| EditPool::new(&it.name, PoolEdit::Lowered).into()));
+        edits
     }
 
     fn add_access(
@@ -306,7 +389,7 @@ impl Diff {
         }
     }
 
-    /// Adds what the calendars would have done by now.
+    /// Adds what the calendars of a cluster without layers would have done by now.
     pub fn catch_up(&mut self, late: CatchUp) {
         let item = Item::pool(&late.pool);
         let is_of_pool = |step: &Step| match &step.item {

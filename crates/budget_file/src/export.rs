@@ -1,5 +1,7 @@
 //! Writes a cluster's budget as a file in which `preau apply` finds nothing to change.
 
+use std::collections::BTreeSet;
+
 use api::v1;
 use api::v1::calendar_entry::{Action, When};
 use calendar::days::day_text;
@@ -67,7 +69,8 @@ impl File {
         let (rules, usual) = (&pool.rules, Pool::new("", 0));
         self.table("pool", &pool.name);
         self.number("capacity", Some(pool.capacity));
-        self.unless("lowered", pool.lowering().is_some(), false);
+        let is_lowered = pool.lowering().is_some() || settings.is_lowered(&pool.name);
+        self.unless("lowered", is_lowered, false);
         self.number("ttl_ms", Some(pool.ttl_ms).filter(|&it| it != usual.ttl_ms));
         self.unless("drift_ppm", pool.drift_ppm, usual.drift_ppm);
         let is_own = |it: &u32| Some(*it) != usual.rules.priority_after_s;
@@ -102,7 +105,16 @@ impl File {
         pool.regions
             .iter()
             .for_each(|it| self.region(it, &settings.of(&pool.name, &it.name)));
-        pool.calendar.iter().for_each(|entry| self.entry(entry));
+        let now_s = Timestamp::now().as_second();
+        let late = pool.dated().filter(|it| {
+            let since_s = settings.since_s(&pool.name, &it.message.name);
+            !it.counts(now_s) && since_s.is_some_and(|since_s| it.counts(since_s))
+        });
+        let late = BTreeSet::from_iter(late.map(|it| &it.message.name));
+        for entry in &pool.calendar {
+            self.entry(entry);
+            self.unless("late", late.contains(&entry.name), false);
+        }
         for region in &pool.regions {
             for booking in settings.of(&pool.name, &region.name).bookings {
                 self.table("pool.booking", &booking.name);

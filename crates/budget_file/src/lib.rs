@@ -18,6 +18,7 @@ pub mod export;
 pub mod holidays;
 pub mod live;
 mod names;
+mod past;
 mod planned;
 mod pool;
 pub mod portal;

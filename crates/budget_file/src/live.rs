@@ -1,4 +1,6 @@
-//! A cluster's budget as a file would have it: today's, the usual one, or an earlier one.
+//! A cluster's budget as a file would have it: its own, the usual one, or an earlier one.
+
+use std::collections::BTreeSet;
 
 use api::v1;
 use api::v1::change::Change;
@@ -17,6 +19,31 @@ impl Budget {
         budget.pools = pools.iter().map(Pool::with_regions).collect();
         budget.settings = settings;
         budget
+    }
+
+    /// Adds the cluster's calendar entries for the regions that the file doesn't name. They stay as
+    /// they are, with their hours.
+    pub fn keep_hours_of_others(&mut self, cluster: &[v1::Pool]) {
+        for pool in &mut self.pools {
+            let is_same = |it: &&v1::Pool| it.status.iter().any(|it| it.name == pool.name);
+            let Some(now) = cluster.iter().find(is_same) else {
+                continue;
+            };
+            let mut others = BTreeSet::from_iter(now.regions.iter().map(|it| &it.name));
+            pool.regions
+                .iter()
+                .for_each(|it| _ = others.remove(&it.name));
+            let mut names = BTreeSet::from_iter(pool.calendar.iter().map(|it| it.name.clone()));
+            let entries = now.calendar.iter().filter_map(|it| it.entry.as_ref());
+            for mut entry in entries.filter(|it| others.contains(&it.region)).cloned() {
+                // Each part of a budget may have given its entries the same names.
+                while !names.insert(entry.name.clone()) {
+                    entry.name = format!("{}/{}", entry.name, entry.region);
+                }
+                pool.calendar.push(entry);
+            }
+            pool.calendar.sort_by(|a, b| a.name.cmp(&b.name));
+        }
     }
 }
 
@@ -39,31 +66,87 @@ pub fn usual(pool: &v1::Pool) -> v1::Pool {
     usual
 }
 
+/// Returns pools and their settings with the budget's own values: without the calendar's effect,
+/// signals and overridden limits.
+pub fn own(
+    pools: &[v1::Pool],
+    regions: &[v1::RegionDetails],
+    layers: &[v1::PoolLayers],
+) -> (Vec<v1::Pool>, Settings) {
+    let (mut pools, mut settings) = (pools.to_vec(), Settings::of_cluster(regions));
+    for pool in &mut pools {
+        let own = layers
+            .iter()
+            .find(|it| pool.status.iter().any(|pool| pool.name == it.name));
+        for edit in own
+            .iter()
+            .flat_map(|it| &it.own)
+            .filter_map(|it| it.edit.clone())
+        {
+            take(Some(pool), &mut settings, edit);
+        }
+        tidy(pool);
+    }
+    (pools, settings)
+}
+
+/// Sorts a calendar as a file's is, and leaves out the entries of removed regions and classes.
+pub fn tidy(pool: &mut v1::Pool) {
+    let rules = pool.status.iter().flat_map(|it| &it.rules);
+    let classes = Vec::from_iter(
+        rules
+            .flat_map(|it| &it.classes)
+            .map(|it| &*it.name)
+            .chain([""]),
+    );
+    let regions = BTreeSet::from_iter(pool.regions.iter().map(|it| &*it.name).chain([""]));
+    let exists =
+        |it: &v1::CalendarEntry| regions.contains(&*it.region) && classes.contains(&&*it.class);
+    pool.calendar.retain(|it| it.entry.iter().any(exists));
+    pool.calendar
+        .sort_by_cached_key(|it| it.entry.as_ref().map(|it| it.name.clone()));
+}
+
 /// Takes pools and their settings back by one revision.
 pub fn go_back(pools: &mut Vec<v1::Pool>, settings: &mut Settings, to: &v1::Revision) {
     for edit in to.pools.iter().filter_map(|it| it.edit.clone()) {
-        match edit {
-            Edit::Change(v1::Change {
-                change: Some(change),
-            }) => {
-                if let Change::SetPool(v1::SetPool { name, .. })
-                | Change::RemovePool(v1::RemovePool { name }) = &change
-                {
-                    pools.retain(|it| it.status.as_ref().is_some_and(|it| it.name != *name));
-                    pools.extend(matches!(change, Change::SetPool(_)).then(v1::Pool::default));
-                    settings.0.remove(name);
-                }
-                if let Some(pool) = pools.last_mut() {
-                    patch(pool, change);
-                }
-            }
-            Edit::Region(it) => {
-                if let Some(setting) = it.setting.and_then(v1::RegionSetting::known) {
-                    settings.set(EditRegion::new(&it.pool, &it.region, setting));
-                }
-            }
-            _ => {}
+        if let Edit::Change(v1::Change {
+            change: Some(change),
+        }) = &edit
+            && let Change::SetPool(v1::SetPool { name, .. })
+            | Change::RemovePool(v1::RemovePool { name }) = change
+        {
+            pools.retain(|it| it.status.as_ref().is_some_and(|it| it.name != *name));
+            pools.extend(matches!(change, Change::SetPool(_)).then(v1::Pool::default));
+            settings.0.remove(name);
+            settings.1.remove(name);
         }
+        if !(matches!(edit, Edit::Pool(_)) && mutation::on("undo-forgets-date")) {
+            take(pools.last_mut(), settings, edit);
+        }
+    }
+}
+
+fn take(pool: Option<&mut v1::Pool>, settings: &mut Settings, edit: Edit) {
+    match edit {
+        Edit::Change(it) => {
+            if let Some((pool, change)) = pool.zip(it.change) {
+                patch(pool, change);
+            }
+        }
+        Edit::Region(it) => {
+            if let Some(setting) = it.setting.and_then(v1::RegionSetting::known) {
+                settings.set(EditRegion::new(&it.pool, &it.region, setting));
+            }
+        }
+        Edit::Pool(v1::EditPool {
+            pool,
+            edit: Some(v1::edit_pool::Edit::Since(it)),
+            ..
+        }) => {
+            settings.1.entry(pool).or_default().since_s = it.since_unix_s;
+        }
+        _ => {}
     }
 }
 

@@ -1,137 +1,113 @@
 //! The state that a budget file leads to at a given time, without a cluster.
 
 use api::v1;
-use api::v1::change::Change;
-use calendar::bookings;
+use api::v1::calendar_entry::When;
+use calendar::bookings::{self, Misfit};
 use jiff::Timestamp;
-use quota::limits::MAX_CHANGES;
-use quota::{
-    Batch, Command, Configure, Edit, EditBudget, EditRegion, LogEntry, Operation, RunCalendarEntry,
-    State,
-};
+use quota::limits::MAX_EDITS;
+use quota::{EditBudget, EditPool, LogEntry, Operation, PoolEdit, State, Timetable};
 
 use super::budget::Budget;
 use super::pool::Pool;
 use super::settings::Settings;
 
 impl Budget {
-    /// Returns the state of a new cluster with this budget, after the calendar until `at_s`.
+    /// Returns the state of a new cluster with this budget at `at_s`, or else without its calendar.
     ///
     /// # Errors
     /// If a cluster would refuse the budget.
     pub fn state_at(&self, at_s: Option<i64>) -> Result<State, String> {
-        self.state_after(at_s, Vec::new())
-    }
-
-    /// The same, with entries for past dates that a cluster has run.
-    pub(crate) fn state_after(
-        &self,
-        at_s: Option<i64>,
-        past: Vec<RunCalendarEntry>,
-    ) -> Result<State, String> {
         let mut state = State::newest();
-        let apply = |state: &mut State, commands| {
-            let outcomes = state.apply(&Batch::new(0, commands));
-            let refused = outcomes.into_iter().find_map(Result::err);
-            refused.map_or(Ok(()), |refusal| Err(refusal.to_string()))
-        };
-        // A pool begins with room for its nominals, and can only be lowered afterwards.
-        let whole = self.pools.iter().flat_map(|pool| {
-            let capacity = pool.capacity.max(pool.promised());
-            Self::of(Pool {
-                capacity,
-                ..pool.clone()
-            })
-            .changes()
-        });
-        apply(&mut state, vec![configure("plan", whole)?])?;
-        for (nth, lower) in self.pools.iter().filter_map(Pool::lowering).enumerate() {
-            apply(&mut state, vec![configure(&nth.to_string(), [lower])?])?;
-        }
         for pool in &self.pools {
-            let regions = pool.regions.iter();
-            edit(
-                &mut state,
-                regions.flat_map(|it| {
-                    self.settings
-                        .edits(&Settings::default(), &pool.name, &it.name)
-                }),
-            )?;
-            let timetable = state.timetable(&pool.name).unwrap_or_default();
-            edit(
-                &mut state,
-                at_s.into_iter()
-                    .flat_map(|at_s| bookings::due(&timetable, at_s)),
-            )?;
+            self.add_pool(&mut state, pool, at_s)?;
         }
         if let Some(at_s) = at_s {
-            let now_s = Timestamp::now().as_second();
-            let mut entries = [past, calendar::planned_entries(&state, now_s, at_s)].concat();
-            entries.sort_by_key(|it| it.occurrence_s);
-            let entries = entries.into_iter().map(Command::RunCalendarEntry);
-            apply(&mut state, entries.collect())?;
+            calendar::follow(&mut state, at_s);
         }
         Ok(state)
     }
 
-    /// Refuses a booking that doesn't fit beside the file's other nominals and bookings.
-    ///
-    /// # Errors
-    /// The first such booking.
-    pub fn check_bookings(&self) -> Result<(), String> {
-        // In a lowered pool, not even the nominals fit.
-        self.check_bookings_of(self.pools.iter().filter(|it| it.lowering().is_none()))
-    }
-
-    /// Describes such a booking, also in a pool whose capacity was lowered.
-    pub fn misfit(&self) -> Option<String> {
-        self.check_bookings_of(self.pools.iter()).err()
-    }
-
-    fn check_bookings_of<'a>(&self, pools: impl Iterator<Item = &'a Pool>) -> Result<(), String> {
-        let has_bookings = |pool: &&Pool| {
-            let mut regions = self.settings.0.get(&pool.name).into_iter().flatten();
-            regions.any(|(_, it)| !it.bookings.is_empty())
-        };
-        for pool in pools.filter(has_bookings) {
-            let mut alone = Self::of(pool.clone());
-            alone.settings.clone_from(&self.settings);
-            // The cluster says what else is wrong with a pool.
-            let timetable = alone
-                .state_at(None)
-                .ok()
-                .and_then(|it| it.timetable(&pool.name));
-            let now_s = Timestamp::now().as_second();
-            if let Some(it) = timetable.and_then(|it| bookings::misfit(&it, now_s, |_, _| true)) {
-                return Err(format!(
-                    "pool {:?}: booking {:?} of region {:?}: slots: {} given, expected {}",
-                    pool.name, it.booking, it.region, it.slots, it.expected
-                ));
+    fn add_pool(&self, state: &mut State, pool: &Pool, at_s: Option<i64>) -> Result<(), String> {
+        let edit = |edit| v1::Edit::from(EditPool::new(&pool.name, edit));
+        let changes = Self::of(pool.clone())
+            .changes()
+            .into_iter()
+            .map(v1::Edit::from);
+        let settings = pool.regions.iter().flat_map(|it| {
+            self.settings
+                .edits(&Settings::default(), &pool.name, &it.name)
+        });
+        let since_s = pool.calendar.iter().filter_map(|it| {
+            // A plan for last year has the weekly hours of that time.
+            let then_s = at_s.filter(|_| matches!(it.when, Some(When::Dated(_))));
+            let then_s = then_s.filter(|it| *it < Timestamp::now().as_second());
+            Some((
+                it.name.clone(),
+                self.settings.since_s(&pool.name, &it.name).or(then_s)?,
+            ))
+        });
+        let mut edits = Vec::from_iter(changes.chain(settings.map(Into::into)));
+        edits.push(edit(PoolEdit::Since(since_s.collect())));
+        for part in edits.chunks(MAX_EDITS - 1) {
+            let mut request = v1::EditBudgetRequest::default();
+            request.request_id = format!("plan-{}", state.revision());
+            request.changes = [part, &[edit(PoolEdit::Lowered)]].concat();
+            let request = EditBudget::try_from(request).map_err(|it| it.to_string())?;
+            let entry = LogEntry::new(0, vec![Operation::from(request).into()]);
+            if let Some(Err(refusal)) = state.apply_entry(&entry).pop() {
+                return Err(refusal.to_string());
             }
         }
         Ok(())
     }
-}
 
-fn edit(state: &mut State, edits: impl Iterator<Item = EditRegion>) -> Result<(), String> {
-    for edits in Vec::from_iter(edits.map(Edit::Region)).chunks(MAX_CHANGES) {
-        let request = EditBudget::new(format!("edit-{}", state.revision()), edits.to_vec());
-        let entry = LogEntry::new(0, vec![Operation::from(request).into()]);
-        if let Some(Err(refusal)) = state.apply_entry(&entry).pop() {
-            return Err(refusal.to_string());
+    /// Refuses a booking that fits no capacity of the file, unless its pool is `lowered`.
+    ///
+    /// # Errors
+    /// The first such booking.
+    pub fn check_bookings(&self) -> Result<(), String> {
+        let is_lowered = |it: &Pool| it.lowering().is_some() || self.settings.is_lowered(&it.name);
+        let mut pools = self.pools.iter().filter(|it| !is_lowered(it));
+        pools
+            .find_map(|it| self.judge(it, refused))
+            .map_or(Ok(()), Err)
+    }
+
+    /// Describes a booking that won't get its slots at the capacity of its own hours.
+    pub fn misfit(&self) -> Option<String> {
+        self.pools
+            .iter()
+            .find_map(|it| self.judge(it, bookings::shortfall))
+    }
+
+    /// Marks the pools as `lowered` that a file could not have otherwise. A cluster can: its
+    /// capacity or a ceiling may have fallen after a nominal or a booking was set.
+    pub fn allow_lowered(&mut self) {
+        for pool in &self.pools {
+            if pool.lowering().is_some() || self.judge(pool, refused).is_some() {
+                self.settings
+                    .1
+                    .entry(pool.name.clone())
+                    .or_default()
+                    .is_lowered = true;
+            }
         }
     }
-    Ok(())
+
+    fn judge(&self, pool: &Pool, find: fn(&Timetable, i64) -> Option<Misfit>) -> Option<String> {
+        let regions = self.settings.0.get(&pool.name)?.values();
+        // A booking of the nominal always gets what the nominal guarantees.
+        regions
+            .flat_map(|it| &it.bookings)
+            .find(|it| it.slots.is_some())?;
+        let mut state = State::newest();
+        // The cluster says what else is wrong with a pool.
+        self.add_pool(&mut state, pool, None).ok()?;
+        let found = find(&state.timetable(&pool.name)?, Timestamp::now().as_second())?;
+        Some(found.text(&pool.name))
+    }
 }
 
-fn configure(id: &str, changes: impl IntoIterator<Item = Change>) -> Result<Command, String> {
-    let request = v1::ConfigureRequest {
-        request_id: id.into(),
-        expected_revision: 0,
-        changes: changes.into_iter().map(Into::into).collect(),
-    };
-    let configure = Configure::try_from(request);
-    configure
-        .map(Command::Configure)
-        .map_err(|refusal| refusal.to_string())
+fn refused(timetable: &Timetable, now_s: i64) -> Option<Misfit> {
+    bookings::misfit(timetable, now_s, |_, _| true)
 }

@@ -13,7 +13,7 @@ use terminal::toml_file::TomlTable;
 
 use super::region::Region;
 use super::school::{School, Schools};
-use super::settings::{self, ByRegion};
+use super::settings::{self, ByRegion, Marks};
 use super::values::{Values, number, text};
 use super::{booking, calendar, rules};
 
@@ -34,13 +34,13 @@ pub struct Pool {
 impl Pool {
     /// Takes the pool from its `[[pool]]` table. Its school calendars are in `folder`.
     pub fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<Self, String> {
-        Self::take_with_settings(table, folder).map(|(pool, _)| pool)
+        Self::take_with_settings(table, folder).map(|(pool, ..)| pool)
     }
 
     pub(crate) fn take_with_settings(
         table: &mut TomlTable<'_>,
         folder: Option<&Path>,
-    ) -> Result<(Self, ByRegion), String> {
+    ) -> Result<(Self, ByRegion, Marks), String> {
         let name = table.required_name()?;
         table.set_name(format!("pool {name:?}"));
         let drift = u64::from(*DRIFT_PPM.start())..=u64::from(*DRIFT_PPM.end());
@@ -78,11 +78,13 @@ impl Pool {
             pool.regions.push(region);
         }
         booking::take_all(table, &pool.regions, &schools, &mut settings)?;
-        pool.calendar = calendar::take(table, &pool.regions, &pool.rules, &schools)?;
-        if !table.flag("lowered")? {
+        let mut marks = Marks::default();
+        pool.calendar = calendar::take(table, &pool, &schools, &mut marks)?;
+        marks.is_lowered = table.flag("lowered")?;
+        if !marks.is_lowered {
             pool.check_capacity(table)?;
         }
-        Ok((pool, settings))
+        Ok((pool, settings, marks))
     }
 
     /// Returns the sum of all nominals and reserves.

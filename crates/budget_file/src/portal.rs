@@ -22,7 +22,7 @@ pub fn take(table: &mut TomlTable<'_>) -> Result<PortalSettings, String> {
     let slow_ms = slow_ms.and_then(|ms| u32::try_from(ms).ok());
     Ok(PortalSettings {
         slow_ms: slow_ms.unwrap_or(DEFAULT_SLOW_MS),
-        slots: table.number_or("portal_slots", 1..=MAX_SLOTS, (ALL, MAX_SLOTS))?,
+        slots: table.number_or("portal_slots", 0..=MAX_SLOTS, (ALL, MAX_SLOTS))?,
     })
 }
 
@@ -46,9 +46,9 @@ pub fn parse_slots(text: &str) -> Result<FixedSlots, String> {
         _ => input::number::whole(text),
     };
     match slots {
-        Some(1..=MAX_SLOTS) => Ok(FixedSlots(slots)),
+        Some(0..=MAX_SLOTS) => Ok(FixedSlots(slots)),
         _ => Err(format!(
-            "expected 1 to {MAX_SLOTS} slots, \"{ALL}\" or \"{AUTO}\""
+            "expected 0 to {MAX_SLOTS} slots, \"{ALL}\" or \"{AUTO}\""
         )),
     }
 }

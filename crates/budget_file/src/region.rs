@@ -31,6 +31,27 @@ pub struct Region {
     pub holders: BTreeMap<String, u64>,
 }
 
+/// The regions of a pool, for the tables that name one.
+pub(crate) struct Regions<'a> {
+    pub all: &'a [Region],
+    names: Vec<&'a str>,
+}
+
+impl<'a> Regions<'a> {
+    pub fn new(all: &'a [Region]) -> Self {
+        Self {
+            all,
+            names: all.iter().map(|it| it.name.as_str()).collect(),
+        }
+    }
+
+    /// Takes the field `region` from a table.
+    pub fn take(&self, table: &mut TomlTable<'_>) -> Result<Option<&'a Region>, String> {
+        let at = table.one_of("region", "a region of this pool in the file", &self.names)?;
+        Ok(at.map(|at| &self.all[at]))
+    }
+}
+
 /// Limits on the slots that the sharing rules give a region.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {

@@ -13,9 +13,21 @@ use super::values::{Value, Values, number};
 
 pub(crate) type ByRegion = BTreeMap<String, RegionSettings>;
 
-/// The settings of regions, by pool.
+/// The settings of regions and the marks, by pool.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Settings(pub(crate) BTreeMap<String, ByRegion>);
+pub struct Settings(
+    pub(crate) BTreeMap<String, ByRegion>,
+    pub(crate) BTreeMap<String, Marks>,
+);
+
+/// What a [`Pool`](crate::Pool) has no field for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Marks {
+    /// Whether its nominals and bookings may exceed its capacity.
+    pub is_lowered: bool,
+    /// When entries with a last date were set, by name. The others are set now.
+    pub since_s: BTreeMap<String, i64>,
+}
 
 impl Settings {
     /// Returns the settings that a cluster has listed.
@@ -45,6 +57,14 @@ impl Settings {
     pub fn set(&mut self, edit: EditRegion) {
         let regions = self.0.entry(edit.pool).or_default();
         regions.entry(edit.region).or_default().set(edit.setting);
+    }
+
+    pub(crate) fn is_lowered(&self, pool: &str) -> bool {
+        self.1.get(pool).is_some_and(|it| it.is_lowered)
+    }
+
+    pub(crate) fn since_s(&self, pool: &str, entry: &str) -> Option<i64> {
+        self.1.get(pool)?.since_s.get(entry).copied()
     }
 
     /// Returns those of a region, or the defaults.

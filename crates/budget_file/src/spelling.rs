@@ -18,6 +18,7 @@ impl Budget {
         for renamed in rename(self.pools.iter_mut().map(|it| &mut it.name), names.pools()) {
             note("pool", &renamed);
             move_key(&mut self.settings.0, &renamed);
+            move_key(&mut self.settings.1, &renamed);
         }
         for pool in &mut self.pools {
             let regions = pool.regions.iter_mut().map(|region| &mut region.name);
@@ -26,7 +27,11 @@ impl Budget {
                 if let Some(own) = self.settings.0.get_mut(&pool.name) {
                     move_key(own, &renamed);
                 }
-                pool.rename_in_calendar(&renamed.0, &renamed.1);
+                for entry in pool.rename_in_calendar(&renamed.0, &renamed.1) {
+                    if let Some(marks) = self.settings.1.get_mut(&pool.name) {
+                        move_key(&mut marks.since_s, &entry);
+                    }
+                }
             }
         }
         notes.extend(self.respell_roles(names));
@@ -62,15 +67,19 @@ impl Budget {
 }
 
 impl Pool {
-    fn rename_in_calendar(&mut self, from: &str, to: &str) {
+    /// Returns the old and new names of the entries that get another.
+    fn rename_in_calendar(&mut self, from: &str, to: &str) -> Vec<(String, String)> {
+        let mut renamed = Vec::new();
         for entry in self.calendar.iter_mut().filter(|it| it.region == from) {
             to.clone_into(&mut entry.region);
             // Entries `for_each_region` end with their region.
             if let Some(name) = entry.name.strip_suffix(&format!("/{from}")) {
-                entry.name = format!("{name}/{to}");
+                let name = format!("{name}/{to}");
+                renamed.push((std::mem::replace(&mut entry.name, name.clone()), name));
             }
         }
         self.calendar.sort_by(|a, b| a.name.cmp(&b.name));
+        renamed
     }
 }
 

@@ -1,30 +1,24 @@
-//! When bookings claim their slots, and whether they fit.
+//! When bookings claim their slots.
 //!
 //! A booking claims its slots [`Timetable::return_s`] before it begins. By then every borrower's
 //! session has ended, or its slot has been reclaimed.
 
-use std::collections::BTreeSet;
-
-use jiff::Timestamp;
 use quota::{Booking, EditRegion, RegionSetting, RegionTimetable, Timetable};
 
+pub use crate::fit::{Misfit, misfit, shortfall};
 use crate::recurrence::Rule;
 
-const DAY_S: i64 = 24 * 60 * 60;
-/// Weekly bookings are compared for this time, which has both shifts of the clocks.
-const YEAR_S: i64 = 371 * DAY_S;
-
 /// The times at which a booking claims slots.
-struct Claim<'a> {
-    booking: &'a Booking,
-    rule: Rule,
-    lead_s: i64,
-    slots: u64,
+pub(crate) struct Claim<'a> {
+    pub booking: &'a Booking,
+    pub rule: Rule,
+    pub lead_s: i64,
+    pub slots: u64,
 }
 
 impl Claim<'_> {
     /// Returns the periods that are not over at a time, in their order.
-    fn periods(&self, at_s: i64) -> impl Iterator<Item = (i64, i64)> {
+    pub fn periods(&self, at_s: i64) -> impl Iterator<Item = (i64, i64)> {
         let duration_s = i64::from(self.booking.duration_s);
         let starts = self.rule.after(at_s.saturating_sub(duration_s));
         starts.map(move |at| {
@@ -42,7 +36,7 @@ impl Claim<'_> {
     }
 }
 
-fn claims(region: &RegionTimetable, lead_s: u32) -> Vec<Claim<'_>> {
+pub(crate) fn claims(region: &RegionTimetable, lead_s: u32) -> Vec<Claim<'_>> {
     Vec::from_iter(region.settings.bookings.iter().filter_map(|booking| {
         Some(Claim {
             booking,
@@ -93,99 +87,9 @@ pub fn next(timetable: &Timetable, now_s: i64) -> Vec<(i64, &str, u64)> {
     next
 }
 
-/// A booking that doesn't fit.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Misfit {
-    /// The region's name.
-    pub region: String,
-    /// The booking's name.
-    pub booking: String,
-    /// Its slots.
-    pub slots: u64,
-    /// The most that would fit, and why.
-    pub expected: String,
-}
-
-/// Finds a booking that is still to end, and doesn't fit beside the other regions' nominals and
-/// bookings. `is_judged` chooses bookings by their region and name.
-pub fn misfit(
-    timetable: &Timetable,
-    now_s: i64,
-    is_judged: impl Fn(&str, &str) -> bool,
-) -> Option<Misfit> {
-    let regions = &timetable.regions;
-    let above = regions.iter().enumerate().flat_map(|(at, region)| {
-        let claims = claims(region, timetable.return_s).into_iter();
-        claims
-            .filter(|it| it.slots > region.nominal)
-            .map(move |it| (at, it))
-    });
-    let above = Vec::from_iter(above);
-    // Ends sort before the starts of the same second.
-    let mut events = BTreeSet::new();
-    for from_s in BTreeSet::from_iter(above.iter().map(|(_, it)| first_year(it, now_s))) {
-        for (nth, (_, claim)) in above.iter().enumerate() {
-            let until_s = from_s.saturating_add(2 * YEAR_S);
-            for (start, end) in claim.periods(from_s).take_while(|it| it.0 < until_s) {
-                events.extend([(start, true, nth, start), (end, false, nth, start)]);
-            }
-        }
-    }
-    let (mut held, mut judged, mut all) =
-        (vec![BTreeSet::new(); regions.len()], BTreeSet::new(), 0);
-    let extra = |held: &BTreeSet<(u64, usize, i64)>| held.last().map_or(0, |it| it.0);
-    for (at_s, begins, nth, start) in events {
-        let (at, claim) = &above[nth];
-        let key = (claim.slots - regions[*at].nominal, nth, start);
-        let counts = is_judged(&regions[*at].name, &claim.booking.name);
-        all -= extra(&held[*at]);
-        if begins {
-            held[*at].insert(key);
-            judged.extend(counts.then_some(key));
-        } else {
-            held[*at].remove(&key);
-            judged.remove(&key);
-        }
-        all += extra(&held[*at]);
-        let suspects = judged.get(&key).into_iter().chain(judged.last());
-        for (at, claim) in suspects.map(|it| &above[it.1]) {
-            let (region, others) = (&regions[*at], all - extra(&held[*at]));
-            let room = region.nominal + timetable.unowned.saturating_sub(others);
-            if claim.slots > room.min(region.ceiling.unwrap_or(room)) {
-                let when = Timestamp::from_second(at_s.max(now_s)).unwrap_or(Timestamp::MAX);
-                return Some(Misfit {
-                    region: region.name.clone(),
-                    booking: claim.booking.name.clone(),
-                    slots: claim.slots,
-                    expected: expected(region, room, (others > 0).then_some(when)),
-                });
-            }
-        }
-    }
-    None
-}
-
-/// The start of the year, counted from now, in which a booking first begins. Bookings that begin in
-/// over a decade aren't compared: the pool will have changed by then.
-fn first_year(claim: &Claim<'_>, now_s: i64) -> i64 {
-    let first_s = claim.periods(now_s).next().map_or(now_s, |it| it.0);
-    now_s + (first_s.saturating_sub(now_s) / YEAR_S).clamp(0, 10) * YEAR_S
-}
-
-fn expected(region: &RegionTimetable, room: u64, clash: Option<Timestamp>) -> String {
-    match (region.ceiling.filter(|&it| it < room), clash) {
-        (Some(ceiling), _) => format!("at most {ceiling}, the region's ceiling"),
-        (None, None) => format!("at most {room}, which the other nominals and the reserves leave"),
-        (None, Some(at)) => format!(
-            "at most {room}, which the other regions' nominals and bookings leave at {at}; \
-             a booking claims its slots a reclaim time and a lease lifetime early"
-        ),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use jiff::Timestamp;
     use quota::When;
 
     use super::*;

@@ -1,8 +1,9 @@
-//! Calendar entries in the state: which are due, and when each takes effect.
+//! The calendar as a series of commands, as leaders run it before cluster version 6.
 
-use quota::{Action, CalendarEntry, Change, EntryView, RunCalendarEntry, State};
+use quota::{Action, EntryView, RunCalendarEntry, State};
 
-use super::recurrence::{DEFAULT_ZONE, Rule};
+use crate::recurrence::Rule;
+use crate::upcoming::rule;
 
 /// In this time, weekly entries lead to the usual modes: a week, and one day more because clocks shift.
 const SETTLED_S: i64 = 8 * 24 * 60 * 60;
@@ -51,44 +52,6 @@ pub fn planned_entries(state: &State, now_s: i64, until_s: i64) -> Vec<RunCalend
     planned
 }
 
-/// Returns the capacities that a pool's calendar will set next, each with the seconds until then, in the order of the times. The
-/// leader may be about to set the first one.
-pub fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
-    let mut overrides = state.overrides(pool).into_iter();
-    if overrides.any(|it| matches!(it.usual, Change::SetCapacity { .. })) {
-        return Vec::new();
-    }
-    upcoming(state, pool, now_s, |entry| match entry.action {
-        Action::SetCapacity(capacity) => Some(capacity),
-        _ => None,
-    })
-}
-
-/// Returns what `pick` takes from a pool's entries, for each due or next occurrence, with the
-/// seconds until then.
-fn upcoming<T: Clone>(
-    state: &State,
-    pool: &str,
-    now_s: i64,
-    pick: impl Fn(&CalendarEntry) -> Option<T>,
-) -> Vec<(u32, T)> {
-    let mut next = Vec::new();
-    for view in state.calendar(pool) {
-        if let Some(picked) = pick(&view.scheduled.entry)
-            && let Some(rule) = rule(&view)
-        {
-            let due = rule.due(Some(view.scheduled.after_s()), now_s);
-            let times = due.into_iter().chain(rule.next(now_s));
-            next.extend(times.map(|at_s| (at_s, picked.clone())));
-        }
-    }
-    next.sort_by_key(|(at_s, _)| *at_s);
-    let in_s = |at_s: i64| u32::try_from(at_s.max(now_s) - now_s).ok();
-    next.into_iter()
-        .filter_map(|(at_s, picked)| Some((in_s(at_s)?, picked)))
-        .collect()
-}
-
 /// Returns the command that applies an entry.
 fn run(entry: &EntryView<'_>, occurrence_s: i64) -> RunCalendarEntry {
     RunCalendarEntry {
@@ -98,40 +61,12 @@ fn run(entry: &EntryView<'_>, occurrence_s: i64) -> RunCalendarEntry {
     }
 }
 
-/// Returns an entry's next occurrence.
-pub fn next_time(entry: &EntryView<'_>, now_s: i64) -> Option<i64> {
-    rule(entry)?.next(entry.scheduled.after_s().max(now_s))
-}
-
-/// Returns the openings, closures and pauses that a pool's calendar will apply next, each with the
-/// seconds until then, in the order of the times. The leader may be about to apply the first ones.
-pub fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
-    let overrides = state.overrides(pool);
-    upcoming(state, pool, now_s, |entry| {
-        let is_overridden = overrides.iter().any(|it| {
-            matches!(&it.usual, Change::SetMode { region, class, .. }
-                if (region, class) == (&entry.region, &entry.class))
-        });
-        let is_mode = !matches!(entry.action, Action::SetCapacity(_));
-        (is_mode && !is_overridden).then(|| entry.clone())
-    })
-}
-
-/// Returns the name of the entry's time zone: its own, its region's, or the default.
-pub fn zone_name<'a>(entry: &EntryView<'a>) -> &'a str {
-    let own = entry.scheduled.entry.when.zone();
-    own.or(entry.zone).unwrap_or(DEFAULT_ZONE)
-}
-
-fn rule(entry: &EntryView<'_>) -> Option<Rule> {
-    Rule::of(&entry.scheduled.entry.when, entry.zone)
-}
-
 #[cfg(test)]
 mod tests {
-    use quota::{Batch, Command, Configure, SetPool, SetRegion, When};
+    use quota::{Batch, CalendarEntry, Change, Command, Configure, SetPool, SetRegion, When};
 
     use super::*;
+    use crate::{next_capacities, next_modes, next_time, zone_name};
 
     const NOW: i64 = 1_800_000_000; // Friday 15 January 2027, 08:00 in UTC
 

@@ -1,13 +1,17 @@
-//! When calendar entries are due. `quota` keeps them, but knows no time zones and no wall clock.
+//! What a pool's calendar says at a given time. `quota` keeps the entries, but knows no time zones
+//! and no wall clock.
 //!
 //! Nodes, budget files and the console share this, so a plan agrees with what the cluster does.
 
 pub mod bookings;
 pub mod days;
+mod effect;
 mod entries;
+mod fit;
 mod recurrence;
+mod upcoming;
 
-pub use entries::{
-    due_entries, next_capacities, next_modes, next_time, planned_entries, zone_name,
-};
+pub use effect::{Calendar, follow, next_change, requests};
+pub use entries::{due_entries, planned_entries};
 pub use recurrence::{CATCH_UP_S, DEFAULT_ZONE, Rule, date_of, day_of, zone};
+pub use upcoming::{last_time, next_capacities, next_modes, next_time, zone_name};

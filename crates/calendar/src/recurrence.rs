@@ -12,7 +12,7 @@ use quota::{Dates, Day, When};
 
 /// The time zone of entries without one, in regions without one.
 pub const DEFAULT_ZONE: &str = "Europe/Paris";
-/// How late an occurrence may still take effect, in seconds. It is late if the cluster had no leader.
+/// How late an occurrence may still take effect before cluster version 6, in seconds.
 pub const CATCH_UP_S: i64 = 12 * 60 * 60;
 
 /// When an entry takes effect. Times are in seconds since 1970.
@@ -42,6 +42,13 @@ pub enum Rule {
     },
 }
 
+const DAY_S: i64 = 24 * 60 * 60;
+static ALL_DATES: Dates = Dates {
+    from: None,
+    until: None,
+    except: Vec::new(),
+    known_until: None,
+};
 const FIRST_DATE: Date = Date::constant(1970, 1, 1);
 
 /// Returns the number that calendar entries have for a date.
@@ -88,6 +95,52 @@ impl Rule {
     /// Returns the occurrences after `now`, in their order.
     pub fn after(&self, now: i64) -> impl Iterator<Item = i64> + '_ {
         successors(self.next(now), |&at| self.next(at))
+    }
+
+    /// Like [`Rule::after`], but many times faster for a long series: it asks the time zone only
+    /// after the clocks have shifted.
+    pub(crate) fn series(&self, now: i64) -> impl Iterator<Item = i64> + '_ {
+        // The next day to try, an offset from UTC, and the time at which that offset ends.
+        let (mut day, mut offset_s, mut shift_s) = (0, 0, i64::MIN);
+        successors(self.next(now), move |&at| {
+            let (days, minute, zone, dates) = match self {
+                Self::At(_) => return None,
+                Self::Weekly { days, minute, zone } => (days, minute, zone, &ALL_DATES),
+                Self::Dated {
+                    days,
+                    minute,
+                    zone,
+                    dates,
+                } => (days, minute, zone, dates),
+            };
+            if at >= shift_s {
+                let time = Timestamp::from_second(at).ok()?;
+                let shift = zone.following(time).next();
+                shift_s = shift.map_or(i64::MAX, |it| it.timestamp().as_second());
+                offset_s = zone.to_offset(time).seconds().into();
+                day = Day::try_from((at + offset_s - i64::from(*minute) * 60) / DAY_S + 1).ok()?;
+            }
+            day = dates.first_from(day, *days)? + 1;
+            let next = i64::from(day - 1) * DAY_S + i64::from(*minute) * 60 - offset_s;
+            if next < shift_s {
+                Some(next)
+            } else {
+                self.next(at)
+            }
+        })
+    }
+
+    /// Whether an entry with a last date has an effect if it is set at a time. Weekly hours have
+    /// one for a week after their end, so that a closing counts while its opening is still to come.
+    pub fn counts_from(&self, since_s: i64) -> bool {
+        let grace_s = if matches!(self, Self::At(_)) {
+            0
+        } else {
+            8 * DAY_S
+        };
+        // No time zone reaches back to the lowest number.
+        self.next(since_s.saturating_sub(grace_s).max(-DAY_S))
+            .is_some()
     }
 
     /// Returns the last occurrence at or before `now`.
@@ -279,6 +332,25 @@ mod tests {
             rule.due(Some(utc(first)), utc("2027-10-31T01:30:00Z")),
             None
         );
+    }
+
+    #[test]
+    fn a_series_has_the_same_times_in_zones_with_and_without_shifts() {
+        let now = utc("2027-01-04T00:00:00Z");
+        for name in [
+            "Europe/Paris",
+            "America/Miquelon",
+            "America/Nuuk",
+            "Pacific/Tahiti",
+        ] {
+            for (days, hour) in [(EVERY_DAY, 2), (SUNDAY, 2), (WEEKDAYS, 0), (EVERY_DAY, 23)] {
+                let rule = weekly(days, hour, 30, name);
+                assert!(
+                    rule.series(now).take(900).eq(rule.after(now).take(900)),
+                    "{rule:?}"
+                );
+            }
+        }
     }
 
     #[test]

@@ -227,6 +227,31 @@ pub const ALL: &[Bug] = &[
         "wish-outlives-holder",
         "slots stay free for the wish of a dead holder",
     ),
+    bug(
+        "calendar-in-paris",
+        "the leader ignores the time zones of regions",
+    ),
+    bug(
+        "rename-forgets-date",
+        "a new name ends a closure whose date has passed",
+    ),
+    bug(
+        "undo-forgets-date",
+        "an undo brings a closure back without its effect",
+    ),
+    bug(
+        "override-loses-own",
+        "an override replaces the budget's own value",
+    ),
+    bug("export-in-force", "an export has the values in force"),
+    bug(
+        "booking-by-today",
+        "a booking is judged by the capacity of today",
+    ),
+    bug(
+        "set-ends-overrides",
+        "a change of one session limit ends the override of all",
+    ),
 ];
 
 const fn bug(name: &'static str, effect: &'static str) -> Bug {

@@ -228,7 +228,8 @@ impl Node {
         background.spawn(stop.vital("the health check", report_health));
         background.spawn(stop.vital("the watchdog", watch_progress(replica.clone())));
         background.spawn(stop.vital("the exchange of news", gossip.run()));
-        background.spawn(stop.vital("the calendar", apply_calendars(replica.clone())));
+        let calendars = apply_calendars(replica.clone(), context.calendars.clone());
+        background.spawn(stop.vital("the calendar", calendars));
         background.spawn(stop.vital("the audit of leaders", record_leadership(replica.clone())));
         // Forecasts and history aren't worth a node: the same input would stop the others too.
         background.spawn(make_forecasts(replica.clone(), history.clone()));

@@ -112,7 +112,13 @@ async fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_
     cluster.run(&["pool", "open", "ent", "--everyone"]);
     let file = cluster.run(&["export"]);
     cluster.run(&["pool", "reset", "ent"]);
-    assert!(apply(&file).err.contains("has no limit with this file"));
+    assert!(apply(&file).ok().contains("nothing to change"));
+    let unlimited = file.replace("capacity = 20", "capacity = 1000000000000");
+    assert!(
+        apply(&unlimited)
+            .err
+            .contains("has no limit with this file")
+    );
 }
 
 #[tokio::test]

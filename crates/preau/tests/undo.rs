@@ -104,7 +104,7 @@ async fn apply_names_the_overrides_that_it_ends_or_keeps_them() {
 }
 
 #[tokio::test]
-async fn autoscaler_keeps_the_limits_of_an_emergency_or_hears_that_it_ends_them() {
+async fn autoscaler_keeps_the_limits_of_an_emergency() {
     let cluster = Cluster::start(1).await;
     run(&cluster, "apply -f -", BUDGET);
     let emergency = "pool open ent --region corse --slots 9 --new-users-per-minute 60";
@@ -120,21 +120,116 @@ async fn autoscaler_keeps_the_limits_of_an_emergency_or_hears_that_it_ends_them(
     assert_eq!(limits(&cluster), [120, 40, 700].map(Some));
 
     run(&cluster, emergency, "");
-    let said = run(&cluster, scale, "");
-    assert!(
-        said.contains("ends the override of `portal_slots`"),
-        "{said}"
+    run(&cluster, "region set ent corse --portal-slots 50", "");
+    assert_eq!(limits(&cluster), [120, 9, 60].map(Some));
+    let said = run(
+        &cluster,
+        "region set ent corse --new-users-per-minute 800",
+        "",
     );
-    assert!(!said.contains("ends the override of `new_users"), "{said}");
-    assert_eq!(limits(&cluster), [120, 40, 60].map(Some));
+    assert!(said.contains("ends the override of `new_users"), "{said}");
+    assert_eq!(limits(&cluster), [120, 9, 800].map(Some));
+    run(&cluster, "pool reset ent --region corse", "");
+    assert_eq!(limits(&cluster), [120, 50, 800].map(Some));
+}
+
+#[tokio::test]
+async fn autoscalers_in_two_pools_leave_the_history_and_hold_up_no_apply() {
+    let cluster = Cluster::start(1).await;
+    let both = BUDGET.to_owned() + &BUDGET.replace("'ent'", "'cned'");
+    run(&cluster, "apply -f -", &both);
+    run(&cluster, "pool capacity ent 130", "");
+    let history = cluster.json(&["budget", "history"]);
+    let scale = |slots| {
+        for pool in ["ent", "cned"] {
+            run(
+                &cluster,
+                &format!("region set {pool} corse --portal-slots {slots}"),
+                "",
+            );
+        }
+    };
+    (0..12).for_each(scale);
+    assert_eq!(cluster.json(&["budget", "history"]), history);
+    std::thread::scope(|scope| {
+        scope.spawn(|| (12..24).for_each(scale));
+        for capacity in 140..150 {
+            run(
+                &cluster,
+                "apply -f -",
+                &both.replace("120", &capacity.to_string()),
+            );
+        }
+    });
+    run(&cluster, "budget undo", "");
+    assert_eq!(limits(&cluster), [148, 23, 900].map(Some));
+}
+
+#[tokio::test]
+async fn part_of_a_budget_leaves_the_hours_of_the_other_regions() {
+    let cluster = Cluster::start(1).await;
+    let part = |region: &str| {
+        format!(
+            "[[pool]]\nname = 'ent'\ncapacity = 120\nregion = [{{ name = '{region}', nominal = 9 }}]
+             [[pool.calendar]]\nname = 'night'\nregion = '{region}'\ndays = 'mon-sun'
+             time = '1:00'\naction = 'close'\nreason = '{region}'"
+        )
+    };
+    for region in ["corse", "bretagne", "corse"] {
+        run(&cluster, "apply -f -", &part(region));
+    }
+    let pool = cluster.json(&["pool", "show", "ent"]);
+    assert_eq!(
+        [0, 1].map(|at| &pool["regions"][at]["reason"]),
+        ["bretagne", "corse"]
+    );
+    assert_eq!(pool["calendar"].as_array().unwrap().len(), 2);
+    run(&cluster, "apply -f - --prune", &part("corse"));
+    assert!(!cluster.run(&["export"]).contains("bretagne"));
+}
+
+#[tokio::test]
+async fn hours_of_2_600_regions_are_in_force_when_apply_returns() {
+    let cluster = Cluster::start(1).await;
+    let regions = (0..2_600).map(|nth| format!("[[pool.region]]\nname = '{nth}'\nnominal = 1\n"));
+    let file = "[[pool]]\nname = 'ent'\ncapacity = 9000\n".to_owned() + &String::from_iter(regions);
+    run(&cluster, "apply -f -", &file);
+    let hours = "[[pool.calendar]]\nname = 'night'\nfor_each_region = true\ndays = 'mon-sun'
+                 time = '1:00'\naction = 'close'\nreason = 'Night'";
+    let said = run(&cluster, "apply -f -", &(file + hours));
+    assert_eq!(
+        said.matches("open -> closed by the calendar").count(),
+        2_600
+    );
+    let pool = cluster.pool_at(1, "ent").await.unwrap();
+    assert!(
+        pool.regions
+            .iter()
+            .all(|it| it.mode() == api::v1::Mode::Closed)
+    );
+}
+
+#[tokio::test]
+async fn dry_run_has_the_verdict_of_the_cluster() {
+    let cluster = Cluster::start(1).await;
+    run(&cluster, "apply -f -", BUDGET);
+    // On its own, this file has room for the booking.
+    let other = BUDGET.replace("corse", "bretagne")
+        + "[[pool.booking]]\nname = 'bac'\nregion = 'bretagne'\nslots = 100
+           days = 'mon'\ntime = '8:00'\nends = '9:00'";
+    for flags in [&["--dry-run"][..], &[]] {
+        let ran = cluster.preau_with(&[&["apply", "-f", "-"], flags].concat(), &other);
+        assert!(
+            ran.code == 1 && ran.err.contains("100 given, expected at most 90"),
+            "{ran}"
+        );
+    }
 }
 
 #[tokio::test]
 async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
     let cluster = Cluster::start(1).await;
     cluster.run(&["apply", "-f", FRANCE]);
-    // In the morning, the leader now begins the bookings, which changes the revision.
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     assert!(
         cluster
             .preau(&["budget", "undo"])
@@ -154,13 +249,13 @@ async fn undo_brings_a_whole_budget_back_and_leaves_the_leases() {
     for slots in 1..25 {
         run(
             &cluster,
-            &format!("region set ent corse --portal-slots {slots}"),
+            &format!("region set ent corse --new-users-per-minute {slots}"),
             "",
         );
     }
     for expected in [23, 24] {
         run(&cluster, "budget undo", "");
-        assert_eq!(limits(&cluster)[1], Some(expected));
+        assert_eq!(limits(&cluster)[2], Some(expected));
     }
     let history = cluster.json(&["budget", "history"])["revisions"].take();
     assert_eq!(history.as_array().unwrap().len(), 20, "{history}");

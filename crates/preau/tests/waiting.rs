@@ -412,7 +412,7 @@ async fn a_calendar_entry_takes_effect_once_and_never_for_the_past() {
     // This entry's time had passed before the calendar was set.
     assert_eq!(pool["calendar"][1]["last_unix_s"], serde_json::Value::Null);
     assert_eq!(pool["mode"], "open");
-    assert_eq!(cluster.json(&["pool", "list"])["revision"], 2);
+    assert_eq!(cluster.json(&["pool", "list"])["revision"], 1);
 }
 
 #[tokio::test]

@@ -45,6 +45,8 @@
 //!
 //! - *Where does a region lend a slot to another?* `budget/sharing.rs` computes how many slots each region may have, and
 //!   `budget/allocator.rs` how many of them it may take now.
+//! - *Which value is in force?* `budget/layers.rs` says so, and `draft/layers.rs` which layer a
+//!   change writes.
 //! - *Why can't a lease expire early?* See the top of `state/timers.rs`.
 //! - *What if a front-end never returns a slot?* `hand_out/reclaim.rs` reclaims it for others.
 //! - *What if the cluster loses all its data?* `commands/recover.rs` learns from front-ends which slots are in use.
@@ -100,10 +102,13 @@ pub use messages::reply::{
 };
 pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
-pub use messages::settings::calendar::{Action, CalendarEntry, When};
+pub use messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND, When};
 pub use messages::settings::change::{Change, Configure, SetPool, SetRegion, Term};
 pub use messages::settings::dates::{Dates, Day};
 pub use messages::settings::edit::{Edit, EditBudget};
+pub use messages::settings::layers::{
+    EditPool, Effect, FollowCalendar, Overridable, Place, PoolEdit,
+};
 pub use messages::settings::option::RegionOption;
 pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;
@@ -115,6 +120,7 @@ pub use state::State;
 pub use state::revisions::Revision;
 pub use view::audit::AuditFilter;
 pub use view::health::{GateView, RegionHealth, StuckLease};
+pub use view::layers::ModeLayers;
 pub use view::leases::{LeasePhase, LeaseView};
 pub use view::overrides::{OverrideView, RateOverride};
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};

@@ -19,8 +19,12 @@ pub const MAX_LEASES: usize = 1_000_000;
 /// A region with fewer leases than this can take more while others have used up [`MAX_LEASES`].
 /// 48,576 further leases are kept for all such regions together.
 pub const FEW_LEASES: u64 = 16_384;
-/// Most changes in one [`Configure`](crate::Configure).
+/// Most changes in one [`Configure`](crate::Configure) before cluster version 6.
 pub const MAX_CHANGES: usize = 5_000;
+/// Most changes in one request of an operator.
+pub const MAX_EDITS: usize = 50_000;
+/// Most effects in one [`FollowCalendar`](crate::FollowCalendar). The longest ones fit a batch.
+pub const MAX_EFFECTS: usize = 2_048;
 /// Most calls in one [`Batch`](crate::Batch).
 pub const MAX_COMMANDS: usize = 4_096;
 /// Most bytes of an encoded [`Batch`](crate::Batch).
@@ -79,6 +83,8 @@ pub const MAX_AUDIT_RECORD_BYTES: usize = 4 << 10;
 pub const MAX_AUDIT_BYTES: usize = 4 << 20;
 /// The part of [`MAX_AUDIT_BYTES`] for records about the access list and the cluster's members.
 pub const MAX_ACCESS_AUDIT_BYTES: usize = 1 << 20;
+/// Most bytes of the audit trail's records of signals, beside [`MAX_AUDIT_BYTES`].
+pub const MAX_SIGNAL_AUDIT_BYTES: usize = 128 << 10;
 /// How long a record of the audit trail is kept, in milliseconds of cluster time: 360 days. Cluster time stands still
 /// while the cluster is down, so the last days of the year are a margin.
 pub const KEEP_AUDIT_MS: u64 = 360 * 24 * 60 * 60 * 1_000;

@@ -36,19 +36,21 @@ pub fn modes(pool: &v1::Pool) -> Vec<Place<'_>> {
 
 /// Returns the mode of a pool, region or class that exists, with its reason.
 pub fn mode_of<'a>(pool: &'a v1::Pool, region: &str, class: &str) -> Option<(v1::Mode, &'a str)> {
-    let modes = modes(pool);
-    let find = |class: &str| {
-        let mut modes = modes.iter();
-        modes.find(|place| place.region == region && place.class == class)
+    let status = pool.status.as_ref()?;
+    let (mode, reason, classes) = match region {
+        "" => (status.mode(), &status.reason, &status.class_modes),
+        _ => {
+            let region = pool.regions.iter().find(|it| it.name == region)?;
+            (region.mode(), &region.reason, &region.class_modes)
+        }
     };
-    let all = find("")?;
-    let rules = pool.status.as_ref()?.rules.as_ref()?;
+    let rules = status.rules.as_ref()?;
     if class.is_empty() {
-        return Some((all.mode, all.reason));
+        return Some((mode, reason));
     }
     rules.classes.iter().find(|known| known.name == class)?;
-    let own = find(class).map(|place| (place.mode, place.reason));
-    Some(own.unwrap_or((v1::Mode::Open, "")))
+    let own = classes.iter().find(|it| it.class == class);
+    Some(own.map_or((v1::Mode::Open, ""), |it| (it.mode(), &it.reason)))
 }
 
 /// Names a pool, or a region or class of it.

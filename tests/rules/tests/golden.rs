@@ -10,6 +10,7 @@ mod allocator;
 mod allowances;
 mod fences;
 mod gates;
+mod layers;
 mod lending;
 mod overtaken;
 mod queues;
@@ -321,6 +322,11 @@ fn log_and_snapshot_of_fences_keep_their_meaning() {
 fn log_and_snapshot_of_version_4_keep_their_meaning() {
     check_golden("revocation", revocation::story(), revocation::tail());
     check_golden("overtaken", overtaken::story(), overtaken::tail());
+}
+
+#[test]
+fn log_and_snapshot_of_version_6_keep_their_meaning() {
+    check_files("layers", layers::story(), layers::tail());
 }
 
 #[test]

@@ -5,11 +5,13 @@ use std::time::Duration;
 use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
+use api::v1::edit::Edit;
 use quota::EditRegion;
 use serde::Serialize;
 use tonic::Request;
 
 use super::connection::{Cluster, despite_look_ups};
+use super::layers::Live;
 use super::services::{budget, cluster, request_id};
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
@@ -80,32 +82,45 @@ impl Cluster {
         late: &[Change],
         expected_revision: u64,
     ) -> Result<Changed, Failure> {
-        let at = changes.len();
-        let request = v1::ConfigureRequest {
-            changes: changes
-                .into_iter()
-                .chain(late.iter().cloned())
-                .map(Into::into)
-                .collect(),
+        let changes = changes.into_iter().map(v1::Edit::from);
+        let edits = changes.chain(edits.iter().cloned().map(Into::into));
+        self.send(
+            edits.chain(late.iter().cloned().map(Into::into)).collect(),
             expected_revision,
-            request_id: request_id(),
+        )
+        .await
+    }
+
+    /// Like [`Cluster::configure`], with edits of any kind.
+    pub async fn send(
+        &self,
+        edits: Vec<v1::Edit>,
+        expected_revision: u64,
+    ) -> Result<Changed, Failure> {
+        let released = edits.iter().map(|it| match &it.edit {
+            Some(Edit::Change(it)) => Some(it.clone()),
+            _ => None,
+        });
+        let released: Option<Vec<_>> = released.collect();
+        let mut request = v1::EditBudgetRequest::default();
+        (request.changes, request.expected_revision) = (edits, expected_revision);
+        request.request_id = request_id();
+        let send = |channel| async {
+            // Nodes of earlier releases lack the newer call.
+            let Some(changes) = released.clone() else {
+                let answer = budget(channel).edit_budget(request.clone()).await?;
+                return Ok(answer.map(|it| it.configured.unwrap_or_default()));
+            };
+            let request_id = request.request_id.clone();
+            budget(channel)
+                .configure(v1::ConfigureRequest {
+                    changes,
+                    expected_revision,
+                    request_id,
+                })
+                .await
         };
-        let answer = self
-            .call(|channel| {
-                let request = request.clone();
-                async move {
-                    if edits.is_empty() {
-                        return budget(channel).configure(request).await;
-                    }
-                    let mut request = v1::EditBudgetRequest::from(request);
-                    request
-                        .changes
-                        .splice(at..at, edits.iter().cloned().map(Into::into));
-                    let answer = budget(channel).edit_budget(request).await?;
-                    Ok(answer.map(|it| it.configured.unwrap_or_default()))
-                }
-            })
-            .await?;
+        let answer = self.call(send).await?;
         Ok(Changed {
             changed: true,
             revision: answer.revision,
@@ -130,33 +145,74 @@ impl Cluster {
         name: &str,
         mut decide: impl FnMut(Option<&v1::Pool>, &[v1::RegionDetails]) -> Result<Edits, Failure>,
     ) -> Result<Changed, Failure> {
-        let (mut tries, mut tried) = (1, Vec::new());
-        loop {
-            let (read, regions) =
-                match tokio::try_join!(self.pools(name, false), self.regions(name, false)) {
-                    Err(failure) if failure.is(Reason::NoSuchPool) => Default::default(),
-                    read => read?,
-                };
-            let (changes, edits) = decide(read.pools.first(), &regions)?;
+        let decide = move |live: &Live| {
+            let (changes, edits) = decide(live.pools.first(), &live.regions)?;
             let is_set = |edit: &EditRegion| {
-                let mut usual = regions.iter().filter(|it| it.rate_override.is_none());
+                let mut usual = live.regions.iter().filter(|it| it.rate_override.is_none());
                 let own = usual.find(|it| it.name == edit.region);
                 own.is_some_and(|it| it.known_settings().set(edit.setting.clone()) == edit.setting)
             };
             if changes.is_empty() && edits.iter().all(is_set) {
+                return Ok(Vec::new());
+            }
+            let changes = changes.into_iter().map(v1::Edit::from);
+            Ok(changes.chain(edits.into_iter().map(Into::into)).collect())
+        };
+        self.edit_read(name, false, decide).await
+    }
+
+    /// Like [`Cluster::change_pool`], with the pool's layers and edits of any kind.
+    pub async fn edit_live(
+        &self,
+        name: &str,
+        decide: impl FnMut(&Live) -> Result<Vec<v1::Edit>, Failure>,
+    ) -> Result<Changed, Failure> {
+        self.edit_read(name, true, decide).await
+    }
+
+    async fn edit_read(
+        &self,
+        name: &str,
+        with_layers: bool,
+        mut decide: impl FnMut(&Live) -> Result<Vec<v1::Edit>, Failure>,
+    ) -> Result<Changed, Failure> {
+        let (mut tries, mut tried) = (1, Vec::new());
+        loop {
+            let read = match with_layers {
+                true => self.live(name).await,
+                false => tokio::try_join!(self.pools(name, false), self.regions(name, false)).map(
+                    |(it, regions)| Live {
+                        revision: it.revision,
+                        pools: it.pools,
+                        regions,
+                        layers: None,
+                    },
+                ),
+            };
+            let live = match read {
+                Err(failure) if failure.is(Reason::NoSuchPool) => Live::default(),
+                read => read?,
+            };
+            let edits = decide(&live)?;
+            if edits.is_empty() {
                 return Ok(Changed {
                     changed: false,
-                    revision: read.revision,
+                    revision: live.revision,
                     over_capacity: Vec::new(),
                 });
             }
             // Over a slow link, nearer operators would always win. A mode overwrites no other
             // setting, so it goes through once their changes prove to have no bearing on it.
-            let is_mode = |it: &Change| matches!(it, Change::SetMode(_) | Change::SetTerm(_));
-            let is_settled = tries > 1 && changes == tried && changes.iter().all(is_mode);
-            let revision = if is_settled { 0 } else { read.revision };
-            tried.clone_from(&changes);
-            match self.edit(changes, &edits, revision).await {
+            let is_single = |it: &v1::Edit| match &it.edit {
+                Some(Edit::Change(it)) => {
+                    matches!(it.change, Some(Change::SetMode(_) | Change::SetTerm(_)))
+                }
+                _ => true,
+            };
+            let is_settled = tries > 1 && edits == tried && edits.iter().all(is_single);
+            let revision = if is_settled { 0 } else { live.revision };
+            tried.clone_from(&edits);
+            match self.send(edits, revision).await {
                 Err(failure) if failure.is(Reason::RevisionMismatch) && tries < MAX_TRIES => {
                     tries += 1;
                 }

@@ -7,8 +7,7 @@ use std::time::Duration;
 use api::status::Reason;
 use api::v1;
 use api::v1::gate_question::Kind;
-use budget_file::settings::Settings;
-use budget_file::{Budget, live};
+use budget_file::Budget;
 use tonic::{Code, Response};
 
 use super::connection::Cluster;
@@ -173,9 +172,8 @@ impl Cluster {
 
     /// Returns the budget of one pool, or of all, without what operators override.
     pub async fn usual_budget(&self, pool: &str) -> Result<Budget, Failure> {
-        let (now, regions) = tokio::try_join!(self.pools(pool, false), self.regions(pool, false))?;
-        let pools = Vec::from_iter(now.pools.iter().map(live::usual));
-        Ok(Budget::of_cluster(&pools, Settings::usual(&regions)))
+        let (pools, settings) = self.live(pool).await?.budget();
+        Ok(Budget::of_cluster(&pools, settings))
     }
 
     /// Returns the budget's earlier revisions, oldest first.

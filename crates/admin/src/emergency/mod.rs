@@ -71,15 +71,16 @@ pub fn usual_capacity(pool: &v1::Pool) -> u64 {
 /// Returns the changes that lift all limits, apart from [the regions' own](of_regions).
 pub fn everyone(pool: &v1::Pool, until_s: Option<i64>) -> Vec<Change> {
     let (name, kept) = (name(pool), of_regions(pool));
-    let is_kept = |setting, (region, class): (&str, &str)| {
-        let is_there = |it: &Override| {
-            it.region.as_deref() == Some(region) && it.class.as_deref().unwrap_or_default() == class
-        };
-        kept.iter().any(|it| it.setting == setting && is_there(it))
-    };
+    let kept = BTreeSet::from_iter(kept.iter().map(place_of));
+    let is_kept = |setting, (region, class): (&str, &str)| kept.contains(&(setting, region, class));
+    // What an earlier command has lifted gets this one's end.
+    let all = Vec::from_iter(pool.overrides.iter().filter_map(Override::of));
+    let lifted = BTreeSet::from_iter(all.iter().map(place_of));
     let mut changes = vec![term(name, until_s), capacity(name, MAX_SLOTS)];
     for region in &pool.regions {
-        changes.extend(region.ceiling.map(|_| {
+        let has_ceiling =
+            region.ceiling.is_some() || lifted.contains(&("ceiling", &region.name, ""));
+        changes.extend(has_ceiling.then(|| {
             Change::SetRegion(v1::SetRegion {
                 pool: name.into(),
                 name: region.name.clone(),
@@ -112,6 +113,12 @@ pub fn everyone(pool: &v1::Pool, until_s: Option<i64>) -> Vec<Change> {
         .into_iter()
         .filter(|it| it.mode != v1::Mode::Open);
     places.extend(shut.map(|it| (it.region, it.class)).chain([("", "")]));
+    places.extend(
+        lifted
+            .iter()
+            .filter(|it| it.0 == "mode")
+            .map(|it| (it.1, it.2)),
+    );
     places.retain(|&at| mode_of(pool, at.0, at.1).is_some() && !is_kept("mode", at));
     changes.extend(places.into_iter().map(|at| Change::SetMode(open(name, at))));
     changes
@@ -160,6 +167,16 @@ fn is_of_region(pool: &v1::Pool, it: &Override) -> bool {
         "portal_slots" => !is_of_everyone || portal(region).slots != Some(MAX_SLOTS),
         _ => false,
     }
+}
+
+/// Returns an override's setting, region and class. The last two can be empty.
+fn place_of(it: &Override) -> (&str, &str, &str) {
+    let (region, class) = (it.region.as_deref(), it.class.as_deref());
+    (
+        it.setting,
+        region.unwrap_or_default(),
+        class.unwrap_or_default(),
+    )
 }
 
 fn name(pool: &v1::Pool) -> &str {

@@ -83,6 +83,7 @@ fn edit(field: &str, edit: v1::Edit) -> Result<Edit, Refusal> {
     match edit.edit {
         Some(v1::edit::Edit::Change(released)) => change(field, released).map(Edit::Change),
         Some(v1::edit::Edit::Region(it)) => crate::region::edit(field, it).map(Edit::Region),
+        Some(v1::edit::Edit::Pool(it)) => crate::layers::edit(field, it).map(Edit::Pool),
         None => {
             let expected = "an edit that this node knows; for a newer kind, upgrade all nodes";
             Err(invalid(&format!("{field}.edit"), "nothing", expected))
@@ -358,15 +359,10 @@ impl v1::SetTerm {
 
 impl From<&quota::Revision> for v1::Revision {
     fn from(it: &quota::Revision) -> Self {
-        let edits = it.pools.iter().cloned().filter_map(|edit| match edit {
-            Edit::Change(it) => Some(v1::edit::Edit::Change(it.into()).into()),
-            Edit::Region(it) => Some(it.into()),
-            _ => None,
-        });
         Self {
             revision: it.revision,
             replaced_unix_ms: it.replaced_ms,
-            pools: edits.collect(),
+            pools: it.pools.iter().cloned().map(Into::into).collect(),
         }
     }
 }

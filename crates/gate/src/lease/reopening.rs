@@ -153,7 +153,15 @@ fn opening(pool: &v1::Pool, place: Place<'_>, mode: v1::Mode) -> Option<i64> {
     });
     let by_calendar = |mode| {
         let ending = entries.clone().filter(|(action, _)| ends(mode, action));
-        ending.filter_map(|(_, next_s)| next_s).min()
+        // Of two entries for one time, the one that admits fewer users wins.
+        let loses = |at_s: &i64| {
+            let mut others = entries.clone().filter(|it| it.1 == Some(*at_s));
+            others.any(|it| matches!(it.0, Action::Close(_) | Action::Pause(_)))
+        };
+        ending
+            .filter_map(|(_, next_s)| next_s)
+            .filter(|it| !loses(it))
+            .min()
     };
     let has_own_pauses = entries
         .clone()
@@ -202,6 +210,12 @@ mod tests {
         let calendar = vec![
             entry(("normandie", ""), open(), Some(300)),
             entry(("normandie", ""), open(), Some(500)),
+            entry(("", ""), open(), Some(150)),
+            entry(
+                ("", ""),
+                Action::Close(v1::CloseAction::default()),
+                Some(150),
+            ),
             entry(("", ""), open(), Some(200)),
             entry(("bretagne", ""), open(), Some(100)),
             entry(("normandie", ""), resume(), Some(50)),

@@ -1,98 +1,146 @@
-//! Applies calendar entries when they are due by the leader's wall clock.
+//! Keeps in force what the budget and the leader's wall clock say.
 //!
-//! The state remembers the last occurrence of each entry that took effect. An occurrence therefore counts once, even if
-//! the clock jumps or two nodes believe that they lead.
+//! The leader computes that, and proposes the difference: after a change of the budget, an election
+//! or a step of its clock, and at the next occurrence. A missed occurrence therefore does no harm.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use calendar::due_entries;
-use quota::{Command, Operation, Origin, Proposal, State};
+use futures_util::future::join_all;
+use quota::{Operation, Origin, Proposal, Refusal, State, Timetable};
+use tokio::sync::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::bookings::due_bookings;
+use super::legacy::{self, Rewind};
 use super::overrides::due_ends;
-use super::rewind::Rewind;
-use crate::raft::{Replica, RequestError};
+use crate::raft::{Replica, blocking};
 use crate::wall_clock::{unix_time_ms, unix_time_s};
 
 /// How often the leader looks at its clock.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Rounds of one look. Operators can make each round stale, and the next look goes on.
+const MAX_ROUNDS: usize = 8;
 
-/// Proposes entries that are due while this node leads. Runs until the node stops.
-pub(crate) async fn apply_calendars(replica: Replica) {
+/// The leader's care for the calendars. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Keeper(Arc<Mutex<Option<Waiting>>>);
+
+/// Follows the calendars while this node leads. Runs until the node stops.
+pub(crate) async fn apply_calendars(replica: Replica, keeper: Keeper) {
     let mut look = interval(LOOK_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut waiting: Option<Waiting> = None;
     let mut rewind = Rewind::default();
     loop {
         look.tick().await;
-        if !replica.leader().is_some_and(|leader| leader.is_me) {
-            waiting = None;
-            continue;
-        }
-        let now_s = unix_time_s();
-        if let Some(command) = replica.with_state(|state| rewind.due(state, now_s))
+        if replica.is_up_to_date()
+            && let Some(command) = replica.with_state(|state| rewind.due(state, unix_time_s()))
             && let Ok(Ok(_)) = replica.propose(command).await
         {
             tracing::warn!("the wall clock was ahead; took back what the calendar did too early");
         }
-        let revision = replica.with_state(State::revision);
-        if waiting
-            .as_ref()
-            .is_some_and(|waiting| waiting.goes_on(revision, now_s))
-        {
-            continue;
-        }
-        let (due, next) = replica.with_state(|state| due_entries(state, now_s));
-        let mut done = true;
-        for due in due {
-            match replica
-                .propose(Command::RunCalendarEntry(due.clone()))
-                .await
-            {
-                Ok(Ok(_)) => tracing::info!(?due, "applied a calendar entry"),
-                // An operator has changed the entry or its pool meanwhile.
-                Ok(Err(refusal)) => tracing::warn!(?due, %refusal, "calendar entry refused"),
-                Err(RequestError::Stopped(_)) => return,
-                Err(error) => {
-                    tracing::warn!(?due, %error, "failed to apply a calendar entry, will retry");
-                    done = false;
-                    break;
-                }
-            }
-        }
-        // After the entries, which may have changed the usual values.
-        let (ends, next_end) = replica.with_state(|state| due_ends(state, now_s));
-        let (booked, next_booking) = replica.with_state(|state| due_bookings(state, now_s));
-        let ends = ends.map(|it| (it, "ended overrides whose time is up"));
-        let booked = booked.map(|it| (it, "began or ended bookings"));
-        for (edit, what) in [ends, booked].into_iter().flatten().filter(move |_| done) {
-            let mut proposal = Proposal::from(Operation::EditBudget(edit));
-            // Reports and the console select audit records by their time.
-            proposal.origin = Some(Box::new(Origin {
-                unix_ms: unix_time_ms(),
-                ..Origin::default()
-            }));
-            match replica.propose(proposal).await {
-                Ok(Ok(_)) => {
-                    tracing::info!("{what}");
-                    // Both expect the same revision. The second follows with the next look.
-                    break;
-                }
-                Ok(Err(refusal)) => tracing::warn!(%refusal, "timed change refused"),
-                Err(_) => done = false,
-            }
-        }
-        let next = next.into_iter().chain(next_end).chain(next_booking).min();
-        waiting = done.then_some(Waiting {
-            revision,
-            now_s,
-            next,
-        });
+        keeper.look(&replica).await;
     }
 }
 
+impl Keeper {
+    /// Puts in force what is due. The lock keeps an older look from undoing a newer one.
+    pub async fn look(&self, replica: &Replica) {
+        let mut waiting = self.0.lock().await;
+        if !replica.is_up_to_date() {
+            *waiting = None;
+            return;
+        }
+        for _ in 0..MAX_ROUNDS {
+            let (revision, now_s) = (replica.with_state(State::revision), unix_time_s());
+            if waiting
+                .as_ref()
+                .is_some_and(|it| it.goes_on(revision, now_s))
+            {
+                return;
+            }
+            *waiting = None;
+            let Some((due, next)) = due(replica, revision, now_s).await else {
+                return;
+            };
+            match propose(replica, due).await {
+                Some(true) => {}
+                Some(false) => {
+                    *waiting = Some(Waiting {
+                        revision,
+                        now_s,
+                        next,
+                    })
+                }
+                None => return,
+            }
+        }
+    }
+}
+
+/// Returns the operations that are due first, and when the next ones may be.
+async fn due(
+    replica: &Replica,
+    revision: u64,
+    now_s: i64,
+) -> Option<(Vec<Operation>, Option<i64>)> {
+    let (legacy, version, (ends, next_end), pools) = replica.with_state(|state| {
+        let pools = Vec::from_iter(state.pools().filter_map(|it| state.timetable(&it.name)));
+        (
+            legacy::due(state, now_s),
+            state.version(),
+            due_ends(state, now_s),
+            pools,
+        )
+    });
+    let computed = blocking(move || {
+        let requests = |it: &Timetable| calendar::requests(it, revision, now_s);
+        let effects = pools.iter().filter(|_| version >= 6).flat_map(requests);
+        let next = pools
+            .iter()
+            .filter_map(|it| calendar::next_change(it, now_s))
+            .chain(next_end);
+        Ok((Vec::from_iter(effects.map(Operation::from)), next.min()))
+    });
+    let (effects, next) = computed.await.ok()?;
+    // An older pool runs its entries before its adoption, which would turn them into differences.
+    // Overrides end last, when their usual values are up to date.
+    let mut due = [legacy, effects, Vec::from_iter(ends.map(Operation::from))].into_iter();
+    Some((due.find(|it| !it.is_empty()).unwrap_or_default(), next))
+}
+
+/// Returns whether another round can find more, or `None` if the log has failed to take one.
+async fn propose(replica: &Replica, due: Vec<Operation>) -> Option<bool> {
+    let proposals = due.into_iter().map(|operation| {
+        // Reports and the console select audit records by their time. An entry has its own.
+        let is_entry = matches!(operation, Operation::Command(_));
+        let mut proposal = Proposal::from(operation);
+        let origin = || Origin {
+            unix_ms: unix_time_ms(),
+            ..Origin::default()
+        };
+        proposal.origin = (!is_entry).then(|| Box::new(origin()));
+        proposal
+    });
+    let mut outcomes = Vec::new();
+    let (together, in_order): (Vec<_>, Vec<_>) = proposals.partition(|it| it.origin.is_some());
+    for proposal in in_order {
+        outcomes.push(replica.propose(proposal).await.ok()?);
+    }
+    for outcome in join_all(together.into_iter().map(|it| replica.propose(it))).await {
+        outcomes.push(outcome.ok()?);
+    }
+    let mut goes_on = false;
+    for outcome in outcomes {
+        match outcome {
+            Ok(_) | Err(Refusal::RevisionMismatch { .. }) => goes_on = true,
+            Err(refusal) => tracing::warn!(%refusal, "timed change refused"),
+        }
+    }
+    Some(goes_on)
+}
+
 /// Nothing is due until the next entry, unless the budget changes or the clock goes back.
+#[derive(Debug)]
 struct Waiting {
     revision: u64,
     now_s: i64,

@@ -25,6 +25,8 @@ const CLASS_LABELS: [&str; 3] = ["pool", "region", "class"];
 pub struct Budget {
     pools: Vec<PoolView>,
     regions: Vec<Region>,
+    /// The labels of each region, and its desired slots.
+    desired: Vec<([Arc<str>; 2], f64)>,
     /// Whether there are more regions.
     has_more: bool,
     /// Cluster time, in seconds.
@@ -94,7 +96,30 @@ impl Budget {
             .iter()
             .filter_map(|it| below_guarantee(&it.labels[0], &it.details));
         this.findings.extend(below);
+        let desired = this
+            .regions
+            .iter()
+            .map(|it| (it.labels.clone(), it.details.desired as f64));
+        this.desired = desired.collect();
         this
+    }
+
+    /// Reads the last known desired slots. Users stay in without a leader, and an autoscaler that
+    /// finds no value would stop their servers.
+    pub fn without_leader(state: &State) -> Self {
+        let desired = state.pools().flat_map(|pool| {
+            let (regions, name) = (
+                state.region_details(&pool.name),
+                Arc::<str>::from(pool.name),
+            );
+            regions
+                .into_iter()
+                .map(move |it| ([name.clone(), it.name.into()], it.desired as f64))
+        });
+        Self {
+            desired: desired.take(MAX_REGIONS).collect(),
+            ..Self::default()
+        }
     }
 
     /// Adds the metrics.
@@ -181,6 +206,13 @@ impl Budget {
     }
 
     fn add_regions(&self, to: &mut Metrics) {
+        to.gauges(
+            "region_desired_slots",
+            ["pool", "region"],
+            "Slots that the region would be given if it were open and no portal had a limit, \
+             bookings included. Without a leader, each node has the last value that it knows",
+            self.desired.iter().cloned(),
+        );
         let mut add = |name, help, figure: fn(&Region) -> u64| {
             let regions = self.regions.iter();
             let values = regions.map(|region| (region.labels.clone(), figure(region) as f64));
@@ -190,11 +222,6 @@ impl Budget {
             "region_nominal_slots",
             "Slots that the region is guaranteed",
             |region| region.view.nominal,
-        );
-        add(
-            "region_desired_slots",
-            "Slots that the region would be given if no portal had a limit, bookings included",
-            |region| region.details.desired,
         );
         add(
             "region_unlent_slots",

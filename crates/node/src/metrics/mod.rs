@@ -47,8 +47,8 @@ struct Figures {
     lost_entries: u64,
     /// Members whose state differs from this node's.
     differing: Vec<u64>,
-    /// `None` unless the node leads: one node's figures are enough, and the leader's are the newest.
-    budget: Option<Budget>,
+    /// Empty on a follower: one node's figures are enough, and the leader's are the newest.
+    budget: Budget,
 }
 
 /// Describes all metrics, for the book.
@@ -96,9 +96,14 @@ impl Process for Monitored {
             cluster_version: replica.with_state(State::version),
             lost_entries: replica.lost_entries(),
             differing: members.filter(|&id| gossip.differs(id)).collect(),
-            budget: leads.then(|| {
-                let findings = self.context.diagnosis.findings();
-                replica.with_state(|state| Budget::read(state, replica.forecasts(), findings))
+            budget: replica.with_state(|state| match (leads, is_in_touch) {
+                (true, _) => Budget::read(
+                    state,
+                    replica.forecasts(),
+                    self.context.diagnosis.findings(),
+                ),
+                (false, true) if status.role != Role::Leader => Budget::default(),
+                _ => Budget::without_leader(state),
             }),
             status,
         };
@@ -231,7 +236,7 @@ impl Figures {
             status.cluster_time_ms as f64 / 1e3,
         );
         to.dropped_log_lines();
-        self.budget.unwrap_or_default().add_to(to);
+        self.budget.add_to(to);
         metrics
     }
 

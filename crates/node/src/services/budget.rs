@@ -1,18 +1,16 @@
 //! `BudgetService`: pools, regions, holders and leases, for operators.
 
+use api::v1;
 use api::v1::budget_service_client::BudgetServiceClient as Client;
 use api::v1::budget_service_server::BudgetService;
-use api::{status, v1};
-use quota::{Change, Command, Edit, EditBudget, Refusal, When};
+use quota::Command;
 use tonic::{Request, Response, Status};
 
 use super::context::{ANSWER_BYTES, Context};
+use super::edits::{edit_budget, preview_edits};
 use super::history::{list_history, list_minutes};
+use super::layers::list_layers;
 use super::lists::{list_access, list_audit, list_edits, list_leases, list_pools, list_regions};
-use crate::access::Caller;
-use crate::calendar;
-use crate::raft::blocking;
-use crate::wall_clock::unix_time_s;
 
 /// The service.
 pub(crate) struct Budget(pub Context);
@@ -38,6 +36,44 @@ impl BudgetService for Budget {
             edit_budget(context, caller, message).await.map(Into::into)
         };
         let there = |channel, request| async { Client::new(channel).edit_budget(request).await };
+        self.0.at_leader(request, here, there).await
+    }
+
+    async fn preview_edits(
+        &self,
+        request: Request<v1::PreviewEditsRequest>,
+    ) -> Result<Response<v1::PreviewEditsResponse>, Status> {
+        let there = |channel, request| async {
+            let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
+            client.preview_edits(request).await
+        };
+        self.0.at_leader(request, preview_edits, there).await
+    }
+
+    async fn list_layers(
+        &self,
+        request: Request<v1::ListLayersRequest>,
+    ) -> Result<Response<v1::ListLayersResponse>, Status> {
+        if request.get_ref().stale {
+            let _call = self.0.start_call(&request)?;
+            let caller = self.0.caller(&request)?;
+            let answer = self
+                .0
+                .read(&caller, |state| list_layers(state, request.get_ref()));
+            return answer.map(Response::new);
+        }
+        let here = |context: Context, caller, message| async move {
+            context.barrier().await?;
+            context.read(&caller, |_| Ok(()))?;
+            // The caller is about to choose its requests by the answer.
+            context.reach_version(quota::FIRST_VERSION).await;
+            context.calendars.look(&context.replica).await;
+            context.read(&caller, |state| list_layers(state, &message))
+        };
+        let there = |channel, request| async {
+            let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
+            client.list_layers(request).await
+        };
         self.0.at_leader(request, here, there).await
     }
 
@@ -243,6 +279,7 @@ impl BudgetService for Budget {
                 |context, caller, message| async move {
                     let command = Command::Restore(message.into());
                     let answer = api::configured(context.propose(&caller, command).await?)?;
+                    context.calendars.look(&context.replica).await;
                     let revision = answer.revision;
                     Ok(v1::RestoreResponse { revision })
                 },
@@ -250,68 +287,4 @@ impl BudgetService for Budget {
             )
             .await
     }
-}
-
-async fn edit_budget(
-    context: Context,
-    caller: Caller,
-    message: v1::EditBudgetRequest,
-) -> Result<v1::ConfigureResponse, Status> {
-    let edit = EditBudget::try_from(message)
-        .and_then(|edit| check_zones(&edit).map(|()| edit))
-        .map_err(|refusal| status::refused(&refusal))?;
-    if calendar::new_bookings(&edit).next().is_none() {
-        return api::configured(context.propose(&caller, edit).await?);
-    }
-    let proposal = context.prepare(&caller, edit.clone().into()).await?;
-    context.catch_up().await?;
-    let after = context
-        .replica
-        .with_state(|it| it.timetables_after(&edit))
-        .unwrap_or_default();
-    let now_s = unix_time_s();
-    let checked = blocking(move || Ok(calendar::check_fit(&edit, &after, now_s))).await;
-    let checked = checked.map_err(|why| status::Reason::Internal.error(why.to_string()))?;
-    checked.map_err(|refusal| status::refused(&refusal))?;
-    api::configured(context.submit(&caller, proposal).await?)
-}
-
-/// Checks the names of time zones. The state machine can't: it has no list of them.
-fn check_zones(edit: &EditBudget) -> Result<(), Refusal> {
-    let check = |field: String, zone: &str| match calendar::zone(zone) {
-        Some(_) => Ok(()),
-        None => {
-            let expected = "a time zone by the IANA's name, such as Europe/Paris";
-            Err(status::invalid(&field, format!("{zone:?}"), expected))
-        }
-    };
-    for (i, _, booking) in calendar::new_bookings(edit) {
-        if let Some(zone) = booking.when.zone() {
-            check(
-                format!("changes[{i}].region.setting.booking.weekly.zone"),
-                zone,
-            )?;
-        }
-    }
-    for (i, change) in edit.changes.iter().enumerate() {
-        match change {
-            Edit::Change(Change::SetZone { zone, .. }) if !zone.is_empty() => {
-                check(format!("changes[{i}].set_zone.zone"), zone)?;
-            }
-            Edit::Change(Change::SetCalendar { entries, .. }) => {
-                for (n, entry) in entries.iter().enumerate() {
-                    if let Some(zone) = entry.when.zone() {
-                        let when = match entry.when {
-                            When::Dated { .. } => "dated.weekly",
-                            _ => "weekly",
-                        };
-                        let path = format!("changes[{i}].set_calendar.entries[{n}].{when}.zone");
-                        check(path, zone)?;
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-    Ok(())
 }

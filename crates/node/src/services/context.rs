@@ -21,6 +21,7 @@ use super::forward::{self, Forwarder};
 use super::relay::Relay;
 use super::standing::Permissions;
 use crate::access::{Call, Caller, RequestLimiter, StreamLimiter};
+use crate::calendar::Keeper;
 use crate::config::Config;
 use crate::diagnosis::Diagnosis;
 use crate::forecasts::Forecasts;
@@ -42,6 +43,7 @@ pub(crate) struct Shared {
     pub permissions: Permissions,
     pub calls: CallCounts,
     pub relay: Relay,
+    pub calendars: Keeper,
     pub diagnosis: Arc<Diagnosis>,
     /// `None`: this node does not use TLS.
     pub tls: Option<tls::Client>,
@@ -78,6 +80,7 @@ impl Context {
             calls: CallCounts::default(),
             diagnosis: Arc::default(),
             relay: Relay::default(),
+            calendars: Keeper::default(),
             tls: connector.tls.clone(),
             forwarder: Forwarder::new(connector.clone()),
             heavy_forwarder: Forwarder::new(connector),
@@ -245,6 +248,15 @@ impl Context {
             Operation::EditBudget(it) if it.changes.iter().any(is_pause) => 2,
             operation => operation.version(),
         };
+        self.reach_version(needed).await;
+        let known = self
+            .replica
+            .with_state(|state| state.knows_operation(operation));
+        known.map_err(|refusal| status::refused(&refusal))
+    }
+
+    /// Raises the cluster version if it is too low, as far as all members allow it.
+    pub async fn reach_version(&self, needed: u8) {
         // A leader's first try to raise it can fail. A new cluster would then follow the rules of
         // the first release for its first seconds.
         let is_new = |it: &State| it.version() == 1 && it.pools().next().is_none();
@@ -254,10 +266,6 @@ impl Context {
         {
             self.gossip.exchange_with_all().await;
         }
-        let known = self
-            .replica
-            .with_state(|state| state.knows_operation(operation));
-        known.map_err(|refusal| status::refused(&refusal))
     }
 
     /// Waits until this node has applied every command that was acknowledged before the call.

@@ -19,7 +19,7 @@ const MAX_ACCESS_PAGE: u32 = 1_000;
 const MAX_AUDIT_PAGE: u32 = 1_000;
 /// A page ends with the item that exceeds this size. Pages therefore stay below 4 MiB, the default limit of gRPC clients,
 /// unless their last pool has thousands of regions with long queues or many reserves.
-const PAGE_BYTES: usize = 1 << 20;
+pub(super) const PAGE_BYTES: usize = 1 << 20;
 
 /// Lists pools by name, each with its regions, its calendar and its passes. `now_ms` is the cluster time.
 pub(super) fn list_pools(
@@ -47,26 +47,39 @@ pub(super) fn list_pools(
             answer.next_page_token = Position::pool(last).token();
             break;
         }
-        let pool = v1::Pool {
-            status: state.pool(&name).map(Into::into),
-            regions: regions(state, forecasts, &name),
-            calendar: state
+        let (mut pool, has_layers) = (
+            pool_in_force(state, forecasts, &name),
+            state.has_layers(&name),
+        );
+        pool.calendar.extend(
+            state
                 .calendar(&name)
                 .iter()
                 .map(|entry| v1::CalendarStatus {
                     entry: Some(entry.scheduled.entry.clone().into()),
-                    last_unix_s: entry.scheduled.last_s,
+                    last_unix_s: match has_layers {
+                        true => calendar::last_time(entry, now_s),
+                        false => entry.scheduled.last_s,
+                    },
                     next_unix_s: calendar::next_time(entry, now_s),
                     zone: calendar::zone_name(entry).into(),
-                })
-                .collect(),
-            passes: state.passes(&name).iter().map(Into::into).collect(),
-            overrides: state.overrides(&name).into_iter().map(Into::into).collect(),
-        };
+                }),
+        );
         bytes += pool.encoded_len();
         answer.pools.push(pool);
     }
     Ok(answer)
+}
+
+/// Returns a pool without its calendar.
+pub(super) fn pool_in_force(state: &State, forecasts: &Forecasts, name: &str) -> v1::Pool {
+    v1::Pool {
+        status: state.pool(name).map(Into::into),
+        regions: regions(state, forecasts, name),
+        calendar: Vec::new(),
+        passes: state.passes(name).iter().map(Into::into).collect(),
+        overrides: state.overrides(name).into_iter().map(Into::into).collect(),
+    }
 }
 
 /// Lists leases by pool and holder. `now_ms` is the cluster time.
@@ -242,7 +255,7 @@ fn given(name: &str) -> Option<&str> {
 }
 
 /// Returns the names of all pools. If `pool` names one, returns only that.
-fn pool_names(state: &State, pool: &str) -> Result<Vec<String>, Refusal> {
+pub(super) fn pool_names(state: &State, pool: &str) -> Result<Vec<String>, Refusal> {
     if pool.is_empty() {
         return Ok(state.pools().map(|pool| pool.name).collect());
     }

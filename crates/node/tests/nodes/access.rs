@@ -130,6 +130,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let minutes = v1::ListMinutesRequest::default;
     let revisions = v1::ListRevisionsRequest::default();
     let (regions, edits) = (v1::ListRegionsRequest::default(), v1::ListEditsRequest::default());
+    let (layers, preview) = (v1::ListLayersRequest::default(), v1::PreviewEditsRequest::default());
     let no_move = v1::MoveMembersRequest::default();
     let no_vote = v1::VoteRequest::default();
     vec![
@@ -163,6 +164,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Budget.list_revisions(revisions), "BudgetService/ListRevisions", "---xxx-"),
         row!(Budget.list_minutes(minutes()), "BudgetService/ListMinutes", "-xxxxx-"),
         row!(Budget.list_regions(regions), "BudgetService/ListRegions", "-xxxxx-"),
+        row!(Budget.list_layers(layers), "BudgetService/ListLayers", "-xxxxx-"),
+        row!(Budget.preview_edits(preview), "BudgetService/PreviewEdits", "-xxxxx-"),
         row!(Budget.list_edits(edits), "BudgetService/ListEdits", "---xxx-"),
         row!(Budget.list_pools(v1::ListPoolsRequest::default()), "BudgetService/ListPools", "-xxxxx-"),
         row!(Budget.list_history(v1::ListHistoryRequest::default()), "BudgetService/ListHistory", "-xxxxx-"),

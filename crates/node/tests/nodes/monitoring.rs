@@ -7,6 +7,8 @@ use tokio::time::{Duration, Instant, sleep};
 
 use crate::common::{Cluster, PATIENCE, take};
 
+const DESIRED: &str = "preau_region_desired_slots{pool=\"ent\",region=\"normandie\"}";
+
 fn with_admin(config: &mut Config) {
     config.admin = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
 }
@@ -61,6 +63,7 @@ async fn the_leader_alone_reports_the_budget_and_nobody_is_ready_without_a_major
         assert_eq!(value("preau_node_leads"), Some(f64::from(leads)));
         let held = value("preau_region_held_slots{pool=\"ent\",region=\"normandie\"}");
         assert_eq!(held, leads.then_some(10.0));
+        assert_eq!(value(DESIRED), leads.then_some(10.0));
         let lag = value("preau_raft_member_lag_entries{member=\"2\"}");
         assert_eq!(lag.is_some(), leads);
         let errors = value("preau_call_errors_total{reason=\"INVALID_FIELD\"}");
@@ -82,6 +85,12 @@ async fn the_leader_alone_reports_the_budget_and_nobody_is_ready_without_a_major
         assert!(Instant::now() < end, "it still leads");
         sleep(Duration::from_millis(100)).await;
     }
+    let metrics = cluster.get(left, "/metrics").await.1;
+    assert_eq!(
+        value(&metrics, DESIRED),
+        Some(10.0),
+        "the users are still in"
+    );
     assert_eq!(cluster.get(left, "/healthz").await.0, 200);
     cluster.shutdown().await;
 }

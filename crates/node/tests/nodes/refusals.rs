@@ -246,12 +246,12 @@ async fn invalid_requests_of_operators_change_nothing() {
         (
             changes([]),
             invalid,
-            "changes: 0 changes given, expected 1 to 5000".into(),
+            "changes: 0 changes given, expected 1 to 50000".into(),
         ),
         (
-            changes(std::iter::repeat_n(Change::SetPool(pool(200)), 5_001)),
+            changes(std::iter::repeat_n(Change::SetPool(pool(200)), 50_001)),
             invalid,
-            "changes: 5001 changes given, expected 1 to 5000".into(),
+            "changes: 50001 changes given, expected 1 to 50000".into(),
         ),
         (
             nothing,

@@ -168,11 +168,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-/// Warns if a change of nominals, ceilings or the capacity has left too few slots for a booking.
+/// Warns if the nominals, a ceiling or the capacity of its hours leave too few slots for a booking.
 pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
     if let Ok(Some(why)) = cluster.usual_budget(pool).await.map(|it| it.misfit()) {
         warn(&format!(
-            "a booking no longer fits, and gets fewer slots: {why}"
+            "a booking doesn't fit, or no longer fits, and gets fewer slots: {why}"
         ));
     }
 }
@@ -276,6 +276,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             "this is short notice: lent slots can take {minutes} min to come back"
         ));
     }
+    warn_of_misfit(&cluster, &pool.name).await;
     output.show(&changed, |it| it.text(&done))
 }
 

@@ -1,6 +1,6 @@
 //! `preau budget`: the last changes of the budget, and the way back.
 
-use admin::cluster::{self, Cluster};
+use admin::cluster::{self, Cluster, Live};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::time::local_text;
@@ -32,8 +32,8 @@ enum Command {
 
 /// List up to 20 earlier revisions, each with the change that replaced it.
 ///
-/// `preau audit` says who made a change. In a long series of changes of portals or rates, the older
-/// ones count as one.
+/// `preau audit` says who made a change. In a long series of changes of rates, the older ones count
+/// as one.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -45,7 +45,7 @@ struct History {
 
 /// Go back to the budget before the last change, or to an earlier revision.
 ///
-/// It prints the difference, as `preau apply` does. Leases, modes, overrides, passes and roles
+/// It prints the difference, as `preau apply` does. Leases, overrides, signals, passes and roles
 /// stay. An undo is a change too, so a second one takes it back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -87,25 +87,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-/// Returns the cluster's pools, and their usual values.
-async fn read(
-    cluster: &Cluster,
-) -> Result<(v1::ListPoolsResponse, Vec<v1::Pool>, Settings), Failure> {
-    let now = cluster.pools("", false).await?;
-    let usual = now.pools.iter().map(live::usual).collect();
-    Ok((
-        now,
-        usual,
-        Settings::usual(&cluster.regions("", false).await?),
-    ))
+/// Takes a budget back by one revision.
+fn go_back(live: &Live, (pools, settings): (&mut Vec<v1::Pool>, &mut Settings), to: &v1::Revision) {
+    live::go_back(pools, settings, to);
+    if live.layers.is_some() {
+        pools.iter_mut().for_each(live::tidy);
+    }
 }
 
 async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
-    let (now, mut pools, mut settings) = read(cluster).await?;
+    let now = cluster.live("").await?;
+    let (mut pools, mut settings) = now.budget();
     let mut revisions = Vec::new();
     for it in cluster.revisions().await?.iter().rev() {
         let after = Budget::of_cluster(&pools, settings.clone());
-        live::go_back(&mut pools, &mut settings, it);
+        go_back(&now, (&mut pools, &mut settings), it);
         let mut by = Diff::between(&pools, &[], &after, true).ok();
         by.iter_mut()
             .for_each(|it| it.add_settings(&settings, &after));
@@ -142,7 +138,8 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         true => args.cluster.cluster()?,
         false => args.cluster.cluster_to_change().await?,
     };
-    let (now, mut pools, mut settings) = read(&cluster).await?;
+    let now = cluster.live("").await?;
+    let (mut pools, mut settings) = now.budget();
     let revisions = cluster.revisions().await?;
     let last = revisions.last().ok_or_else(|| Failure::operation(NONE))?;
     let wanted = args.to_revision.unwrap_or(last.revision);
@@ -152,7 +149,7 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         return Err(Failure::usage(why).hint("See what they were with: preau budget history"));
     };
     for it in revisions[at..].iter().rev() {
-        live::go_back(&mut pools, &mut settings, it);
+        go_back(&now, (&mut pools, &mut settings), it);
     }
     note(&format!(
         "back to revision {wanted}, which was replaced at {}; change your file too, or the \
@@ -165,10 +162,9 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         recover: false,
         keep_overrides: true,
     };
-    let budget = Budget::of_cluster(&pools, settings);
-    let undone = update
-        .run(&cluster, (&now.pools, now.revision), &budget, Some(output))
-        .await;
+    let mut budget = Budget::of_cluster(&pools, settings);
+    budget.allow_lowered();
+    let undone = update.run(&cluster, &now, budget, Some(output)).await;
     // The cure for a refusal may be another change, after which a plain undo means that one.
     undone.inspect_err(|_| {
         note(&format!(

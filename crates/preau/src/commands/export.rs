@@ -2,7 +2,7 @@
 
 use admin::cluster;
 use admin::failure::Failure;
-use admin::output::pools::Pools;
+use admin::output::layers::Layers;
 use admin::output::{Output, note, warn};
 use api::v1;
 use budget_file::diff::Diff;
@@ -10,19 +10,21 @@ use budget_file::settings::Settings;
 use budget_file::{Budget, export};
 use serde::Serialize;
 
+use super::apply::overrides::Overridden;
+
 /// Print the pools, regions and roles as a budget file.
 ///
-/// `preau apply` finds nothing to change in it, so it is the place to add opening hours. School
-/// days appear as lists of dates. Modes and passes are no part of a budget file: `preau backup` has
-/// them.
+/// `preau apply` finds nothing to change in it at any hour, so it is the place to add opening hours.
+/// School days appear as lists of dates. Overrides, signals and passes are no part of a budget
+/// file: `preau backup` has them.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   preau export > exported.toml
   preau export --output json")]
 pub struct Args {
-    /// Print the usual values, and not the limits of an emergency. Apply that file with
-    /// --keep-overrides.
+    /// Leave out `keep_overrides = true`, which the file otherwise has during an emergency. Below
+    /// cluster version 6: print the usual values, and not the limits of the emergency.
     #[arg(long)]
     usual: bool,
     #[command(flatten)]
@@ -38,17 +40,18 @@ struct Exported {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
-    let (mut now, access) = (cluster.pools("", false).await?, cluster.access().await?);
-    let regions = cluster.regions("", false).await?;
-    let settings = if args.usual {
-        now.pools = now.pools.iter().map(budget_file::live::usual).collect();
-        Settings::usual(&regions)
-    } else {
-        Settings::of_cluster(&regions)
+    let (live, access) = (cluster.live("").await?, cluster.access().await?);
+    let is_own = (args.usual || live.layers.is_some()) && !mutation::on("export-in-force");
+    let (pools, settings) = match is_own {
+        true => live.budget(),
+        false => (live.pools.clone(), Settings::of_cluster(&live.regions)),
     };
-    let mut budget = export::text_with(&now.pools, &settings, &access);
+    let mut own = Budget::of_cluster(&pools, settings);
+    own.allow_lowered();
+    let settings = own.settings;
+    let mut budget = export::text_with(&pools, &settings, &access);
     // A cluster that has just started empty has at most its first admin.
-    if now.pools.is_empty() && access.len() <= 1 {
+    if pools.is_empty() && access.len() <= 1 {
         warn("the cluster has no pool, so the file has none: don't let it replace your budget");
     }
     // Any other caller reads only their own role.
@@ -62,19 +65,40 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             "# Only an admin's export has all roles. This one may lack some.\n",
         );
     }
-    let pools = Pools::with_rates(now.clone(), &regions).pools.into_iter();
-    let overridden = pools.filter(|pool| pool.overrides.iter().any(|it| it.setting != "mode"));
-    for name in overridden.filter(|_| !args.usual).map(|pool| pool.name) {
-        warn(&format!(
-            "pool {name:?} has overrides, and the file has their limits instead of the usual ones; \
-             pass --usual, or export again after: preau pool reset {name}"
-        ));
+    let names = pools
+        .iter()
+        .filter_map(|it| Some(&it.status.as_ref()?.name));
+    let overridden =
+        names.filter(|it| !args.usual && !Overridden::all(&live, it, |_| false).is_empty());
+    let overridden = Vec::from_iter(overridden);
+    for name in &overridden {
+        match is_own {
+            true => note(&format!(
+                "pool {name:?} has overrides, which the file leaves alone"
+            )),
+            false => warn(&format!(
+                "pool {name:?} has overrides, and the file has their limits instead of the usual \
+                 ones; pass --usual, or export again after: preau pool reset {name}"
+            )),
+        }
     }
+    if is_own && !overridden.is_empty() {
+        budget.insert_str(
+            0,
+            "keep_overrides = true # exported during an emergency\n\n",
+        );
+    }
+    let signals = live
+        .layers
+        .iter()
+        .flatten()
+        .filter_map(|it| Layers::from(it).signals_text());
+    signals.for_each(|it| note(&it));
     // A program can store what no file can say, such as two names that differ only by case.
     let read = Budget::parse(&budget).map_err(Failure::operation);
     let diff = read.and_then(|file| {
         file.check_bookings().map_err(Failure::operation)?;
-        let mut diff = Diff::between(&now.pools, &access, &file, false)?;
+        let mut diff = Diff::between(&pools, &access, &file, false)?;
         diff.add_settings(&settings, &file);
         Ok(diff)
     });
@@ -83,7 +107,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Ok(diff) => note(&format!("`preau apply` would change this: {}", diff.text())),
         Err(why) => note(&format!("mend this before you apply the file: {why}")),
     }
-    let revision = now.revision;
+    let revision = live.revision;
     output.show(&Exported { revision, budget }, |it| {
         it.budget.trim_end().to_owned()
     })

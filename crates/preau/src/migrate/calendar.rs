@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize)]
 pub struct Entry {
     name: String,
-    region: Option<String>,
+    pub region: Option<String>,
     /// Such as `mon-fri 08:45 local`, or `Tue 2027-04-06 08:45:00 Europe/Paris`.
     when: String,
     /// Such as `capacity 1,000`, or `close, "Night" (region "corse")`.

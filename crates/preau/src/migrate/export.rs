@@ -1,5 +1,7 @@
 //! The budget as `pool list --output json` printed it before the first release.
 
+use std::collections::BTreeSet;
+
 use api::v1;
 use api::v1::change::Change;
 use quota::limits::MAX_SLOTS;
@@ -98,8 +100,9 @@ impl Export {
         Ok(pools?.concat())
     }
 
-    /// Returns the changes that lower capacities afterwards.
-    pub fn lowerings(&self) -> Vec<Change> {
+    /// Returns the changes that follow once the calendars are in force: lowered capacities, and the
+    /// openings that an operator has made outside the hours.
+    pub fn later_changes(&self, now_s: i64) -> Vec<Change> {
         let lowered = self
             .pools
             .iter()
@@ -108,7 +111,13 @@ impl Export {
             pool: pool.name.clone(),
             capacity: pool.capacity,
         };
-        lowered.map(change).map(Change::SetCapacity).collect()
+        let with_hours = self.pools.iter().filter(|pool| !pool.calendar.is_empty());
+        let modes = with_hours.flat_map(|pool| pool.modes(now_s));
+        lowered
+            .map(change)
+            .map(Change::SetCapacity)
+            .chain(modes)
+            .collect()
     }
 }
 
@@ -141,7 +150,6 @@ impl Pool {
                 pool: pool(),
                 rules: Some(self.rules.convert()),
             }),
-            self.mode.set(&self.name, "", &self.reason),
         ];
         changes.extend(
             self.regions
@@ -153,7 +161,29 @@ impl Pool {
             entries: entries.collect::<Result<_, _>>()?,
             since_unix_s,
         }));
+        changes.extend(self.modes(now_s));
         Ok(changes)
+    }
+
+    /// Returns the modes, apart from openings and closures that an entry has ended since the export.
+    fn modes(&self, now_s: i64) -> Vec<Change> {
+        let due = self
+            .calendar
+            .iter()
+            .filter(|it| it.next_unix_s.is_some_and(|at_s| at_s <= now_s));
+        let due = BTreeSet::from_iter(due.map(|it| it.region.as_deref().unwrap_or_default()));
+        let regions = self
+            .regions
+            .iter()
+            .map(|it| (&*it.name, it.mode, &it.reason));
+        let lasting = regions
+            .chain([("", self.mode, &self.reason)])
+            .filter(|(region, mode, _)| {
+                !(matches!(mode, Mode::Open | Mode::Closed) && due.contains(region))
+            });
+        lasting
+            .map(|(region, mode, reason)| mode.set(&self.name, region, reason))
+            .collect()
     }
 }
 
@@ -172,7 +202,6 @@ impl Region {
                 region: self.name.clone(),
                 zone: self.zone.clone(),
             }),
-            self.mode.set(pool, &self.name, &self.reason),
         ];
         changes.extend(self.floors.iter().map(|reserve| {
             Change::SetReserve(v1::SetReserve {

@@ -58,9 +58,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         return Err(Failure::operation(why).hint("Migrate into a new cluster."));
     }
     cluster.configure(changes, now.revision).await?;
-    let lowerings = export.lowerings();
-    if !lowerings.is_empty() {
-        cluster.configure(lowerings, 0).await?;
+    let later = export.later_changes(now_s);
+    if !later.is_empty() {
+        cluster.configure(later, 0).await?;
     }
     let pools = &export.pools;
     let migrated = Migrated {

@@ -5,16 +5,18 @@ mod guarantees;
 mod recorded;
 mod suggestion;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_moment, parse_time};
 use admin::output::time::zoned_text;
-use admin::output::{Output, counted, table, thousands};
+use admin::output::{Output, counted, note, table, thousands, warn};
 use admin::toml_file;
 use admin::week::Week;
+use budget_file::settings::Settings;
 use budget_file::{Budget, Pool};
+use calendar::Calendar;
 use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
@@ -25,7 +27,10 @@ use demands::{Demands, HEADINGS};
 use guarantees::Guarantee;
 
 /// How far `--at` may be in the future, in seconds.
-const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
+const FURTHEST_S: i64 = 366 * DAY_S;
+const DAY_S: i64 = 24 * 60 * 60;
+/// Entries for each region can make thousands of the same tie.
+const MAX_TIES: usize = 20;
 
 /// Compute how a budget file shares the slots between regions.
 ///
@@ -36,7 +41,7 @@ const FURTHEST_S: i64 = 366 * 24 * 60 * 60;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Times are in the time zone of this machine; TZ sets another one. As with `preau apply`, a capacity
-for a past date counts, but an opening or closure for a past date doesn't.
+for a past date counts, but an opening or closure for a past date only with late = true.
 
 Columns:
   DEMAND    slots that the region asks for; max: all that it can get
@@ -178,6 +183,19 @@ async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(),
     if let Some(at) = &args.at {
         at.print_reading("--at");
     }
+    if args.at.is_some() || args.week {
+        budget
+            .late_entries(&[], &Settings::default())
+            .iter()
+            .for_each(|it| note(it));
+    }
+    budget.past_bookings().iter().for_each(|it| warn(it));
+    if let Some(why) = budget.misfit() {
+        warn(&format!("a booking won't get all its slots: {why}"));
+    }
+    if args.week {
+        note_ties(&state, &pool.name, at_s);
+    }
     match budget
         .pools
         .iter()
@@ -243,6 +261,20 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
     }
     budget.check_bookings()?;
     budget.state_at(at_s)
+}
+
+/// Notes the entries of the week that share a place and a time with another.
+fn note_ties(state: &State, pool: &str, at_s: Option<i64>) {
+    let timetable = state.timetable(pool).unwrap_or_default();
+    // The week begins with the start of a local day.
+    let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
+    let ties = Calendar::of(&timetable).ties(from_s - DAY_S, from_s + 7 * DAY_S);
+    let pairs = BTreeSet::from_iter(ties.iter().map(|(_, it)| it.map(|it| &it.name)));
+    for [winner, loser] in pairs.into_iter().take(MAX_TIES) {
+        note(&format!(
+            "entries {winner:?} and {loser:?} fall on the same time: {winner:?} wins"
+        ));
+    }
 }
 
 /// Shows the seven days from `--at` or from now.

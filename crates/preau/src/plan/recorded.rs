@@ -145,11 +145,7 @@ impl Trial {
     fn advance(&mut self, name: &str, now_s: i64) -> Result<(), String> {
         let state = self.budget.state_at(Some(now_s))?;
         let timetable = state.timetable(name).unwrap_or_default();
-        let bookings = calendar::bookings::next(&timetable, now_s)
-            .into_iter()
-            .map(|it| it.0);
-        let next = bookings.chain(calendar::due_entries(&state, now_s).1).min();
-        self.until_s = next.unwrap_or(i64::MAX);
+        self.until_s = calendar::next_change(&timetable, now_s).unwrap_or(i64::MAX);
         self.terms = state.pool(name).map(|pool| {
             let guarantees = Guarantee::all(&state, &pool, None);
             (pool, state.regions(name), guarantees)

@@ -59,7 +59,7 @@ pub async fn load(
     capacity: u64,
     is_new: bool,
 ) -> Result<u64, Failure> {
-    let mut in_force = capacity;
+    let (mut in_force, mut ends_override) = (capacity, false);
     let decide = |found: Option<&v1::Pool>| {
         let mut changes = Vec::new();
         match found {
@@ -68,10 +68,14 @@ pub async fn load(
                 new.rules.session = Some(SESSION);
                 changes = new.changes(None);
             }
-            Some(_) if is_new => changes.push(Change::SetCapacity(v1::SetCapacity {
-                pool: pool.into(),
-                capacity,
-            })),
+            Some(found) if is_new => {
+                let now = found.status.as_ref().map(|it| it.capacity);
+                ends_override = now != Some(capacity) && now != Some(usual_capacity(found));
+                changes.push(Change::SetCapacity(v1::SetCapacity {
+                    pool: pool.into(),
+                    capacity,
+                }));
+            }
             Some(found) => in_force = usual_capacity(found),
         }
         let regions = found.map_or(&[][..], |found| &found.regions);
@@ -90,6 +94,11 @@ pub async fn load(
     };
     let cluster = cluster.with_comment("preau run")?;
     cluster.change_pool(pool, decide).await?;
+    if ends_override {
+        warn(&format!(
+            "the new --capacity ends the override of `capacity` in pool {pool:?}"
+        ));
+    }
     if in_force != capacity {
         let (now, back) = (
             match in_force {

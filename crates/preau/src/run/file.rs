@@ -49,16 +49,14 @@ pub async fn apply(
     {
         end_lease(&cluster, gate).await?;
     }
-    let now = cluster.pools("", false).await?;
+    let live = cluster.live("").await?;
     let update = Update {
         dry_run: false,
         prune: false,
         recover: false,
         keep_overrides: true,
     };
-    update
-        .run(&cluster, (&now.pools, now.revision), &file, None)
-        .await
+    update.run(&cluster, &live, file, None).await
 }
 
 /// The lease and its file know the classes by their positions.

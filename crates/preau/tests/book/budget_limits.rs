@@ -8,7 +8,8 @@ use crate::markdown::{table, with_separators};
 use crate::pages::page;
 
 /// Constants that no operator or front-end can reach.
-const INTERNAL: [&str; 11] = [
+const INTERNAL: [&str; 12] = [
+    "MAX_EFFECTS",
     "MAX_ADDRESS_BYTES",
     "MAX_NODE_ADDRESS_BYTES",
     "MAX_AUDIT_RECORD_BYTES",
@@ -51,7 +52,8 @@ pub fn table_of_limits() -> String {
         "Passes of one region, and passes for a whole pool, including ended ones" MAX_PASSES;
         "Users of one pass" MAX_PASS_USERS;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;
-        "Changes in one request of an operator" MAX_CHANGES;
+        "Changes in one request of an operator, which has at most 2 MiB" MAX_EDITS;
+        "The same before cluster version 6" MAX_CHANGES;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;
         "Leases of all pools, including ended ones that the cluster remembers" MAX_LEASES;
         "Leases up to which a region can still take more then, out of a further 48,576" FEW_LEASES;
@@ -84,6 +86,7 @@ pub fn table_of_limits() -> String {
         "Earlier revisions of the budget" MAX_REVISIONS;
         "The same, in bytes" MAX_REVISION_BYTES;
         "Audit trail, in bytes" MAX_AUDIT_BYTES;
+        "Its records of signals, in further bytes" MAX_SIGNAL_AUDIT_BYTES;
         "How long the audit trail keeps a change, in ms" KEEP_AUDIT_MS;
     };
     check_complete(&limits);

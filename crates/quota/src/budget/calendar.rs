@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::budget::mode::ModeStatus;
+use crate::codec;
 use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::rules::Mode;
 
@@ -13,9 +14,11 @@ use crate::messages::settings::rules::Mode;
 pub struct Scheduled {
     /// The entry.
     pub entry: CalendarEntry,
-    /// When the entry was set or last changed, in seconds since 1970 (UTC). Earlier occurrences have no effect.
+    /// When the entry was set or last changed, in seconds since 1970 (UTC). Earlier occurrences
+    /// have no effect before cluster version 6, and from then on if the entry has no later one.
     pub since_s: i64,
-    /// The last occurrence that took effect, in seconds since 1970 (UTC).
+    /// The last occurrence of a [`RunCalendarEntry`](crate::RunCalendarEntry), in seconds since
+    /// 1970 (UTC).
     pub last_s: Option<i64>,
 }
 
@@ -65,4 +68,32 @@ pub(crate) fn replaced(
         }
     });
     scheduled.collect()
+}
+
+/// Gives each entry the `since_s` of an earlier one that does the same at the same times. A new
+/// name or reason would otherwise end a closure whose date has passed.
+pub(crate) fn keep_dates(before: &[Scheduled], after: &mut [Scheduled]) {
+    let what = |it: &CalendarEntry| {
+        let action = match &it.action {
+            Action::Close { .. } => Action::Close {
+                reason: String::new(),
+            },
+            Action::Pause { .. } => Action::Pause {
+                reason: String::new(),
+            },
+            other => other.clone(),
+        };
+        codec::append(Vec::new(), &(&it.region, &it.class, &it.when, action))
+    };
+    let mut known = BTreeMap::new();
+    for it in before
+        .iter()
+        .filter(|_| !mutation::on("rename-forgets-date"))
+    {
+        let since_s = known.entry(what(&it.entry)).or_insert(it.since_s);
+        *since_s = it.since_s.min(*since_s);
+    }
+    for it in after {
+        it.since_s = known.get(&what(&it.entry)).copied().unwrap_or(it.since_s);
+    }
 }

@@ -5,6 +5,7 @@ pub(crate) mod allowances;
 pub(crate) mod calendar;
 pub(crate) mod debts;
 pub(crate) mod demand;
+pub(crate) mod layers;
 pub(crate) mod lending;
 pub(crate) mod mode;
 pub(crate) mod overrides;

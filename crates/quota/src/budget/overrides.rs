@@ -1,33 +1,13 @@
-//! Overrides: values that an operator has set for an emergency, and the usual ones behind them.
+//! Overrides before cluster version 6: an operator's value, and the usual one behind it.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use crate::messages::settings::layers::Overridable as Key;
 use crate::messages::settings::rules::{Mode, Reclaim, SessionRules};
 
-/// A setting of a pool that can be overridden.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Key {
-    Mode {
-        region: Option<String>,
-        class: Option<String>,
-    },
-    Capacity,
-    Ceiling {
-        region: String,
-    },
-    PortalSlots {
-        region: String,
-    },
-    Sessions,
-    /// New users per minute.
-    Rate {
-        region: String,
-    },
-}
-
-/// The value of such a setting.
+/// The value of a setting.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Value {
     /// With its reason.
@@ -39,6 +19,8 @@ pub(crate) enum Value {
 }
 
 impl Value {
+    pub const OPEN: Self = Self::Mode(Mode::Open, String::new());
+
     pub fn limit(&self) -> Option<u64> {
         match self {
             Self::Slots(limit) => *limit,

@@ -10,6 +10,7 @@ use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
 use crate::budget::demand::Demand;
+use crate::budget::layers::Layers;
 use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
@@ -41,7 +42,10 @@ pub(crate) struct Pool {
     /// Revision of the rules and passes, from 1. Front-ends get both when it has risen.
     pub rules_revision: u64,
     pub calendar: Vec<Scheduled>,
+    /// Only while the pool has no `layers`.
     pub overrides: Overrides,
+    /// `None` before cluster version 6, and until the leader has adopted an older pool.
+    pub layers: Option<Layers>,
     /// The oldest first.
     pub passes: Vec<PassStatus>,
     pub region_names: BTreeMap<SmolStr, RegionIndex>,
@@ -117,6 +121,7 @@ impl Pool {
             rules_revision: 1,
             calendar: Vec::new(),
             overrides: Overrides::new(),
+            layers: None,
             passes: Vec::new(),
             region_names: BTreeMap::new(),
             regions: Slab::default(),

@@ -4,6 +4,7 @@ mod answer;
 mod claim_tokens;
 pub(crate) mod configure;
 mod fence;
+mod follow_calendar;
 mod gates;
 mod permissions;
 pub(crate) mod recover;
@@ -62,6 +63,7 @@ impl State {
         match operation {
             Operation::EditBudget(edit) => self.edit_budget(author, edit, sum()),
             Operation::RenewFenced(renew) => self.renew_fenced(author, renew),
+            Operation::FollowCalendar(follow) => self.follow_calendar(author, follow),
             Operation::Command(command) => match command {
                 Command::Take(take) => self.take(author.by, take, EarlierRuns::MayGoOn),
                 Command::TakeOver(take) => self.take(author.by, take, EarlierRuns::HaveStopped),
@@ -87,8 +89,15 @@ impl Operation {
     /// # Errors
     /// If a field has a value that is refused whatever the budget is.
     pub fn check(&self) -> Result<(), Refusal> {
+        self.check_in(State::newest)
+    }
+
+    /// The same by the rules of an empty state.
+    pub(crate) fn check_in(&self, empty: fn() -> State) -> Result<(), Refusal> {
+        let dry_run = |operation| dry_run(empty(), operation);
         match self {
             Self::EditBudget(_) => dry_run(self),
+            Self::FollowCalendar(it) => it.check(),
             Self::RenewFenced(it) => it.fence.check().and_then(|()| it.renewal.gate.check()),
             Self::Command(command) => match command {
                 Command::Take(take) | Command::TakeOver(take) => take.check(),
@@ -113,8 +122,8 @@ fn author(by: CallerId, origin: Option<&Origin>) -> Result<Author<'_>, Refusal> 
 }
 
 /// Runs a request on an empty state, and returns only a refusal of its fields.
-fn dry_run(operation: &Operation) -> Result<(), Refusal> {
-    match State::default().run(author(CallerId::CLUSTER, None)?, operation) {
+fn dry_run(mut empty: State, operation: &Operation) -> Result<(), Refusal> {
+    match empty.run(author(CallerId::CLUSTER, None)?, operation) {
         Err(refusal @ Refusal::Invalid { .. }) => Err(refusal),
         _ => Ok(()),
     }

@@ -7,7 +7,7 @@
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
 //! | `EditBudget` | an operator who may make each change, see `allows_change` |
-//! | `RunCalendarEntry` | the cluster itself, which may do everything |
+//! | `RunCalendarEntry`, `FollowCalendar` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
 //!
@@ -24,6 +24,7 @@ use crate::messages::settings::access::{AccessEntry, Role};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::edit::{Edit, EditBudget};
+use crate::messages::settings::layers::{EditPool, Overridable, PoolEdit};
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::state::State;
 
@@ -70,6 +71,9 @@ impl State {
         let command = match operation {
             Operation::Command(command) => command,
             Operation::EditBudget(edit) => return self.allows_edits(caller, edit),
+            Operation::FollowCalendar(_) => {
+                return Who::Cluster.check(caller, "run calendar entries");
+            }
             Operation::RenewFenced(it) => {
                 return self.allows_renewal(by, caller, it.renewal.renew.lease);
             }
@@ -105,6 +109,7 @@ impl State {
         Who::AnyOperator.check(caller, "change the budget")?;
         edit.changes.iter().try_for_each(|edit| match edit {
             Edit::Change(change) => self.allows_change(caller, change),
+            Edit::Pool(it) => allows_pool_edit(caller, it),
             Edit::Region(EditRegion {
                 pool,
                 region,
@@ -233,6 +238,26 @@ impl State {
         }
         Ok(Some(found).filter(|lease| lease.phase != Phase::Ended))
     }
+}
+
+fn allows_pool_edit(
+    caller: &AccessEntry,
+    EditPool { pool, edit }: &EditPool,
+) -> Result<(), Refusal> {
+    let (region, action) = match edit {
+        // Each of the later changes has its own rule.
+        PoolEdit::Own | PoolEdit::Lowered => return Ok(()),
+        PoolEdit::Since(_) => (None, "date calendar entries"),
+        PoolEdit::EndOverride(it) => {
+            let region = match it {
+                Overridable::Mode(place) => place.region.as_deref(),
+                Overridable::PortalSlots(region) | Overridable::Rate(region) => Some(&**region),
+                Overridable::Capacity | Overridable::Ceiling(_) | Overridable::Sessions => None,
+            };
+            (region, "end this override")
+        }
+    };
+    Who::Operator { pool, region }.check(caller, action)
 }
 
 impl Who<'_> {

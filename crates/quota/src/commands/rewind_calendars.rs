@@ -1,4 +1,5 @@
-//! Takes back what calendars did while the leader's wall clock was ahead.
+//! Takes back what calendars did while the leader's wall clock was ahead. From cluster
+//! version 6 on, no leader needs this.
 //!
 //! An occurrence counts once. If the clock is a month ahead for a moment, every entry would
 //! therefore sleep for a month, with the modes and capacities of that day in force.
@@ -7,6 +8,7 @@ use crate::messages::audit::AuditEvent;
 use crate::messages::call::Origin;
 use crate::messages::reply::Reply;
 use crate::messages::settings::change::Change;
+use crate::messages::settings::layers::Effect;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 use crate::state::audit::Author;
@@ -82,6 +84,20 @@ impl State {
         let entry = entries.find(|entry| entry.name == run.entry)?.clone();
         if pool.setting_of(&entry)? != run.after {
             return None;
+        }
+        if pool.layers.is_some() {
+            let effect = match run.before {
+                Change::SetCapacity { capacity, .. } => Effect::Capacity(Some(capacity), run.entry),
+                Change::SetMode { mode, reason, .. } => {
+                    Effect::Mode(entry.place(), mode, reason, run.entry)
+                }
+                _ => return None,
+            };
+            let name = pool.name.clone();
+            return self
+                .take_effects(author, &name, i64::MAX, &[effect])
+                .ok()
+                .map(drop);
         }
         match &run.before {
             Change::SetCapacity { capacity, .. } => pool.capacity = *capacity,

@@ -1,9 +1,10 @@
-//! Runs a calendar entry. The leader knows the wall clock and tells when an entry is due. Here each occurrence takes
-//! effect once, even if several leaders report it.
+//! Runs one occurrence of a calendar entry, as leaders do before cluster version 6. It takes effect
+//! once, even if several leaders report it.
 
 use crate::budget::mode::{ModeStatus, Modes};
 use crate::budget::overrides::{Key, Override, Overrides, Value};
 use crate::budget::pool::Pool;
+use crate::draft::drafted;
 use crate::draft::settings::mode;
 use crate::messages::audit::AuditEvent;
 use crate::messages::call::Origin;
@@ -13,6 +14,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::reply::{CalendarRun, Outcome, Reply};
 use crate::messages::settings::calendar::{Action, CalendarEntry, When};
 use crate::messages::settings::change::Change;
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 use crate::state::audit::Author;
@@ -42,9 +44,18 @@ impl State {
             return Err(invalid("occurrence_s", run.occurrence_s, expected));
         }
         let applied = scheduled.last_s.is_none_or(|last| run.occurrence_s > last);
-        if applied {
-            scheduled.last_s = Some(run.occurrence_s);
-            let entry = scheduled.entry.clone();
+        let due = Origin {
+            unix_ms: u64::try_from(run.occurrence_s).map_or(0, |s| s.saturating_mul(1_000)),
+            ..Origin::default()
+        };
+        let origin = author.origin.or(Some(&due));
+        let (author, entry) = (Author { origin, ..author }, scheduled.entry.clone());
+        scheduled.last_s = scheduled.last_s.max(Some(run.occurrence_s));
+        if applied && pool.layers.is_some() {
+            let effects = drafted(self, &run.pool).map_or(Vec::new(), |it| it.effects_of(&entry));
+            self.take_effects(author, &run.pool, i64::MAX, &effects)?;
+            self.revision += 1;
+        } else if applied {
             let before = pool.setting_of(&entry);
             pool.run(&entry, now_s);
             let after = pool.setting_of(&entry);
@@ -59,12 +70,7 @@ impl State {
                     before,
                     after,
                 };
-                let due = Origin {
-                    unix_ms: u64::try_from(run.occurrence_s).map_or(0, |s| s.saturating_mul(1_000)),
-                    ..Origin::default()
-                };
-                let origin = author.origin.or(Some(&due));
-                self.record(Author { origin, ..author }, event);
+                self.record(author, event);
             }
         }
         Ok(Reply::CalendarRun(CalendarRun {
@@ -85,7 +91,7 @@ impl Pool {
             return Some(());
         }
         let (region, class) = (entry.region.clone(), entry.class.clone());
-        let key = Key::Mode { region, class };
+        let key = Key::Mode(Place { region, class });
         if self.is_end_of_pause(entry, &key) {
             let usual = self.overrides.remove(&key)?.usual;
             return self.set_mode(entry, usual, now_s);
@@ -140,10 +146,7 @@ impl Pool {
                 if is_operators {
                     let own = Value::Mode(status.mode, status.reason.clone());
                     let usual = Value::Mode(Mode::Open, String::new());
-                    let key = Key::Mode {
-                        region: region.clone(),
-                        class,
-                    };
+                    let key = Key::Mode(Place::new(region.clone(), class));
                     overrides.insert(
                         key,
                         Override {

@@ -1,14 +1,17 @@
 //! The budget as a request would leave it, built change by change.
 
 mod access;
+mod layers;
 mod overrides;
+pub(crate) mod request;
 pub(crate) mod settings;
 
 use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
-use crate::budget::calendar::{Scheduled, replaced};
+use crate::budget::calendar::{Scheduled, keep_dates, replaced};
+use crate::budget::layers::Layers;
 use crate::budget::mode::Modes;
 use crate::budget::overrides::Overrides;
 use crate::budget::passes;
@@ -20,6 +23,7 @@ use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_BOOKINGS, MAX_RESERVE
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, Term};
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::portal::PortalSettings;
@@ -39,6 +43,11 @@ pub(crate) struct PoolDraft {
     pub overrides: Overrides,
     /// The term of the changes that follow.
     pub term: Option<Term>,
+    pub layers: Option<Layers>,
+    /// Whether the changes that follow set the budget's own values. Then there is no `term`.
+    pub sets_own: bool,
+    /// Whether the nominals may exceed the capacity.
+    pub is_lowered: bool,
     pub passes: Vec<PassStatus>,
     pub regions: BTreeMap<String, RegionDraft>,
     /// Whether this is another pool than the one that has the name now, if any.
@@ -70,6 +79,12 @@ pub(crate) struct Draft {
     /// Pools by name; `None` for a pool that the request removes.
     pub pools: BTreeMap<String, Option<PoolDraft>>,
     pub access: AccessDraft,
+    /// The leader's wall clock, in seconds since 1970 (UTC).
+    pub now_s: i64,
+    /// Whether the request has only what an autoscaler sends, so that portals' slots are signals.
+    pub has_signals: bool,
+    /// Whether the last change has at most set a signal or a term.
+    pub was_signal: bool,
 }
 
 impl Draft {
@@ -79,7 +94,10 @@ impl Draft {
             Change::SetPool(set) => {
                 let pool = self.pools.entry(set.name.clone());
                 let pool = pool.or_insert_with(|| drafted(state, &set.name));
-                let pool = pool.get_or_insert_with(PoolDraft::new);
+                let pool = pool.get_or_insert_with(|| PoolDraft {
+                    layers: (state.version() >= 6).then(Layers::new),
+                    ..PoolDraft::new()
+                });
                 pool.capacity = set.capacity;
                 pool.ttl_ms = set.ttl_ms.unwrap_or(pool.ttl_ms);
                 pool.drift_ppm = set.drift_ppm.unwrap_or(pool.drift_ppm);
@@ -102,6 +120,7 @@ impl Draft {
                 draft.region(pool, name)?;
                 draft.regions.remove(name);
                 draft.drop_orphaned_overrides();
+                draft.drop_layers_of(name);
             }
             Change::SetRules { pool, rules } => {
                 let pool = self.pool(state, pool)?;
@@ -111,6 +130,7 @@ impl Draft {
                 }
                 pool.rules = rules.clone();
                 pool.drop_orphaned_overrides();
+                pool.drop_layers_of_classes();
             }
             Change::SetMode {
                 pool,
@@ -164,8 +184,18 @@ impl Draft {
                 entries,
                 since_s,
             } => {
+                let now_s = self.now_s;
                 let draft = self.pool(state, pool)?;
-                draft.calendar = replaced(&draft.calendar, entries, *since_s);
+                let since_s = match *since_s {
+                    // The protocol promises these 12 hours to a caller without a clock.
+                    0 if draft.layers.is_some() => now_s - 12 * 60 * 60,
+                    since_s => since_s,
+                };
+                let mut calendar = replaced(&draft.calendar, entries, since_s);
+                if draft.layers.is_some() {
+                    keep_dates(&draft.calendar, &mut calendar);
+                }
+                draft.calendar = calendar;
             }
             Change::SetTerm { pool, term } => {
                 let draft = self.pool(state, pool)?;
@@ -174,7 +204,8 @@ impl Draft {
                     draft.check_sums(state, pool)?;
                     draft.has_new_sums = false;
                 }
-                draft.term = Some(*term);
+                (draft.term, draft.sets_own) = (Some(*term), false);
+                self.was_signal = draft.layers.is_some();
             }
             Change::SetAccess(entry) => self.access.set(entry),
             Change::RemoveAccess { name } => self.access.remove(&state.access, name)?,
@@ -210,8 +241,12 @@ impl Draft {
 
     /// Makes an edit, whose fields were checked. Returns what would undo it.
     pub fn edit(&mut self, state: &State, edit: &EditRegion) -> Result<RegionSetting, Refusal> {
+        let now_s = self.now_s;
         let pool = self.pool(state, &edit.pool)?;
         let setting = match edit.setting.clone() {
+            RegionSetting::NewUsersPerMinute(rate) if pool.layers.is_some() => {
+                RegionSetting::NewUsersPerMinute(pool.rate_in_layers(&edit.region, rate, now_s))
+            }
             RegionSetting::NewUsersPerMinute(rate) => {
                 RegionSetting::NewUsersPerMinute(pool.rate_for_term(&edit.region, rate))
             }
@@ -252,6 +287,9 @@ impl PoolDraft {
             calendar: Vec::new(),
             overrides: Overrides::new(),
             term: None,
+            layers: None,
+            sets_own: false,
+            is_lowered: false,
             passes: Vec::new(),
             regions: BTreeMap::new(),
             is_new: true,
@@ -287,6 +325,28 @@ impl PoolDraft {
         })
     }
 
+    /// Returns the sum of all nominals and reserves.
+    pub fn owned(&self) -> u64 {
+        let regions = self.regions.values();
+        let owned = regions.flat_map(|it| [it.nominal, it.reserves.configured()]);
+        owned.fold(0, u64::saturating_add)
+    }
+
+    /// Returns the places whose mode was ever set, or has an entry in the calendar.
+    pub fn places(&self) -> impl Iterator<Item = Place> {
+        let regions = self
+            .regions
+            .iter()
+            .map(|(name, it)| (Some(name), &it.modes));
+        let set = regions
+            .chain([(None, &self.modes)])
+            .flat_map(|(region, modes)| {
+                let classes = modes.classes.keys().map(Some).chain([None]);
+                classes.map(move |class| Place::new(region.cloned(), class.cloned()))
+            });
+        set.chain(self.calendar.iter().map(|it| it.entry.place()))
+    }
+
     /// Refuses a class that the rules don't have.
     fn check_class(&self, field: &str, class: &str) -> Result<(), Refusal> {
         if self.rules.has_class(class) {
@@ -298,7 +358,7 @@ impl PoolDraft {
     }
 
     /// The draft of a region, which must exist.
-    fn region(&mut self, pool: &str, name: &str) -> Result<&mut RegionDraft, Refusal> {
+    pub fn region(&mut self, pool: &str, name: &str) -> Result<&mut RegionDraft, Refusal> {
         self.regions
             .get_mut(name)
             .ok_or_else(|| Refusal::NoSuchRegion {
@@ -334,6 +394,9 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         calendar: pool.calendar.clone(),
         overrides: pool.overrides.clone(),
         term: None,
+        layers: pool.layers.clone(),
+        sets_own: false,
+        is_lowered: false,
         passes: pool.passes.clone(),
         regions: regions.collect(),
         is_new: false,

@@ -1,16 +1,17 @@
-//! How the changes of a request begin and end overrides.
+//! The settings that can be overridden, as changes. Pools without layers keep their overrides here.
 
 use crate::budget::overrides::{Key, Override, Value};
 use crate::draft::{Draft, PoolDraft};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::change::{Change, SetPool, Term};
 use crate::messages::settings::edit::Edit;
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
 impl Draft {
-    /// Makes a change, for the term that the request has given its pool.
+    /// Makes a change in a pool without layers, for the term that the request has given it.
     pub fn change_for_term(&mut self, state: &State, change: &Change) -> Result<(), Refusal> {
         let target = target(change).filter(|_| state.version() >= 2);
         let known = target.and_then(|(name, key, to)| {
@@ -52,7 +53,7 @@ impl Draft {
 }
 
 /// Returns the pool and the setting that a change sets, and the new value.
-fn target(change: &Change) -> Option<(&str, Key, Value)> {
+pub(super) fn target(change: &Change) -> Option<(&str, Key, Value)> {
     Some(match change {
         Change::SetMode {
             pool,
@@ -64,7 +65,7 @@ fn target(change: &Change) -> Option<(&str, Key, Value)> {
             let (region, class) = (region.clone(), class.clone());
             (
                 pool,
-                Key::Mode { region, class },
+                Key::Mode(Place { region, class }),
                 Value::Mode(*mode, reason.clone()),
             )
         }
@@ -76,11 +77,7 @@ fn target(change: &Change) -> Option<(&str, Key, Value)> {
         }) => (pool, Key::Capacity, Value::Slots(Some(*capacity))),
         Change::SetRegion(set) => {
             let region = set.name.clone();
-            (
-                &set.pool,
-                Key::Ceiling { region },
-                Value::Slots(set.ceiling),
-            )
+            (&set.pool, Key::Ceiling(region), Value::Slots(set.ceiling))
         }
         Change::SetPortal {
             pool,
@@ -88,11 +85,7 @@ fn target(change: &Change) -> Option<(&str, Key, Value)> {
             portal,
         } => {
             let region = region.clone();
-            (
-                pool,
-                Key::PortalSlots { region },
-                Value::Slots(portal.slots),
-            )
+            (pool, Key::PortalSlots(region), Value::Slots(portal.slots))
         }
         Change::SetRules { pool, rules } => (
             pool,
@@ -104,7 +97,7 @@ fn target(change: &Change) -> Option<(&str, Key, Value)> {
 }
 
 /// Returns the same change with another value of its setting.
-fn with_value(mut change: Change, value: Value) -> Change {
+pub(super) fn with_value(mut change: Change, value: Value) -> Change {
     match (&mut change, value) {
         (Change::SetMode { mode, reason, .. }, Value::Mode(to, why)) => {
             (*mode, *reason) = (to, why)
@@ -130,7 +123,7 @@ impl PoolDraft {
     /// Returns the change that sets a setting to what it is. `None` if its region or class is gone.
     fn setting(&self, pool: &str, key: &Key) -> Option<Change> {
         Some(match key {
-            Key::Mode { region, class } => {
+            Key::Mode(Place { region, class }) => {
                 class
                     .iter()
                     .all(|class| self.rules.has_class(class))
@@ -145,17 +138,18 @@ impl PoolDraft {
                 pool: pool.into(),
                 capacity: self.capacity,
             },
-            Key::Ceiling { region } => self.regions.get(region)?.terms(pool, region),
-            Key::PortalSlots { region } => self.regions.get(region)?.portal(pool, region),
+            Key::Ceiling(region) => self.regions.get(region)?.terms(pool, region),
+            Key::PortalSlots(region) => self.regions.get(region)?.portal(pool, region),
             Key::Sessions => self.rules(pool),
             // No released change sets it.
-            Key::Rate { .. } => return None,
+            Key::Rate(_) => return None,
         })
     }
 
-    fn value(&self, key: &Key) -> Option<Value> {
+    /// Returns the value in force. `None` if the setting's region or class is gone.
+    pub fn value(&self, key: &Key) -> Option<Value> {
         match key {
-            Key::Rate { region } => Some(Value::Slots(
+            Key::Rate(region) => Some(Value::Slots(
                 self.regions.get(region)?.settings.new_users_per_minute,
             )),
             _ => target(&self.setting("", key)?).map(|(_, _, value)| value),
@@ -164,12 +158,7 @@ impl PoolDraft {
 
     /// Sets a region's rate for the request's term, and returns the one that is in force then.
     pub(super) fn rate_for_term(&mut self, region: &str, rate: Option<u64>) -> Option<u64> {
-        let (key, to) = (
-            Key::Rate {
-                region: region.into(),
-            },
-            Value::Slots(rate),
-        );
+        let (key, to) = (Key::Rate(region.into()), Value::Slots(rate));
         let from = self.value(&key)?;
         let after = match (self.term, self.overrides.remove(&key)) {
             (Some(Term::Override { until_s }), before) => Override {
@@ -191,7 +180,7 @@ impl PoolDraft {
     /// Whether a setting exists, and can have this value.
     pub fn can_have(&self, pool: &str, key: &Key, value: &Value) -> bool {
         match (key, value) {
-            (Key::Rate { region }, Value::Slots(rate)) => {
+            (Key::Rate(region), Value::Slots(rate)) => {
                 let checked = RegionSetting::NewUsersPerMinute(*rate).check(str::to_owned);
                 self.regions.contains_key(region) && checked.is_ok()
             }
@@ -201,6 +190,9 @@ impl PoolDraft {
 
     /// The capacity into which the nominals must fit. An emergency doesn't hold their change up.
     pub(super) fn capacity_for_sums(&self, state: &State) -> u64 {
+        if self.layers.is_some() {
+            return self.largest_capacity();
+        }
         let overridden = self
             .overrides
             .get(&Key::Capacity)
@@ -215,15 +207,18 @@ impl PoolDraft {
     pub fn change_to(&self, pool: &str, key: &Key, value: &Value) -> Option<Change> {
         let change = with_value(self.setting(pool, key)?, value.clone());
         let fits = match (key, value) {
-            (Key::Ceiling { .. }, Value::Slots(_)) => true,
+            (Key::Ceiling(_), Value::Slots(_)) => true,
             _ => target(&change)?.2 == *value,
         };
         (fits && change.check(str::to_owned).is_ok()).then_some(change)
     }
 
-    /// Returns the edits that create the pool as a budget file has it: with its usual values.
+    /// Returns the edits that create the pool as a budget file has it: with its own values.
     pub fn budget(&self, name: &str) -> Vec<Edit> {
-        let usual = |key: &Key| self.overrides.get(key).map(|it| it.usual.clone());
+        let usual = |key: &Key| match &self.layers {
+            Some(layers) => layers.get(key).map(|it| it.own.clone()),
+            None => self.overrides.get(key).map(|it| it.usual.clone()),
+        };
         let changes = self
             .all(name)
             .into_iter()
@@ -243,9 +238,7 @@ impl PoolDraft {
             ));
         for (region, it) in &self.regions {
             let mut settings = it.settings.clone();
-            if let Some(rate) = usual(&Key::Rate {
-                region: region.clone(),
-            }) {
+            if let Some(rate) = usual(&Key::Rate(region.clone())) {
                 settings.new_users_per_minute = rate.limit();
             }
             all.extend(
@@ -255,6 +248,7 @@ impl PoolDraft {
                     .map(|it| Edit::Region(EditRegion::new(name, region, it))),
             );
         }
+        all.extend(self.dates(name));
         all.retain(Edit::is_of_budget);
         all
     }

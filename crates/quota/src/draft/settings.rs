@@ -17,8 +17,20 @@ use crate::state::State;
 impl Draft {
     /// Makes a change. Returns what it has changed, if anything.
     pub fn make(&mut self, state: &State, change: &Change) -> Result<Option<AuditEvent>, Refusal> {
+        match self.write_layer(state, change) {
+            Some(in_force) => self.record(state, &in_force, Self::change),
+            None => self.record(state, change, Self::change_for_term),
+        }
+    }
+
+    pub(super) fn record(
+        &mut self,
+        state: &State,
+        change: &Change,
+        make: fn(&mut Self, &State, &Change) -> Result<(), Refusal>,
+    ) -> Result<Option<AuditEvent>, Refusal> {
         let before = self.settings(state, change).unwrap_or_default();
-        self.change_for_term(state, change)?;
+        make(self, state, change)?;
         let after = self.settings(state, change).unwrap_or_default();
         Ok((before != after).then(|| changed(before, after, change)))
     }

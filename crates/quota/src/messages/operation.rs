@@ -7,10 +7,12 @@ use crate::messages::command::Command;
 use crate::messages::extended::{self, Extended, Variant};
 use crate::messages::fence::RenewFenced;
 use crate::messages::settings::edit::EditBudget;
+use crate::messages::settings::layers::FollowCalendar;
 
 /// The tag of [`Command::Configure`], so that nodes of every release read the released changes.
 const EDIT_BUDGET: u32 = 4;
 const RENEW_FENCED: u32 = 13;
+const FOLLOW: u32 = 14;
 
 /// One request to the state machine. New kinds go here, because [`Command`] is exhaustive.
 ///
@@ -24,6 +26,14 @@ pub enum Operation {
     EditBudget(EditBudget),
     /// Renew the lease of a gate that stops by itself when it is cut off from everything.
     RenewFenced(Box<RenewFenced>),
+    /// Bring the effect of a pool's calendar up to date.
+    FollowCalendar(Box<FollowCalendar>),
+}
+
+impl From<FollowCalendar> for Operation {
+    fn from(follow: FollowCalendar) -> Self {
+        Self::FollowCalendar(Box::new(follow))
+    }
 }
 
 impl From<EditBudget> for Operation {
@@ -42,6 +52,9 @@ impl Serialize for Operation {
             Self::RenewFenced(it) => {
                 serializer.serialize_newtype_variant("Operation", RENEW_FENCED, "RenewFenced", it)
             }
+            Self::FollowCalendar(it) => {
+                serializer.serialize_newtype_variant("Operation", FOLLOW, "FollowCalendar", it)
+            }
         }
     }
 }
@@ -51,6 +64,7 @@ impl Extended for Operation {
         match variant.tag {
             EDIT_BUDGET => variant.value().map(Self::EditBudget),
             RENEW_FENCED => variant.value().map(Self::RenewFenced),
+            FOLLOW => variant.value().map(Self::FollowCalendar),
             _ => variant.released().map(Self::Command),
         }
     }

@@ -20,6 +20,7 @@
 //! | | a front-end that restarts during its claim for a user is recorded as their owner |
 //! | 6 | lowered limits bind a frozen region, and the slots that are kept for a region |
 //! | | a lease remembers a wish that has lapsed |
+//! | | the layers of settings; portals without slots; requests of over 5,000 changes |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -65,10 +66,12 @@ impl Operation {
         match self {
             Self::Command(command) => command.version(),
             Self::RenewFenced(_) => 3,
+            Self::FollowCalendar(_) => 6,
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),
                     Edit::Region(_) => 5,
+                    Edit::Pool(_) => 6,
                 });
                 versions.max().unwrap_or(FIRST_VERSION)
             }

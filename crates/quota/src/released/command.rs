@@ -28,12 +28,12 @@ impl From<Configure> for EditBudget {
 }
 
 impl Command {
-    /// Like [`Operation::check`].
+    /// Like [`Operation::check`], with the limits from before cluster version 6.
     ///
     /// # Errors
     /// If a field has a value that is refused whatever the budget is.
     pub fn check(&self) -> Result<(), Refusal> {
-        Operation::from(self.clone()).check()
+        Operation::from(self.clone()).check_in(State::default)
     }
 }
 

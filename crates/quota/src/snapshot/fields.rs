@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::admission::rate::Rate;
 use crate::admission::recovery::Recovery;
 use crate::budget::allowances::Allowances;
+use crate::budget::layers::Stack;
 use crate::budget::lending::Trickle;
 use crate::budget::overrides::{Key, Override};
 use crate::budget::owners::Requests;
@@ -84,6 +85,12 @@ pub(super) enum Field {
         allowances: Allowances,
     },
     LapsedWishes(Vec<(LeaseId, u64)>),
+    Layers {
+        pool: String,
+        layers: Vec<(Key, Stack)>,
+    },
+    /// The numbers of the audit records that are signals. The trail is restored with them.
+    Signals(Vec<u64>),
 }
 
 impl State {
@@ -181,6 +188,14 @@ impl State {
         if !lapsed.is_empty() {
             fields.push(Field::LapsedWishes(lapsed));
         }
+        for pool in self.pools_by_name() {
+            fields.extend(pool.layers.clone().map(|layers| Field::Layers {
+                pool: pool.name.to_string(),
+                layers: layers.into_iter().collect(),
+            }));
+        }
+        let signals = Some(self.audit.signals()).filter(|it| !it.is_empty());
+        fields.extend(signals.map(Field::Signals));
         fields
     }
 
@@ -334,6 +349,23 @@ impl State {
                     pool.set_lapsed(index, slots);
                 }
             }
+            _ if self.version() < 6 => return None,
+            Field::Layers { pool, layers } => {
+                let (index, draft) = (self.pool_index(pool).ok()?, drafted(self, pool)?);
+                draft.overrides.is_empty().then_some(())?;
+                for (key, stack) in layers {
+                    let fits = stack.values().all(|it| draft.can_have(pool, key, it));
+                    let change = |value| draft.change_to(pool, key, &value);
+                    let in_force = draft.value(key)?;
+                    let is_in_force = match key {
+                        Key::Ceiling(_) => change(stack.in_force()) == change(in_force),
+                        _ => stack.in_force() == in_force,
+                    };
+                    (fits && is_in_force && stack.is_needed()).then_some(())?;
+                }
+                self.pools[index].layers = Some(layers.iter().cloned().collect());
+            }
+            Field::Signals(_) => {}
         }
         Some(())
     }

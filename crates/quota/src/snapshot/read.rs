@@ -93,19 +93,26 @@ impl State {
             (_, &[0..=FIRST_VERSION, ..]) => return Err(damaged("its version is too low")),
             _ => whole::<(u8, StateV1<'_>, Vec<Field>)>(body)?,
         };
-        let mut state = Self::from_v1(version, state)?;
+        let signals = match fields.last() {
+            Some(Field::Signals(numbers)) => &numbers[..],
+            _ => &[],
+        };
+        let mut state = Self::from_v1(version, state, signals)?;
         state.restore_fields(&fields)?;
         Ok(state)
     }
 
-    fn from_v1(version: u8, from: StateV1<'_>) -> Result<Self, DecodeError> {
+    fn from_v1(version: u8, from: StateV1<'_>, signals: &[u64]) -> Result<Self, DecodeError> {
         let number = from.next_number;
         ensure((1..=MAX_LEASE_NUMBER + 1).contains(&number), || {
             format!("its next lease has number {number}")
         })?;
         let access = from.access.into_iter();
         let access = access.map(|(caller, entry)| (caller, entry.into_owned()));
-        let audit = from.audit.into_iter().map(Cow::into_owned).collect();
+        let mut audit = Vec::from_iter(from.audit.into_iter().map(Cow::into_owned));
+        for it in &mut audit {
+            it.is_signal = signals.binary_search(&it.record.number).is_ok();
+        }
         let mut state = Self {
             version: Version(version),
             now: from.now,

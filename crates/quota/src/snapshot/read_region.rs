@@ -49,7 +49,7 @@ pub(crate) fn restore_region(
             && zone
             && from.modes.is_sound(&pool.rules, now_s)
             && from.window <= now_s / WINDOW_S
-            && from.portal.check(str::to_owned).is_ok()
+            && from.portal.check(0, str::to_owned).is_ok()
             && from.health.is_sound(now)
             && from.tokens.len() <= MAX_CLAIMS
             && from.tokens.iter().all(|(_, token)| token.is_sound(now_s))

@@ -44,6 +44,8 @@ impl State {
                 field,
                 Field::RegionOption { .. }
                     | Field::Overrides { .. }
+                    | Field::Layers { .. }
+                    | Field::Signals(_)
                     | Field::Setting(_)
                     | Field::AuditValues(..)
             )

@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::index::CallerId;
-use crate::limits::{MAX_ACCESS_AUDIT_BYTES, MAX_AUDIT_BYTES, MAX_AUDIT_RECORD_BYTES};
+use crate::limits::{
+    MAX_ACCESS_AUDIT_BYTES, MAX_AUDIT_BYTES, MAX_AUDIT_RECORD_BYTES, MAX_SIGNAL_AUDIT_BYTES,
+};
 use crate::messages::audit::{AuditEvent, AuditRecord, Setting};
 use crate::messages::call::Origin;
 use crate::messages::command::MemberChange;
@@ -28,6 +30,8 @@ pub(crate) struct AuditTrail {
     /// Changes of the access list and the members by admins. They have a ring of their own, so that neither changes of
     /// the budget nor an endless series of elections can push them out.
     access: Ring,
+    /// Signals of programs, which would push out the operators' changes within weeks.
+    signals: Ring,
     /// Number of the newest record.
     last: u64,
 }
@@ -48,6 +52,8 @@ pub(crate) struct Recorded {
     /// A setting before and after, which an [`AuditEvent`] can't express.
     #[serde(skip)]
     pub values: Option<Values>,
+    #[serde(skip)]
+    pub is_signal: bool,
 }
 
 pub(crate) type Values = Box<[RegionSetting; 2]>;
@@ -75,13 +81,17 @@ impl State {
     /// Adds a record to the audit trail. A command that changes the access list has to do this first, because it can
     /// remove its author's name.
     pub(crate) fn record(&mut self, author: Author<'_>, event: AuditEvent) {
+        self.record_as(author, event, false);
+    }
+
+    pub(crate) fn record_as(&mut self, author: Author<'_>, event: AuditEvent, is_signal: bool) {
         let caller = self.access.get(author.by);
         let caller = caller.map_or_else(String::new, |entry| entry.name.clone());
         let origin = author.origin.cloned().unwrap_or_default();
         if self.version() >= 3 {
             self.audit.drop_routine();
         }
-        self.audit.add(self.now, caller, origin, event);
+        self.audit.add(self.now, caller, origin, event, is_signal);
     }
 
     /// Records an edit, if it has changed anything. Released programs see a change without values.
@@ -149,7 +159,14 @@ impl AuditTrail {
         }
     }
 
-    fn add(&mut self, at: ClusterTime, caller: String, origin: Origin, event: AuditEvent) {
+    fn add(
+        &mut self,
+        at: ClusterTime,
+        caller: String,
+        origin: Origin,
+        event: AuditEvent,
+        is_signal: bool,
+    ) {
         // Only a forged snapshot can use up the numbers.
         let Some(number) = self.last.checked_add(1) else {
             return;
@@ -170,13 +187,16 @@ impl AuditTrail {
             at,
             record,
             values: None,
+            is_signal,
         });
     }
 
     fn push(&mut self, recorded: Recorded) {
         let event = &recorded.record.event;
         let is_election = matches!(event, AuditEvent::MembersChanged(MemberChange::Lead { .. }));
-        if event.places().is_empty() && !is_election {
+        if recorded.is_signal {
+            self.signals.push(recorded, MAX_SIGNAL_AUDIT_BYTES);
+        } else if event.places().is_empty() && !is_election {
             self.access.push(recorded, MAX_ACCESS_AUDIT_BYTES);
         } else {
             self.budget.push(recorded, MAX_BUDGET_BYTES);
@@ -211,22 +231,31 @@ impl AuditTrail {
 
     /// All records, oldest first.
     pub fn records(&self) -> Vec<&Recorded> {
-        let (budget, access) = (self.budget.records.iter(), self.access.records.iter());
-        let mut records: Vec<&Recorded> = budget.chain(access).collect();
+        let rings = [&self.budget, &self.access, &self.signals].into_iter();
+        let mut records = Vec::from_iter(rings.flat_map(|ring| &ring.records));
         records.sort_by_key(|recorded| recorded.record.number);
         records
     }
 
+    /// Returns the numbers of the records of signals, in their order.
+    pub fn signals(&self) -> Vec<u64> {
+        self.signals
+            .records
+            .iter()
+            .map(|it| it.record.number)
+            .collect()
+    }
+
     /// Returns the time of the oldest record.
     pub fn oldest(&self) -> Option<ClusterTime> {
-        let rings = [&self.budget, &self.access].into_iter();
+        let rings = [&self.budget, &self.access, &self.signals].into_iter();
         let oldest = rings.filter_map(|ring| ring.records.front());
         oldest.map(|recorded| recorded.at).min()
     }
 
     /// Deletes the records made until this time.
     pub fn forget(&mut self, until: ClusterTime) {
-        for ring in [&mut self.budget, &mut self.access] {
+        for ring in [&mut self.budget, &mut self.access, &mut self.signals] {
             while ring.records.front().is_some_and(|first| first.at <= until) {
                 ring.remove(0);
             }
@@ -253,8 +282,7 @@ impl AuditTrail {
             newest = (number, at);
             trail.push(recorded);
         }
-        let kept = trail.budget.records.len() + trail.access.records.len();
-        (kept == count).then_some(trail)
+        (trail.records().len() == count).then_some(trail)
     }
 }
 

@@ -1,6 +1,7 @@
 //! View of a pool's overrides.
 
-use crate::budget::overrides::Key;
+use crate::budget::overrides::{Key, Value};
+use crate::budget::pool::Pool;
 use crate::draft::drafted;
 use crate::messages::settings::change::Change;
 use crate::state::State;
@@ -26,18 +27,29 @@ pub struct RateOverride {
     pub until_s: Option<i64>,
 }
 
+impl Pool {
+    /// Returns each overridden setting, its usual value, and when that comes back.
+    fn overridden(&self) -> impl Iterator<Item = (&Key, &Value, Option<i64>)> {
+        let stacks = self.layers.iter().flatten();
+        let layered =
+            stacks.filter_map(|(key, it)| Some((key, it.usual(), it.overridden.as_ref()?.until_s)));
+        layered.chain(
+            self.overrides
+                .iter()
+                .map(|(key, it)| (key, &it.usual, it.until_s)),
+        )
+    }
+}
+
 impl State {
     /// The overridden rates of a pool, by region. [`State::overrides`] can't express them.
     pub fn rate_overrides(&self, pool: &str) -> Vec<RateOverride> {
-        let all = self
-            .find_pool(pool)
-            .into_iter()
-            .flat_map(|it| &it.overrides);
-        Vec::from_iter(all.filter_map(|(key, it)| match key {
-            Key::Rate { region } => Some(RateOverride {
+        let all = self.find_pool(pool).into_iter().flat_map(Pool::overridden);
+        Vec::from_iter(all.filter_map(|(key, usual, until_s)| match key {
+            Key::Rate(region) => Some(RateOverride {
                 region: region.clone(),
-                usual: it.usual.limit(),
-                until_s: it.until_s,
+                usual: usual.limit(),
+                until_s,
             }),
             _ => None,
         }))
@@ -45,16 +57,15 @@ impl State {
 
     /// The overrides of a pool. Empty if it does not exist.
     pub fn overrides(&self, pool: &str) -> Vec<OverrideView> {
-        let found = self.find_pool(pool).filter(|it| !it.overrides.is_empty());
-        let Some(draft) = found.and_then(|_| drafted(self, pool)) else {
+        let found = self
+            .find_pool(pool)
+            .filter(|it| it.overridden().next().is_some());
+        let Some((found, draft)) = found.and_then(|it| Some((it, drafted(self, pool)?))) else {
             return Vec::new();
         };
-        let views = draft.overrides.iter().filter_map(|(key, it)| {
-            let usual = draft.change_to(pool, key, &it.usual)?;
-            Some(OverrideView {
-                usual,
-                until_s: it.until_s,
-            })
+        let views = found.overridden().filter_map(|(key, usual, until_s)| {
+            let usual = draft.change_to(pool, key, usual)?;
+            Some(OverrideView { usual, until_s })
         });
         views.collect()
     }

@@ -1,11 +1,16 @@
 //! Views of the regions' guarantees, shortages and bookings.
 
+use crate::budget::calendar::Scheduled;
+use crate::budget::overrides::{Key, Value};
+use crate::budget::region::Region;
 use crate::budget::sharing::{RegionRequest, share};
 use crate::budget::shortage::Shortage;
-use crate::draft::{Draft, PoolDraft, drafted};
-use crate::messages::settings::edit::{Edit, EditBudget};
+use crate::draft::request::Drafted;
+use crate::draft::{PoolDraft, drafted};
+use crate::messages::settings::edit::EditBudget;
 use crate::messages::settings::region::RegionSettings;
 use crate::state::State;
+use crate::view::layers::ModeLayers;
 use crate::view::overrides::RateOverride;
 
 /// The figures that a [`RegionView`](crate::RegionView) lacks.
@@ -20,7 +25,8 @@ pub struct RegionDetails {
     pub guarantee: u64,
     /// The part of them that no other region may use: booked, or above the lending limit.
     pub unlent: u64,
-    /// Slots that it would be given if no portal had a limit, and at least the booked ones.
+    /// Slots that it would be given if no portal had a limit, and at least the booked ones. Users
+    /// who queue for an opening count.
     pub desired: u64,
     /// Its sessions, the waiting users of open classes, and the wishes of block holders.
     pub demand: u64,
@@ -32,7 +38,7 @@ pub struct RegionDetails {
     pub rate_override: Option<RateOverride>,
 }
 
-/// A pool's bookings, with what decides when they begin and whether they fit.
+/// A pool's calendar and bookings, with all that decides their effect and whether they fit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Timetable {
@@ -44,6 +50,18 @@ pub struct Timetable {
     pub return_s: u32,
     /// By name.
     pub regions: Vec<RegionTimetable>,
+    /// The budget's own capacity. If `None`, the pool has `unowned` slots at all times.
+    pub capacity: Option<u64>,
+    /// Slots of all reserves.
+    pub reserved: u64,
+    /// The entries whose region and class exist.
+    pub calendar: Vec<Scheduled>,
+    /// Whether the pool has the layers of cluster version 6.
+    pub has_layers: bool,
+    /// The calendar's capacity, as the leader has last written it.
+    pub calendar_capacity: Option<u64>,
+    /// The places that have more than an open mode, in their order.
+    pub modes: Vec<ModeLayers>,
 }
 
 /// A region in a [`Timetable`].
@@ -56,7 +74,7 @@ pub struct RegionTimetable {
     pub zone: Option<String>,
     /// Its nominal.
     pub nominal: u64,
-    /// Its ceiling.
+    /// The budget's own ceiling for it.
     pub ceiling: Option<u64>,
     /// Its bookings, and the slots that they claim now.
     pub settings: RegionSettings,
@@ -68,18 +86,24 @@ impl State {
         let Some(pool) = self.find_pool(pool) else {
             return Vec::new();
         };
-        let requests = Vec::from_iter(pool.regions_by_name().map(|region| RegionRequest {
-            name: &region.name,
-            demand: region.need().max(region.unlent(pool.guarantee(region))),
-            nominal: pool.guarantee(region),
-            ceiling: region.ceiling,
-            weight: region.weight,
-        }));
+        let desired = |need: fn(&Region) -> u64| {
+            let requests = Vec::from_iter(pool.regions_by_name().map(|region| RegionRequest {
+                name: &region.name,
+                demand: need(region).max(region.unlent(pool.guarantee(region))),
+                nominal: pool.guarantee(region),
+                ceiling: region.ceiling,
+                weight: region.weight,
+            }));
+            let shares = pool.regions_by_name().zip(share(pool.usable(), &requests));
+            shares.map(move |(region, share)| share.min(need(region).max(region.settings.booked)))
+        };
+        // A queue that is kept out for hours must not take servers from the regions that are open.
+        let desired = desired(Region::need).zip(desired(need_once_open));
         // Earlier versions have no allocator to ask.
         let debtors = (self.version() >= 5).then(|| pool.debtors(self.now));
         let mut overrides = self.rate_overrides(&pool.name).into_iter().peekable();
-        let regions = pool.regions_by_name().zip(share(pool.usable(), &requests));
-        Vec::from_iter(regions.map(|(region, share)| {
+        let regions = pool.regions_by_name().zip(desired);
+        Vec::from_iter(regions.map(|(region, (now, once_open))| {
             RegionDetails {
                 name: region.name.to_string(),
                 settings: region.settings.clone(),
@@ -87,7 +111,7 @@ impl State {
                 unlent: region.unlent(pool.guarantee(region)),
                 rate_override: overrides.next_if(|it| it.region == region.name),
                 may_admit: region.tokens(self.now, 0),
-                desired: share.min(region.need().max(region.settings.booked)),
+                desired: now.max(once_open),
                 demand: region.users(),
                 shortage: debtors
                     .as_ref()
@@ -113,39 +137,54 @@ impl State {
     /// Returns the timetables of the pools that a request changes, as it would leave them.
     /// `None` if the request is refused anyway.
     pub fn timetables_after(&self, request: &EditBudget) -> Option<Vec<Timetable>> {
-        let mut draft = Draft::default();
-        for edit in &request.changes {
-            let made = match edit {
-                Edit::Change(it) => it
-                    .check(str::to_owned)
-                    .and_then(|()| draft.change(self, it)),
-                Edit::Region(it) => it
-                    .check(str::to_owned)
-                    .and_then(|()| draft.edit(self, it).map(drop)),
-            };
-            made.ok()?;
-        }
-        let pools = draft.pools.into_iter();
-        Some(
-            pools
-                .filter_map(|(name, pool)| Some(timetable(name, pool?)))
-                .collect(),
-        )
+        let now_s = (self.now.0 / 1_000).cast_signed();
+        let pools = Drafted::of(self, request, now_s)
+            .ok()?
+            .draft
+            .pools
+            .into_iter();
+        Some(Vec::from_iter(
+            pools.filter_map(|(name, pool)| Some(timetable(name, pool?))),
+        ))
     }
 }
 
-fn timetable(name: String, pool: PoolDraft) -> Timetable {
-    let owned = pool
-        .regions
-        .values()
-        .map(|it| it.nominal.saturating_add(it.reserves.configured()));
-    let unowned = owned.fold(pool.capacity, u64::saturating_sub);
+/// Returns a region's need, with the users whom a mode keeps out.
+fn need_once_open(region: &Region) -> u64 {
+    let classes = (0..).zip(&region.queue.classes);
+    let shut = classes.filter(|&(class, _)| region.queue.is_shut(class));
+    let open = region.need().max(region.users());
+    shut.fold(open, |sum, (_, it)| sum.saturating_add(it.users))
+}
+
+fn timetable(name: String, mut pool: PoolDraft) -> Timetable {
+    let (unowned, modes) = (
+        pool.capacity.saturating_sub(pool.owned()),
+        pool.mode_layers(),
+    );
     let return_s = (pool.rules.reclaim_after_ms() + pool.ttl_ms).div_ceil(1_000);
+    let reserves = pool.regions.values().map(|it| it.reserves.configured());
+    let reserved = reserves.fold(0, u64::saturating_add);
+    let stack = pool.stack(&Key::Capacity);
+    let usual = pool.overrides.get(&Key::Capacity).map(|it| &it.usual);
+    let own = stack.as_ref().map(|it| &it.own).or(usual);
+    let capacity = own.and_then(Value::limit).or(Some(pool.capacity));
+    pool.calendar.retain(|it| {
+        it.entry
+            .region
+            .iter()
+            .all(|it| pool.regions.contains_key(it))
+            && it.entry.class.iter().all(|it| pool.rules.has_class(it))
+    });
+    let layers = pool.layers.as_ref();
     let regions = pool.regions.into_iter().map(|(name, it)| RegionTimetable {
+        ceiling: match layers.and_then(|it| it.get(&Key::Ceiling(name.clone()))) {
+            Some(stack) => stack.own.limit(),
+            None => it.ceiling,
+        },
         name,
         zone: Some(it.zone).filter(|zone| !zone.is_empty()),
         nominal: it.nominal,
-        ceiling: it.ceiling,
         settings: it.settings,
     });
     Timetable {
@@ -153,5 +192,11 @@ fn timetable(name: String, pool: PoolDraft) -> Timetable {
         unowned,
         return_s: u32::try_from(return_s).unwrap_or(u32::MAX),
         regions: regions.collect(),
+        capacity,
+        reserved,
+        calendar: pool.calendar,
+        has_layers: layers.is_some(),
+        calendar_capacity: stack.and_then(|it| it.calendar?.limit()),
+        modes,
     }
 }

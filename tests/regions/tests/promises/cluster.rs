@@ -1,6 +1,7 @@
 //! The cluster's state machine, and the links that lead to it.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use front_end::fake_network::{Host, Links};
@@ -50,7 +51,10 @@ impl Cluster {
     }
 
     pub fn edit(&mut self, now_ms: u64, edit: Edit) {
-        let request = EditBudget::new(self.state.revision().to_string(), vec![edit]);
+        // A signal makes no revision that could serve as an id.
+        static REQUESTS: AtomicU64 = AtomicU64::new(0);
+        let id = REQUESTS.fetch_add(1, Ordering::Relaxed).to_string();
+        let request = EditBudget::new(id, vec![edit]);
         self.run(now_ms, "", Operation::from(request).into())
             .unwrap();
     }

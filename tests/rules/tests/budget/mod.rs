@@ -6,6 +6,7 @@ mod evasion;
 mod gates;
 mod hoarding;
 mod invariants;
+mod layers;
 mod model;
 mod overrides;
 mod recovery;

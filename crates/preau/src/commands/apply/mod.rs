@@ -1,6 +1,8 @@
 //! `preau apply`: change pools, regions and roles to match a file.
 
+mod legacy;
 pub(super) mod overrides;
+mod preview;
 mod update;
 mod warnings;
 
@@ -17,7 +19,7 @@ pub use warnings::warn_of_removal;
 /// Prints the difference, then makes all changes or none. If someone else changes the budget at the same time, nothing is
 /// changed.
 ///
-/// New weekly hours are in force at once.
+/// The calendar is in force at once, as `preau plan --at` shows it.
 ///
 /// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools and regions
 /// that are not in the file stay as they are, unless you pass --prune.
@@ -91,7 +93,7 @@ pub struct Args {
     /// Budget file (TOML); - reads stdin.
     #[arg(short, long, value_name = "FILE")]
     file: String,
-    /// Print the difference without changing anything.
+    /// Print the difference and the cluster's verdict without changing anything.
     #[arg(long)]
     dry_run: bool,
     /// Leave the limits of an emergency in force. The file then sets the usual values, to which
@@ -137,19 +139,18 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         true => args.cluster.cluster()?,
         false => args.cluster.cluster_to_change().await?,
     };
-    let now = cluster.pools("", false).await?;
-    if removes_all && !now.pools.is_empty() {
+    let mut live = cluster.live("").await?;
+    if removes_all && !live.pools.is_empty() {
         return refuse("has no pool");
     }
-    let names = Names(now.pools);
+    let names = Names(live.pools);
     budget.respell(&names).iter().for_each(|text| note(text));
+    live.pools = names.0;
     let update = Update {
         dry_run: args.dry_run,
         prune: args.prune,
         recover: args.recover,
         keep_overrides: args.keep_overrides,
     };
-    update
-        .run(&cluster, (&names.0, now.revision), &budget, Some(output))
-        .await
+    update.run(&cluster, &live, budget, Some(output)).await
 }

@@ -1,12 +1,15 @@
 //! Finds the overrides that a change of the budget ends.
 
+use std::collections::BTreeSet;
+
+use admin::cluster::Live;
 use admin::output::modes::place_text;
 use admin::output::overrides::Override;
 use admin::output::{note, warn};
 use api::v1;
 use api::v1::change::Change;
-use budget_file::Pool;
-use quota::{EditRegion, RegionSetting};
+use budget_file::{Budget, Pool};
+use quota::{EditPool, EditRegion, PoolEdit, RegionSetting};
 use serde::Serialize;
 
 /// A limit that an operator overrides.
@@ -19,12 +22,64 @@ pub struct Overridden {
 }
 
 impl Overridden {
-    pub fn is_of_region(&self, name: &str) -> bool {
-        self.it.region.as_deref() == Some(name)
+    /// Returns the overridden limits of one pool. `ends` says which of them a command ends.
+    pub fn all(live: &Live, pool: &str, ends: impl Fn(&Override) -> bool) -> Vec<Self> {
+        let pools = live
+            .pools
+            .iter()
+            .filter(|it| it.status.iter().any(|it| it.name == pool));
+        let limits = pools.flat_map(|it| &it.overrides).filter_map(Override::of);
+        let rates = live
+            .regions
+            .iter()
+            .filter(|it| it.pool == pool)
+            .filter_map(Override::of_rate);
+        let all = limits.filter(|it| it.setting != "mode").chain(rates);
+        Vec::from_iter(all.map(|it| Self {
+            pool: pool.into(),
+            ended: ends(&it),
+            it,
+        }))
     }
 
-    /// Says whether the override ends or stays.
-    pub fn print(&self) {
+    /// Returns those of a file's pools. The file ends those of the regions that it names.
+    pub fn in_file(live: &Live, file: &Budget, keeps: bool) -> Vec<Self> {
+        Vec::from_iter(file.pools.iter().flat_map(|pool| {
+            let named = BTreeSet::from_iter(pool.regions.iter().map(|it| &it.name));
+            let is_named = |it: &Override| it.region.iter().all(|it| named.contains(it));
+            Self::all(live, &pool.name, |it| !keeps && is_named(it))
+        }))
+    }
+
+    /// Whether it is of this region, or of the whole pool if `name` is `None`.
+    pub fn is_of(&self, name: Option<&str>) -> bool {
+        self.it.region.as_deref() == name
+    }
+
+    /// Returns the edit that ends it, if it is to end.
+    pub fn end(&self) -> Option<v1::Edit> {
+        let region = self.it.region.as_deref().unwrap_or_default();
+        let setting = v1::Overridable::new(self.it.setting, region, "").known()?;
+        self.ended
+            .then(|| EditPool::new(&self.pool, PoolEdit::EndOverride(setting)).into())
+    }
+
+    /// Returns its name in a difference.
+    pub fn field(&self) -> String {
+        let region = self
+            .it
+            .region
+            .as_ref()
+            .map(|it| format!(" in region {it:?}"));
+        format!(
+            "override of {}{}",
+            self.it.setting,
+            region.unwrap_or_default()
+        )
+    }
+
+    /// Says whether the override ends or stays. `advice` follows the former.
+    pub fn print(&self, advice: &str) {
         let place = place_text(
             &self.pool,
             self.it.region.as_deref().unwrap_or_default(),
@@ -32,13 +87,13 @@ impl Overridden {
         );
         let what = format!("the override of `{}` in {place}", self.it.setting);
         match self.ended {
-            true => warn(&format!("this ends {what}; --keep-overrides would keep it")),
+            true => warn(&format!("this ends {what}{advice}")),
             false => note(&format!("{what} stays in force")),
         }
     }
 }
 
-/// Returns the overridden limits of a pool, and whether these changes end them.
+/// Returns the overridden limits of a pool without layers, and whether these changes end them.
 pub fn of(
     pool: &v1::Pool,
     regions: &[v1::RegionDetails],

@@ -1,20 +1,17 @@
 //! Brings a cluster to a budget: that of a file, or an earlier one.
 
-use admin::cluster::{Changed, Cluster};
+use admin::cluster::{Cluster, Live};
 use admin::failure::Failure;
 use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
-use admin::output::{Output, note, print_line, thousands};
-use api::v1;
-use api::v1::change::Change;
+use admin::output::{Output, print_line, thousands};
+use budget_file::Budget;
 use budget_file::diff::Diff;
 use budget_file::settings::Settings;
-use budget_file::{Budget, CatchUp, live};
-use quota::Term;
 use serde::Serialize;
 
-use super::overrides::{self, Overridden};
-use super::warnings;
+use super::overrides::Overridden;
+use super::{legacy, preview, warnings};
 
 /// Advice after a cluster has taken over from one whose data is lost.
 pub const RECOVERS: &str = "
@@ -46,65 +43,74 @@ struct Applied<'a> {
 }
 
 impl Update {
-    /// Prints the difference between the pools of a revision and a budget, and makes the changes.
-    /// Without an `output`, it prints only warnings.
+    /// Prints the difference between a cluster and a budget, and makes the changes. Without an
+    /// `output`, it prints only warnings.
     pub async fn run(
         self,
         cluster: &Cluster,
-        (now, revision): (&[v1::Pool], u64),
-        budget: &Budget,
+        live: &Live,
+        mut budget: Budget,
         output: Option<Output>,
     ) -> Result<(), Failure> {
+        let keeps_overrides = self.keep_overrides || budget.keeps_overrides;
         let access = match budget.access.is_empty() {
             true => Vec::new(),
             false => cluster.access().await?,
         };
-        let regions = cluster.regions("", false).await?;
-        let (from, settings) = match self.keep_overrides {
-            true => (
-                now.iter().map(live::usual).collect(),
-                Settings::usual(&regions),
-            ),
-            false => (now.to_vec(), Settings::of_cluster(&regions)),
+        let (from, settings) = match keeps_overrides || live.layers.is_some() {
+            true => live.budget(),
+            false => (live.pools.clone(), Settings::of_cluster(&live.regions)),
         };
-        let mut diff = Diff::between(&from, &access, budget, self.prune)?;
-        diff.add_settings(&settings, budget);
+        if !self.prune {
+            budget.keep_hours_of_others(&from);
+        }
+        let mut diff = Diff::between(&from, &access, &budget, self.prune)?;
+        diff.add_settings(&settings, &budget);
         if self.recover {
             diff.recover()?;
         }
-        for late in CatchUp::all(&from, budget) {
-            diff.catch_up(late);
-        }
-        let ending = match self.keep_overrides {
-            true => (Vec::new(), &[][..]),
-            false => (diff.changes(), &diff.edits[..]),
+        let (overrides, edits, verdict) = match live.layers {
+            None => {
+                let overrides =
+                    legacy::complete(&mut diff, (live, &from), &budget, keeps_overrides)?;
+                (overrides, None, Ok(preview::Remarks::of_file(&budget)))
+            }
+            Some(_) => {
+                diff.add_dates((&from, &settings), &budget);
+                let overrides = Overridden::in_file(live, &budget, keeps_overrides);
+                let mut edits = diff.own_edits(&from, &budget);
+                edits.splice(..0, overrides.iter().filter_map(Overridden::end));
+                let verdict = preview::ask(cluster, live, (&edits, &overrides), &mut diff).await;
+                (overrides, Some(edits), verdict)
+            }
         };
-        let named = now.iter().filter(|it| {
-            let name = it.status.as_ref().map(|it| &it.name);
-            budget.pools.iter().any(|it| Some(&it.name) == name)
-        });
-        let overrides = named.flat_map(|it| overrides::of(it, &regions, (&ending.0, ending.1)));
-        let overrides = Vec::from_iter(overrides);
         let text = diff.text();
         if output == Some(Output::Table) && !text.is_empty() {
             print_line(&text)?;
         }
-        warnings::print(&from, budget, self.prune);
-        warnings::warn_of_lockout(&access, budget, self.prune);
-        overrides.iter().for_each(Overridden::print);
+        warnings::print((&from, &settings), &budget, self.prune);
+        warnings::warn_of_lockout(&access, &budget, self.prune);
+        verdict?.print();
+        overrides
+            .iter()
+            .for_each(|it| it.print("; --keep-overrides would keep it"));
         let mut applied = Applied {
             applied: false,
-            revision,
+            revision: live.revision,
             diff: &diff,
             over_capacity: Vec::new(),
             overrides,
         };
         if !self.dry_run && !diff.is_empty() {
-            let mut kept = Vec::from_iter(applied.overrides.iter().map(|it| &it.pool));
-            kept.dedup();
-            let terms = kept.into_iter().filter(|_| self.keep_overrides);
-            let terms = terms.map(|it| Change::SetTerm(v1::SetTerm::new(it.clone(), Term::Usual)));
-            let changed = configure(cluster, terms.collect(), &diff, revision).await?;
+            let kept = if keeps_overrides {
+                &applied.overrides[..]
+            } else {
+                &[]
+            };
+            let changed = match edits {
+                Some(edits) => cluster.send(edits, live.revision).await?,
+                None => legacy::configure(cluster, kept, &diff, live.revision).await?,
+            };
             applied.applied = true;
             applied.revision = changed.revision;
             applied.over_capacity = changed.over_capacity;
@@ -126,29 +132,5 @@ impl Update {
             };
             format!("{result}; the budget is at revision {revision}{over_capacity}{recovers}")
         })
-    }
-}
-
-/// Makes the changes. During an upgrade, the cluster can't yet catch up with a calendar.
-async fn configure(
-    cluster: &Cluster,
-    terms: Vec<Change>,
-    diff: &Diff,
-    revision: u64,
-) -> Result<Changed, Failure> {
-    let changes = [terms, diff.changes()].concat();
-    match cluster
-        .edit_before(changes.clone(), &diff.edits, &diff.late, revision)
-        .await
-    {
-        Err(failure)
-            if !diff.late.is_empty()
-                && diff.edits.is_empty()
-                && failure.is_invalid_field("cluster_version") =>
-        {
-            note("until all nodes are upgraded, calendar entries begin with their next occurrence");
-            cluster.configure(changes, revision).await
-        }
-        changed => changed,
     }
 }

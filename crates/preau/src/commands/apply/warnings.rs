@@ -1,24 +1,25 @@
 //! Warns of changes whose harm the difference doesn't show.
 
-use admin::output::time::zoned_text;
-use admin::output::{counted, note, thousands, warn};
+use admin::output::{counted, note, warn};
 use api::v1;
-use api::v1::calendar_entry::{Action, When};
+use budget_file::settings::Settings;
 use budget_file::{Budget, Pool};
-use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
 
-pub fn print(now: &[v1::Pool], budget: &Budget, prune: bool) {
+pub fn print((now, settings): (&[v1::Pool], &Settings), budget: &Budget, prune: bool) {
     for pool in now.iter().filter(|_| prune) {
         warn_of_front_ends(pool, budget);
     }
     budget
-        .pools
+        .late_entries(now, settings)
         .iter()
-        .filter_map(dated_capacity)
-        .for_each(|it| note(&it));
+        .for_each(|it| note(it));
+    budget.past_bookings().iter().for_each(|it| warn(it));
     for pool in &budget.pools {
-        let before = now.iter().map(Pool::from).find(|it| it.name == pool.name);
+        let before = now
+            .iter()
+            .find(|it| it.status.iter().any(|it| it.name == pool.name));
+        let before = before.map(Pool::from);
         if pool.capacity == MAX_SLOTS && before.as_ref().is_some_and(|it| it.capacity < MAX_SLOTS) {
             warn(&format!(
                 "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \
@@ -76,27 +77,6 @@ pub fn warn_of_removal(pool: &str, region: &str, leases: u64) {
          every user: restart them with another `region`, or stop them",
         counted(leases, "front-end")
     ));
-}
-
-/// Says that an entry of a past date has replaced the pool's `capacity`.
-fn dated_capacity(pool: &Pool) -> Option<String> {
-    let dated = pool
-        .calendar
-        .iter()
-        .filter_map(|it| match (&it.when, &it.action) {
-            (Some(When::AtUnixS(at_s)), Some(Action::SetCapacity(slots))) => {
-                Some((*at_s, *slots, &it.name))
-            }
-            _ => None,
-        });
-    let (at_s, slots, name) = dated
-        .filter(|it| it.0 <= Timestamp::now().as_second())
-        .max()?;
-    (slots != pool.capacity).then(|| format!(
-        "pool {:?}: entry {name:?} sets the capacity to {} from {}; remove it if the pool's own \
-         `capacity` should count again",
-        pool.name, thousands(slots), zoned_text(at_s)
-    ))
 }
 
 fn sessions_end(pool: &Pool) -> bool {

@@ -1,6 +1,6 @@
 //! `preau pool capacity`: how many users get in, for a pool or one of its regions.
 
-use admin::cluster;
+use admin::cluster::{self, Live};
 use admin::failure::Failure;
 use admin::output::{Output, counted, thousands};
 use api::v1;
@@ -8,6 +8,7 @@ use api::v1::change::Change;
 use input::number;
 use quota::limits::MAX_SLOTS;
 
+use super::own::Own;
 use crate::commands::booking::warn_of_misfit;
 
 /// Change how many slots a pool or one of its regions may hold at once.
@@ -59,21 +60,38 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let (names, mut args) = (cluster.names(false).await?, args.clone());
     args.name = names.pool(&args.name);
     args.region = args.region.map(|region| names.region(&args.name, &region));
-    let (mut before, mut nominal) = (None, 0);
-    let decide = |pool: Option<&v1::Pool>| match &args.region {
-        Some(region) => {
-            let region = pool.and_then(|pool| pool.regions.iter().find(|r| r.name == *region));
-            before = region.map(|region| region.ceiling);
-            nominal = region.map_or(0, |region| region.nominal);
-            args.of_region(region)
-        }
-        None => {
-            let status = pool.and_then(|pool| pool.status.as_ref());
-            before = status.map(|status| Some(status.capacity));
-            Ok(args.of_pool(status))
-        }
+    let (mut before, mut nominal, mut own) = (None, 0, Own::default());
+    let decide = |live: &Live| {
+        let (now, budget) = (live.pools.first(), Own::pool(live));
+        let (capacity, changes) = match &args.region {
+            Some(name) => {
+                let [now, budget] = [now, budget.as_ref()]
+                    .map(|pool| pool?.regions.iter().find(|it| it.name == *name));
+                before = now.map(|region| region.ceiling);
+                nominal = now.map_or(0, |region| region.nominal);
+                (None, args.of_region(budget)?)
+            }
+            None => {
+                before = now
+                    .and_then(|it| it.status.as_ref())
+                    .map(|it| Some(it.capacity));
+                let status = budget.and_then(|it| it.status);
+                (
+                    args.slots.0.or(Some(MAX_SLOTS)),
+                    args.of_pool(status.as_ref()),
+                )
+            }
+        };
+        own = Own::new(
+            live,
+            (&args.name, args.region.as_deref()),
+            capacity,
+            changes,
+        );
+        Ok(own.edits.clone())
     };
-    let changed = cluster.change_pool(&args.name, decide).await?;
+    let changed = cluster.edit_live(&args.name, decide).await?;
+    own.print();
     warn_of_misfit(&cluster, &args.name).await;
     let item = match &args.region {
         Some(region) => format!("region {region:?} of pool {:?}", args.name),

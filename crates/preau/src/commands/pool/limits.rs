@@ -24,7 +24,10 @@ pub struct Limits {
 }
 
 fn parse_slots(text: &str) -> Result<u64, String> {
-    let slots = portal::parse_slots(text).ok().and_then(|it| it.0);
+    let slots = portal::parse_slots(text)
+        .ok()
+        .and_then(|it| it.0)
+        .filter(|&it| it > 0);
     slots.ok_or_else(|| {
         format!(
             "expected 1 to {MAX_SLOTS}, or all{}",

@@ -3,17 +3,20 @@
 mod capacity;
 mod limits;
 mod mode;
+mod own;
 mod reset;
 mod set;
 
 use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::output::Output;
+use admin::output::layers::Layers;
 use admin::output::pool_tables::{POOL_COLUMNS, pools_table};
 use admin::output::pools::{Pool, Pools};
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
+use serde::Serialize;
 
 use super::apply::warn_of_removal;
 use limits::Limits;
@@ -127,6 +130,14 @@ struct Remove {
     cluster: cluster::Args,
 }
 
+#[derive(Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    pool: Pool,
+    /// Null below cluster version 6.
+    layers: Option<Layers>,
+}
+
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let usual = Limits::default();
     match &args.command {
@@ -138,7 +149,16 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let cluster = args.cluster.cluster()?;
             let name = cluster.pool_name(&args.name, args.stale).await?;
             let pool = read_pool(&cluster, &name, args.stale).await?;
-            output.show(&pool, Pool::text)
+            let layers = cluster
+                .layers(&name, args.stale)
+                .await?
+                .and_then(|mut it| it.pop());
+            let layers = layers.as_ref().map(Layers::from);
+            output.show(&Shown { pool, layers }, |it| {
+                let lines = it.layers.iter().flat_map(Layers::lines);
+                let lines = Vec::from_iter(lines).join("\n");
+                [it.pool.text(), lines].join("\n\n").trim_end().to_owned()
+            })
         }
         Command::Set(args) => set::run(args, output).await,
         Command::Capacity(args) => capacity::run(args, output).await,

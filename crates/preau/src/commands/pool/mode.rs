@@ -87,6 +87,18 @@ pub async fn run(
         Ok((changes, edits))
     };
     let changed = cluster.edit_pool(&args.name, decide).await?;
+    if mode == v1::Mode::Frozen {
+        // A freeze admits users, so it waits for the place's hours.
+        let after = cluster
+            .pools(&args.name, false)
+            .await
+            .unwrap_or_default()
+            .pools;
+        reached = after
+            .iter()
+            .find_map(|it| mode_of(it, region, ""))
+            .map_or(mode, |it| it.0);
+    }
     // A script's variable may be unset.
     for (flag, name) in [("region", &args.region), ("class", &args.class)] {
         if name.as_deref() == Some("") {
@@ -106,6 +118,12 @@ pub async fn run(
     output.show(&changed, |c| {
         let mut text = c.text(&match reached == mode {
             true => format!("{item} is {}{limit}{until}", mode_name(mode)),
+            false if mode == v1::Mode::Frozen => {
+                format!(
+                    "{item} is {} as before, and frozen during its hours{until}",
+                    mode_name(reached)
+                )
+            }
             false => format!(
                 "{item} is {} as before, and will open{limit}",
                 mode_name(reached)

@@ -1,17 +1,21 @@
 //! `preau pool reset`: back to the usual values after an emergency.
 
+use admin::cluster::Live;
 use admin::emergency::rates;
 use admin::failure::Failure;
 use admin::output::Output;
+use admin::output::layers::Layers;
 use admin::output::modes::{mode_name, mode_of, place_text};
 use admin::output::overrides::Override;
 use admin::{cluster, emergency};
 use api::v1;
+use quota::{EditPool, PoolEdit};
 
 /// Put back what pause, drain, freeze, --until and the limits of `pool open` have changed.
 ///
 /// Modes and the capacity become what the calendar has made of them in the meantime. A region's
-/// own pause or limit stays, unless you name that region or pass --all.
+/// own pause or limit stays, unless you name that region or pass --all. A plain `open` or `close`
+/// lasts until its place's next entry, unless you pass --all.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -23,7 +27,7 @@ pub struct Args {
     /// Change this region only.
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
-    /// Also end the pauses and limits that were set for single regions.
+    /// Also end the pauses and limits of single regions, and each plain `open` and `close`.
     #[arg(long, conflicts_with = "region")]
     all: bool,
     #[command(flatten)]
@@ -35,38 +39,77 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let names = cluster.names(false).await?;
     let name = names.pool(&args.name);
     let region = args.region.as_ref().map(|it| names.region(&name, it));
-    let mut remaining = String::new();
-    let decide = |pool: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
-        let place = region.as_deref().unwrap_or_default();
-        let Some(pool) = pool.filter(|pool| mode_of(pool, place, "").is_some()) else {
+    let (place, mut said) = (region.as_deref().unwrap_or_default(), String::new());
+    let decide = |live: &Live| {
+        let Some(pool) = live
+            .pools
+            .first()
+            .filter(|it| mode_of(it, place, "").is_some())
+        else {
             return Err(Failure::usage(format!(
                 "{} does not exist; list the regions with: preau region list",
                 place_text(&name, place, "")
             )));
         };
-        let mut all = pool.overrides.iter();
-        if args.all {
-            let changes = all.filter_map(|it| it.change().cloned()).collect();
-            return Ok((changes, regions.iter().filter_map(rates::usual).collect()));
-        }
-        remaining = match &region {
-            None => remaining_text(pool, regions, &name),
+        let (regions, mut all) = (&live.regions, pool.overrides.iter());
+        said = match &region {
+            None if !args.all => remaining_text(pool, regions, &name),
             Some(_) if all.any(|it| Override::of(it).is_some_and(|it| it.region.is_none())) => {
                 format!("\nthe whole pool still has overrides: preau pool show {name}")
             }
-            Some(_) => String::new(),
+            _ => String::new(),
         };
-        let region = region.as_deref();
-        Ok((
-            emergency::reset(pool, region),
-            rates::reset(regions, region),
-        ))
+        let (changes, rates) = match args.all {
+            true => (
+                pool.overrides
+                    .iter()
+                    .filter_map(|it| it.change().cloned())
+                    .collect(),
+                regions.iter().filter_map(rates::usual).collect(),
+            ),
+            false => (
+                emergency::reset(pool, region.as_deref()),
+                rates::reset(regions, region.as_deref()),
+            ),
+        };
+        let mut edits = Vec::from_iter(changes.into_iter().map(v1::Edit::from));
+        edits.extend(rates.into_iter().map(v1::Edit::from));
+        if let Some((_, layers)) = live.layered() {
+            said += &by_hand_text(layers, region.as_deref(), args.all);
+            edits.extend(
+                layers
+                    .plain_modes
+                    .iter()
+                    .filter(|_| args.all)
+                    .filter_map(end),
+            );
+        }
+        Ok(edits)
     };
-    let changed = cluster.edit_pool(&name, decide).await?;
-    let item = place_text(&name, region.as_deref().unwrap_or_default(), "");
+    let changed = cluster.edit_live(&name, decide).await?;
+    let item = place_text(&name, place, "");
     output.show(&changed, |changed| {
-        changed.text(&format!("{item} is as usual")) + &remaining
+        changed.text(&format!("{item} is as usual")) + &said
     })
+}
+
+fn end(plain: &v1::PlainMode) -> Option<v1::Edit> {
+    let it = plain.mode.as_ref()?;
+    let setting = v1::Overridable::new("mode", &it.region, &it.class).known()?;
+    Some(EditPool::new(&it.pool, PoolEdit::EndOverride(setting)).into())
+}
+
+/// Returns a line for each plain opening or closure, which only `--all` ends.
+fn by_hand_text(layers: &v1::PoolLayers, region: Option<&str>, ends: bool) -> String {
+    let (name, all) = (&layers.name, Layers::from(layers).by_hand.into_iter());
+    let all = all.filter(|it| region.is_none() || it.region.as_deref() == region);
+    String::from_iter(all.map(|it| match ends {
+        true => format!("\nended too: {}", it.text(name)),
+        false => format!(
+            "\n{}; to end that: preau pool reset {name} --all",
+            it.text(name)
+        ),
+    }))
 }
 
 /// Returns a line for each override that outlasts a command on the whole pool.

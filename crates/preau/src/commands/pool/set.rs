@@ -1,18 +1,21 @@
 //! `preau pool set`: create or change a pool.
 
 use admin::class_options::{self, OPTIONS};
-use admin::cluster;
+use admin::cluster::{self, Live};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::Output;
 use api::v1;
+use api::v1::change::Change;
 use budget_file::Pool;
 use budget_file::rules::{
     MAX_LIMIT_S, MAX_PRIORITY_AFTER_S, MAX_RECLAIM_AFTER_S, check_reclaim, check_session,
 };
 use clap::ValueEnum;
+use quota::Term;
 use quota::limits::{DRIFT_PPM, MAX_CLASSES, MAX_SLOTS, TTL_MS};
 
+use super::own::Own;
 use crate::commands::booking::warn_of_misfit;
 
 /// Create a pool, or change one. Flags that you leave out change nothing.
@@ -119,8 +122,9 @@ fn long_class_help() -> String {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let name = cluster.pool_name(&args.name, false).await?;
-    let decide = |found: Option<&v1::Pool>| {
-        let found = found.map(Pool::from);
+    let mut own = Own::default();
+    let decide = |live: &Live| {
+        let found = Own::pool(live).as_ref().map(Pool::from);
         let mut pool = match (&found, args.capacity) {
             (Some(found), _) => found.clone(),
             (None, Some(capacity)) => Pool::new(&name, capacity),
@@ -135,14 +139,64 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         pool.ttl_ms = args.ttl_ms.unwrap_or(pool.ttl_ms);
         pool.drift_ppm = args.drift_ppm.unwrap_or(pool.drift_ppm);
         args.rules.apply(&mut pool.rules)?;
-        Ok(pool.changes(found.as_ref()))
+        own = Own::new(
+            live,
+            (&name, None),
+            args.capacity,
+            pool.changes(found.as_ref()),
+        );
+        own.edits.extend(args.rules.in_emergency(live, pool.rules));
+        Ok(own.edits.clone())
     };
-    let changed = cluster.change_pool(&name, decide).await?;
+    let changed = cluster.edit_live(&name, decide).await?;
+    own.print();
     warn_of_misfit(&cluster, &name).await;
     output.show(&changed, |c| c.text(&format!("pool {name:?} set")))
 }
 
 impl Rules {
+    /// Returns the edits that put the flags' limits in force although `--everyone` has lifted them.
+    /// The other limits stay lifted, and come back together.
+    fn in_emergency(&self, live: &Live, mut rules: v1::Rules) -> Vec<v1::Edit> {
+        let Some((pool, layers)) = live.layered() else {
+            return Vec::new();
+        };
+        let mut overrides = pool.overrides.iter();
+        let Some(lifted) = overrides.find(|it| matches!(it.change(), Some(Change::SetRules(_))))
+        else {
+            return Vec::new();
+        };
+        if mutation::on("set-ends-overrides") {
+            return lifted
+                .change()
+                .cloned()
+                .into_iter()
+                .map(Into::into)
+                .collect();
+        }
+        let before = Pool::from(pool).rules;
+        let mut after = before.clone();
+        let length = |it: &v1::Rules| {
+            (
+                it.session.map(|it| (it.max_s, it.when_waiting_s)),
+                it.reclaim,
+            )
+        };
+        if self.apply(&mut after).is_err() || length(&after) == length(&before) {
+            return Vec::new();
+        }
+        (rules.session, rules.reclaim) = (after.session, after.reclaim);
+        let (pool, until_s) = (layers.name.clone(), lifted.until_unix_s);
+        vec![
+            Change::SetTerm(v1::SetTerm::new(pool.clone(), Term::Override { until_s })).into(),
+            Change::SetRules(v1::SetRules {
+                pool,
+                rules: Some(rules),
+            })
+            .into(),
+        ]
+    }
+
     /// Changes `rules` to what the flags say.
     fn apply(&self, rules: &mut v1::Rules) -> Result<(), Failure> {
         if self.classes.len() > MAX_CLASSES {

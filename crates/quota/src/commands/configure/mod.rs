@@ -8,14 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
+use crate::draft::request::Drafted;
 use crate::draft::{Draft, PoolDraft, RegionDraft};
 use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
 use crate::leases::lease::Phase;
-use crate::limits::{MAX_CHANGES, MAX_POOLS, MAX_REGIONS_PER_POOL};
+use crate::limits::{MAX_POOLS, MAX_REGIONS_PER_POOL};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Configured, Outcome, OverCapacity, Reply};
-use crate::messages::settings::edit::{Edit, EditBudget};
+use crate::messages::settings::edit::EditBudget;
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
 use crate::state::audit::Author;
@@ -28,49 +29,22 @@ impl State {
         edit: &EditBudget,
         checksum: u32,
     ) -> Outcome {
-        let EditBudget {
-            request_id,
-            expected_revision,
-            changes,
-        } = edit;
+        let request_id = &edit.request_id;
         if let Some(reply) = self.requests.answered(request_id, checksum)? {
             return Ok(reply);
         }
-        if changes.is_empty() || changes.len() > MAX_CHANGES {
-            let given = format!("{} changes", changes.len());
-            return Err(invalid("changes", given, format!("1 to {MAX_CHANGES}")));
+        let now_ms = author.origin.map_or(self.now.0, |it| it.unix_ms);
+        let drafted = self.draft_request(edit, (now_ms / 1_000).cast_signed())?;
+        let Draft { pools, access, .. } = drafted.draft;
+        if drafted.is_revised {
+            self.keep_revision(author, &edit.changes, &pools);
+            self.revision += 1;
         }
-        if let Some(expected) = expected_revision.filter(|&r| r != self.revision) {
-            return Err(Refusal::RevisionMismatch {
-                expected,
-                current: self.revision,
-            });
+        for (event, is_signal) in drafted.events {
+            self.record_as(author, event, is_signal);
         }
-
-        let mut draft = Draft::default();
-        let (mut events, mut edited) = (Vec::new(), Vec::new());
-        for (i, change) in changes.iter().enumerate() {
-            match change {
-                Edit::Change(change) => {
-                    change.check(|path| format!("changes[{i}].{path}"))?;
-                    events.extend(draft.make(self, change)?);
-                }
-                Edit::Region(edit) => {
-                    edit.check(|path| format!("changes[{i}].region.{path}"))?;
-                    edited.push((draft.edit(self, edit)?, edit));
-                }
-            }
-        }
-        let Draft { pools, access } = draft;
-        self.check(&pools)?;
-        access.check(&self.access)?;
-
-        self.keep_revision(author, changes, &pools);
-        for event in events {
-            self.record(author, event);
-        }
-        for (before, edit) in edited {
-            self.record_edit(author, before, edit);
+        for (before, edit) in drafted.edited {
+            self.record_edit(author, before, &edit);
         }
         if !access.is_empty() {
             let owners = self.lasting_owners();
@@ -81,7 +55,6 @@ impl State {
             .into_iter()
             .filter_map(|(name, to)| self.commit(name, to))
             .collect();
-        self.revision += 1;
         let answer = Configured {
             revision: self.revision,
             over_capacity,
@@ -89,6 +62,32 @@ impl State {
         self.requests
             .add_configured(request_id, checksum, answer.clone());
         Ok(Reply::Configured(answer))
+    }
+
+    fn draft_request(&self, request: &EditBudget, now_s: i64) -> Result<Drafted, Refusal> {
+        let drafted = Drafted::of(self, request, now_s)?;
+        self.check(&drafted.draft.pools)?;
+        drafted.draft.access.check(&self.access)?;
+        Ok(drafted)
+    }
+
+    /// Returns a state with only the settings of a request's pools, as the request would leave them
+    /// at a time, in seconds since 1970. A node can judge that without holding up this state.
+    ///
+    /// # Errors
+    /// If the request would be refused. Its caller and its id play no part.
+    pub fn trial(&self, request: &EditBudget, now_s: i64) -> Result<Self, Refusal> {
+        let mut trial = Self {
+            version: self.version,
+            now: self.now,
+            revision: self.revision,
+            ..Self::default()
+        };
+        for (name, mut to) in self.draft_request(request, now_s)?.draft.pools {
+            to.iter_mut().for_each(|it| it.recovers = false);
+            trial.commit(name, to);
+        }
+        Ok(trial)
     }
 
     /// Refuses a draft that breaks a limit, or removes something that is in use.
@@ -192,6 +191,7 @@ impl State {
         let pool = &mut self.pools[index];
         (pool.capacity, pool.ttl_ms, pool.drift_ppm) = (to.capacity, to.ttl_ms, to.drift_ppm);
         (pool.modes, pool.calendar, pool.overrides) = (to.modes, to.calendar, to.overrides);
+        pool.layers = to.layers;
         if *pool.rules != to.rules || pool.passes != to.passes {
             (pool.rules, pool.passes) = (to.rules.into(), to.passes);
             pool.rules_revision += 1;

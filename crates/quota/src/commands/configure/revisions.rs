@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use crate::draft::{PoolDraft, drafted};
 use crate::messages::settings::change::Change;
 use crate::messages::settings::edit::Edit;
-use crate::messages::settings::region::RegionSetting;
 use crate::state::State;
 use crate::state::audit::Author;
 use crate::state::revisions::Revision;
@@ -24,10 +23,7 @@ impl State {
         if self.version() < 5 || is_first || edits.peek().is_none() {
             return;
         }
-        let is_local = edits.all(|it| match it {
-            Edit::Change(it) => matches!(it, Change::SetPortal { .. }),
-            Edit::Region(it) => matches!(it.setting, RegionSetting::NewUsersPerMinute(_)),
-        });
+        let is_local = edits.all(Edit::is_local);
         let mut pools = Vec::new();
         for (name, to) in drafts {
             let before = drafted(self, name).map(|it| it.budget(name));

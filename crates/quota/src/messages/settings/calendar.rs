@@ -7,7 +7,12 @@ use crate::messages::check;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::dates::Dates;
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::rules::{Mode, check_reason};
+
+/// Name of the entry with which a command sets the capacity while the calendar decides it. Of two
+/// entries for one second, it wins.
+pub const SET_BY_HAND: &str = "set-by-hand";
 
 /// A change of capacity or mode at a set time, once or every week.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,6 +121,20 @@ pub enum Action {
 }
 
 impl CalendarEntry {
+    /// Returns the place that it is for.
+    pub fn place(&self) -> Place {
+        Place::new(self.region.clone(), self.class.clone())
+    }
+
+    /// Whether it has a last date, and has no effect if it is set after that.
+    pub fn can_be_late(&self) -> bool {
+        match &self.when {
+            When::At { .. } => !matches!(self.action, Action::SetCapacity(_)),
+            When::Weekly { .. } => false,
+            When::Dated { dates, .. } => dates.until.is_some(),
+        }
+    }
+
     /// Refuses invalid values. `field` turns the name of a field into its path.
     pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
         check::name(&field("name"), &self.name)?;

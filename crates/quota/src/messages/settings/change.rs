@@ -20,7 +20,7 @@ pub struct Configure {
     pub request_id: String,
     /// Refuse the request unless the budget has this revision.
     pub expected_revision: Option<u64>,
-    /// At most [`MAX_CHANGES`](crate::limits::MAX_CHANGES).
+    /// At most [`MAX_EDITS`](crate::limits::MAX_EDITS).
     pub changes: Vec<Change>,
 }
 
@@ -204,6 +204,15 @@ pub struct SetRegion {
 impl Change {
     /// Refuses invalid values. `field` turns the name of a field into its path.
     pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
+        self.check_in(u8::MAX, field)
+    }
+
+    /// The same under a cluster version.
+    pub(crate) fn check_in(
+        &self,
+        version: u8,
+        field: impl Fn(&str) -> String,
+    ) -> Result<(), Refusal> {
         let name = |path: &str, name: &str| check::name(&field(path), name);
         match self {
             Self::SetPool(set) => set.check(|name| field(&format!("set_pool.{name}"))),
@@ -270,7 +279,8 @@ impl Change {
             } => {
                 name("set_portal.pool", pool)?;
                 name("set_portal.region", region)?;
-                portal.check(|name| field(&format!("set_portal.portal.{name}")))
+                let least = u64::from(version < 6);
+                portal.check(least, |name| field(&format!("set_portal.portal.{name}")))
             }
             Self::SetOption {
                 pool,

@@ -5,9 +5,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::messages::extended::{self, Extended, Variant};
 use crate::messages::settings::change::Change;
+use crate::messages::settings::layers::{EditPool, PoolEdit};
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 
 const REGION: u32 = 18;
+const POOL: u32 = 19;
 
 /// Changes pools, regions and the access list. The state machine makes all changes or none, and
 /// checks only their result.
@@ -18,7 +20,7 @@ pub struct EditBudget {
     pub request_id: String,
     /// Refuse the request unless the budget has this revision.
     pub expected_revision: Option<u64>,
-    /// At most [`MAX_CHANGES`](crate::limits::MAX_CHANGES).
+    /// At most [`MAX_EDITS`](crate::limits::MAX_EDITS).
     pub changes: Vec<Edit>,
 }
 
@@ -32,6 +34,8 @@ pub enum Edit {
     Change(Change),
     /// A setting of a region.
     Region(EditRegion),
+    /// An edit that names a layer of a pool.
+    Pool(EditPool),
 }
 
 impl Edit {
@@ -39,6 +43,7 @@ impl Edit {
     pub(crate) fn is_of_budget(&self) -> bool {
         match self {
             Self::Region(it) => !matches!(it.setting, RegionSetting::Booked(_)),
+            Self::Pool(it) => matches!(it.edit, PoolEdit::Since(_)),
             Self::Change(it) => !matches!(
                 it,
                 Change::SetMode { .. }
@@ -48,6 +53,15 @@ impl Edit {
                     | Change::SetAccess(_)
                     | Change::RemoveAccess { .. }
             ),
+        }
+    }
+
+    /// Whether this sets only what a region's own operator or autoscaler may set.
+    pub(crate) fn is_local(&self) -> bool {
+        match self {
+            Self::Change(it) => matches!(it, Change::SetPortal { .. } | Change::SetTerm { .. }),
+            Self::Region(it) => matches!(it.setting, RegionSetting::NewUsersPerMinute(_)),
+            Self::Pool(_) => false,
         }
     }
 }
@@ -68,6 +82,7 @@ impl Serialize for Edit {
         match self {
             Self::Change(change) => change.serialize(serializer),
             Self::Region(it) => serializer.serialize_newtype_variant("Edit", REGION, "Region", it),
+            Self::Pool(it) => serializer.serialize_newtype_variant("Edit", POOL, "Pool", it),
         }
     }
 }
@@ -76,6 +91,7 @@ impl Extended for Edit {
     fn read<'de, A: VariantAccess<'de>>(variant: Variant<A>) -> Result<Self, A::Error> {
         match variant.tag {
             REGION => variant.value().map(Self::Region),
+            POOL => variant.value().map(Self::Pool),
             _ => variant.released().map(Self::Change),
         }
     }

@@ -5,6 +5,7 @@ pub(crate) mod calendar;
 pub(crate) mod change;
 pub(crate) mod dates;
 pub(crate) mod edit;
+pub(crate) mod layers;
 pub(crate) mod option;
 pub(crate) mod pass;
 pub(crate) mod portal;

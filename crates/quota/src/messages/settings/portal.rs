@@ -11,8 +11,8 @@ use crate::messages::refusal::Refusal;
 pub struct PortalSettings {
     /// An answer that takes longer is slow. Milliseconds, 10 to 60,000.
     pub slow_ms: u32,
-    /// Slots that the region may use, from 1. An operator has fixed them, and the portal's health changes nothing. By
-    /// default, the region follows the portal's health.
+    /// Slots that the region may use, whatever the portal's health. By default, the region follows
+    /// that health. 0 needs cluster version 6.
     pub slots: Option<u64>,
 }
 
@@ -26,12 +26,14 @@ impl Default for PortalSettings {
 }
 
 impl PortalSettings {
-    /// Refuses invalid values. `field` turns the name of a field into its path.
-    pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
+    /// Refuses invalid values, such as fewer slots than `least`. `field` turns the name of a field
+    /// into its path.
+    pub(crate) fn check(&self, least: u64, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
         check::number(&field("slow_ms"), self.slow_ms, &SLOW_MS)?;
-        match self.slots {
-            Some(slots) => check::number(&field("slots"), slots, &(1..=MAX_SLOTS)),
-            None => Ok(()),
-        }
+        check::number(
+            &field("slots"),
+            self.slots.unwrap_or(least),
+            &(least..=MAX_SLOTS),
+        )
     }
 }

@@ -12,7 +12,7 @@ const DOUBT: Duration = Duration::from_secs(600);
 
 /// Decides when to take back entries.
 #[derive(Debug, Default)]
-pub(super) struct Rewind {
+pub(in crate::calendar) struct Rewind {
     ahead_since: Option<Instant>,
 }
 

@@ -1,0 +1,129 @@
+//! Calendar entries and bookings whose last date has passed.
+
+use std::collections::BTreeMap;
+
+use api::v1;
+use calendar::Rule;
+use jiff::Timestamp;
+use quota::CalendarEntry;
+
+use super::budget::Budget;
+use super::pool::Pool;
+use super::settings::Settings;
+
+/// An entry that has a last date.
+pub(crate) struct Dated<'a> {
+    pub message: &'a v1::CalendarEntry,
+    rule: Rule,
+}
+
+impl Dated<'_> {
+    /// Whether it has an effect if it is set at a time.
+    pub fn counts(&self, since_s: i64) -> bool {
+        self.rule.counts_from(since_s)
+    }
+}
+
+impl Pool {
+    pub(crate) fn dated(&self) -> impl Iterator<Item = Dated<'_>> {
+        let zones = BTreeMap::from_iter(self.regions.iter().map(|it| (&it.name, &*it.zone)));
+        self.calendar.iter().filter_map(move |message| {
+            let entry = CalendarEntry::try_from(message.clone()).ok()?;
+            let zone = zones
+                .get(&message.region)
+                .copied()
+                .filter(|it| !it.is_empty());
+            let rule = entry.can_be_late().then(|| Rule::of(&entry.when, zone))??;
+            Some(Dated { message, rule })
+        })
+    }
+
+    /// Returns the entries with a last date, and when each counts as set once a cluster has them.
+    pub(crate) fn dated_in(
+        &self,
+        cluster: &[v1::Pool],
+        settings: &Settings,
+    ) -> Vec<(Dated<'_>, i64)> {
+        let what = |it: &v1::CalendarEntry| {
+            let action = it.action.as_ref().map(std::mem::discriminant);
+            format!("{:?}", (&it.region, &it.class, &it.when, action))
+        };
+        let pools = cluster
+            .iter()
+            .filter(|it| it.status.iter().any(|it| it.name == self.name));
+        let known = pools.flat_map(|it| &it.calendar).filter_map(|it| {
+            let entry = it.entry.as_ref()?;
+            let since_s = settings.since_s(&self.name, &entry.name);
+            // A cluster without layers only says whether the entry has run.
+            let has_run = it.last_unix_s.filter(|_| it.next_unix_s.is_none());
+            let since_s = since_s.or(has_run.map(|_| i64::MIN))?;
+            Some((what(entry), since_s))
+        });
+        let (known, now_s) = (BTreeMap::from_iter(known), Timestamp::now().as_second());
+        Vec::from_iter(self.dated().map(|it| {
+            let since_s = known.get(&what(it.message)).copied().unwrap_or(now_s);
+            (it, since_s)
+        }))
+    }
+}
+
+impl Budget {
+    /// Returns a note for each pool with entries that come too late for this cluster.
+    pub fn late_entries(&self, cluster: &[v1::Pool], settings: &Settings) -> Vec<String> {
+        Vec::from_iter(self.pools.iter().filter_map(|pool| {
+            let dated = pool.dated_in(cluster, settings).into_iter();
+            let late = dated.filter(|(it, since_s)| {
+                !it.counts(
+                    self.settings
+                        .since_s(&pool.name, &it.message.name)
+                        .unwrap_or(*since_s),
+                )
+            });
+            let names = listed(late.map(|it| format!("{:?}", it.0.message.name)).collect())?;
+            Some(format!(
+                "pool {:?}: {names}: an entry has no effect if its last date had passed when it \
+                 was applied. With late = true, it has",
+                pool.name
+            ))
+        }))
+    }
+
+    /// Returns a warning for each pool with bookings that are over.
+    pub fn past_bookings(&self) -> Vec<String> {
+        let now_s = Timestamp::now().as_second();
+        Vec::from_iter(self.pools.iter().filter_map(|pool| {
+            let over = pool.regions.iter().flat_map(|region| {
+                let zone = Some(&*region.zone).filter(|it| !it.is_empty());
+                let bookings = self
+                    .settings
+                    .of(&pool.name, &region.name)
+                    .bookings
+                    .into_iter();
+                let over = bookings.filter(move |it| {
+                    let after_s = now_s - i64::from(it.duration_s);
+                    Rule::of(&it.when, zone).is_some_and(|it| it.next(after_s).is_none())
+                });
+                over.map(|it| format!("{:?} of region {:?}", it.name, region.name))
+            });
+            Some(format!(
+                "pool {:?}: booking {}: its time is over, so it books nothing; correct its date, \
+                 or remove it",
+                pool.name,
+                listed(over.collect())?
+            ))
+        }))
+    }
+}
+
+/// Names the first few, or returns `None` if there is none.
+fn listed(names: Vec<String>) -> Option<String> {
+    const MOST: usize = 4;
+    let first = names
+        .get(..MOST.min(names.len()))
+        .filter(|it| !it.is_empty())?
+        .join(", ");
+    Some(match names.len().saturating_sub(MOST) {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    })
+}

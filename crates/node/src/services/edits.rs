@@ -1,0 +1,141 @@
+//! Changes the budget, or says what a change would do.
+
+use api::{status, v1};
+use quota::limits::MAX_COMMANDS_BYTES;
+use quota::{Change, Edit, EditBudget, Operation, Proposal, Refusal, State, When};
+use tonic::Status;
+
+use super::context::Context;
+use super::layers::pool_layers;
+use super::lists::pool_in_force;
+use crate::access::Caller;
+use crate::calendar;
+use crate::forecasts::Forecasts;
+use crate::raft::blocking;
+use crate::wall_clock::unix_time_s;
+
+/// Answers once the calendar's effect has followed the change.
+pub(super) async fn edit_budget(
+    context: Context,
+    caller: Caller,
+    message: v1::EditBudgetRequest,
+) -> Result<v1::ConfigureResponse, Status> {
+    let edit = convert(message)?;
+    let booking = calendar::new_bookings(&edit).next().map(|_| edit.clone());
+    let proposal = context.prepare(&caller, edit.into()).await?;
+    if let Some(edit) = booking {
+        context.catch_up().await?;
+        let now_s = unix_time_s();
+        // The log decides any other refusal, because this may be a retry.
+        if let Ok(after) = context.replica.with_state(|it| it.trial(&edit, now_s)) {
+            aside(move || calendar::check_fit(&edit, &after, now_s)).await?;
+        }
+    }
+    let reply = context.submit(&caller, proposal).await?;
+    context.calendars.look(&context.replica).await;
+    api::configured(reply)
+}
+
+pub(super) async fn preview_edits(
+    context: Context,
+    caller: Caller,
+    message: v1::PreviewEditsRequest,
+) -> Result<v1::PreviewEditsResponse, Status> {
+    context.barrier().await?;
+    let is_admin = context.read(&caller, |state| Ok(context.is_admin(state, &caller)))?;
+    let (mut edit, now_s) = (convert(message.request.unwrap_or_default())?, unix_time_s());
+    // Only an admin may learn from a refusal who has a role.
+    edit.changes.retain(|it| is_admin || !is_of_access(it));
+    if edit.changes.is_empty() {
+        return Ok(v1::PreviewEditsResponse::default());
+    }
+    let proposal = Proposal::from(Operation::from(edit.clone()));
+    if proposal.encoded_len() > MAX_COMMANDS_BYTES {
+        let (what, most) = ("bytes of one command".into(), MAX_COMMANDS_BYTES as u64);
+        return Err(status::refused(&Refusal::TooMany { what, most }));
+    }
+    let mut after = context.read(&caller, |state| {
+        state.knows_operation(&proposal.operation)?;
+        state.trial(&edit, now_s)
+    })?;
+    aside(move || {
+        calendar::check_fit(&edit, &after, now_s)?;
+        ::calendar::follow(&mut after, now_s);
+        Ok(preview(&after, now_s))
+    })
+    .await
+}
+
+fn is_of_access(edit: &Edit) -> bool {
+    matches!(
+        edit,
+        Edit::Change(Change::SetAccess(_) | Change::RemoveAccess { .. })
+    )
+}
+
+fn preview(after: &State, now_s: i64) -> v1::PreviewEditsResponse {
+    let mut answer = v1::PreviewEditsResponse::default();
+    for pool in after.pools() {
+        answer
+            .pools
+            .push(pool_in_force(after, &Forecasts::default(), &pool.name));
+        answer.layers.push(pool_layers(after, &pool.name, now_s));
+    }
+    answer.shortfalls = calendar::shortfalls(after, now_s);
+    answer
+}
+
+/// Works on another thread, so that no renewal waits.
+async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Refusal> + Send + 'static,
+) -> Result<T, Status> {
+    let done = blocking(move || Ok(work())).await;
+    let done = done.map_err(|why| status::Reason::Internal.error(why.to_string()))?;
+    done.map_err(|refusal| status::refused(&refusal))
+}
+
+fn convert(message: v1::EditBudgetRequest) -> Result<EditBudget, Status> {
+    EditBudget::try_from(message)
+        .and_then(|edit| check_zones(&edit).map(|()| edit))
+        .map_err(|refusal| status::refused(&refusal))
+}
+
+/// Checks the names of time zones. The state machine can't: it has no list of them.
+fn check_zones(edit: &EditBudget) -> Result<(), Refusal> {
+    let check = |field: String, zone: &str| match calendar::zone(zone) {
+        Some(_) => Ok(()),
+        None => {
+            let expected = "a time zone by the IANA's name, such as Europe/Paris";
+            Err(status::invalid(&field, format!("{zone:?}"), expected))
+        }
+    };
+    for (i, _, booking) in calendar::new_bookings(edit) {
+        if let Some(zone) = booking.when.zone() {
+            check(
+                format!("changes[{i}].region.setting.booking.weekly.zone"),
+                zone,
+            )?;
+        }
+    }
+    for (i, change) in edit.changes.iter().enumerate() {
+        match change {
+            Edit::Change(Change::SetZone { zone, .. }) if !zone.is_empty() => {
+                check(format!("changes[{i}].set_zone.zone"), zone)?;
+            }
+            Edit::Change(Change::SetCalendar { entries, .. }) => {
+                for (n, entry) in entries.iter().enumerate() {
+                    if let Some(zone) = entry.when.zone() {
+                        let when = match entry.when {
+                            When::Dated { .. } => "dated.weekly",
+                            _ => "weekly",
+                        };
+                        let path = format!("changes[{i}].set_calendar.entries[{n}].{when}.zone");
+                        check(path, zone)?;
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}

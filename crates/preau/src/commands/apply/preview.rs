@@ -1,0 +1,100 @@
+//! Asks the leader what an update would do, so that a dry run has the same verdict.
+
+use std::collections::BTreeMap;
+
+use admin::cluster::{Cluster, Live};
+use admin::failure::Failure;
+use admin::output::layers::Layers;
+use admin::output::modes::{mode_name, modes, place_text};
+use admin::output::{note, warn};
+use api::v1;
+use budget_file::Budget;
+use budget_file::diff::Diff;
+use budget_file::values::{Values, number, text};
+
+use super::overrides::Overridden;
+
+/// What the difference doesn't show.
+#[derive(Debug, Default)]
+pub struct Remarks {
+    shortfalls: Vec<String>,
+    notes: Vec<String>,
+}
+
+impl Remarks {
+    pub fn of_file(budget: &Budget) -> Self {
+        Self {
+            shortfalls: budget.misfit().into_iter().collect(),
+            notes: Vec::new(),
+        }
+    }
+
+    pub fn print(&self) {
+        self.notes.iter().for_each(|it| note(it));
+        for why in &self.shortfalls {
+            warn(&format!("a booking won't get all its slots: {why}"));
+        }
+    }
+}
+
+/// Adds to a difference what would change in force besides it.
+pub async fn ask(
+    cluster: &Cluster,
+    live: &Live,
+    (edits, overrides): (&[v1::Edit], &[Overridden]),
+    diff: &mut Diff,
+) -> Result<Remarks, Failure> {
+    let answer = cluster.preview(edits).await?;
+    let mut remarks = Remarks {
+        shortfalls: answer.shortfalls,
+        notes: Vec::new(),
+    };
+    for (after, layers) in answer.pools.iter().zip(&answer.layers) {
+        let name = &layers.name;
+        remarks.notes.extend(Layers::from(layers).lines());
+        let ended = overrides.iter().filter(|it| it.ended && it.pool == *name);
+        diff.add_result(
+            name,
+            ended.map(|it| text(it.field(), "in force")).collect(),
+            Vec::new(),
+        );
+        if diff.is_empty() {
+            // The calendar may have gone on since the pools were read.
+            continue;
+        }
+        let before = live
+            .pools
+            .iter()
+            .find(|it| it.status.iter().any(|it| it.name == *name));
+        let (mut from, mut to) = changed_modes(name, before, after);
+        let earlier = live.layers.iter().flatten().find(|it| it.name == *name);
+        let capacities = [earlier, Some(layers)].map(|it| it.and_then(|it| it.calendar_capacity));
+        from.push(number("capacity by the calendar", capacities[0]));
+        to.push(number("capacity by the calendar", capacities[1]));
+        diff.add_result(name, from, to);
+    }
+    Ok(remarks)
+}
+
+/// Returns the modes that differ, before and after.
+fn changed_modes(name: &str, before: Option<&v1::Pool>, after: &v1::Pool) -> (Values, Values) {
+    let mut all = BTreeMap::<_, [_; 2]>::new();
+    for (at, pool) in [before, Some(after)].into_iter().enumerate() {
+        for it in pool.into_iter().flat_map(modes) {
+            all.entry((it.region, it.class)).or_default()[at] = Some(mode_name(it.mode));
+        }
+    }
+    let changed = all.into_iter().filter_map(|((region, class), [from, to])| {
+        // A class is only listed while it is shut, but a region that isn't listed is gone.
+        let to = to.or(Some("open").filter(|_| !class.is_empty()))?;
+        let (from, field) = (from.unwrap_or("open"), place_text(name, region, class));
+        let field = format!("mode of {field}");
+        (from != to).then(|| {
+            (
+                text(field.clone(), from),
+                text(field, format!("{to} by the calendar")),
+            )
+        })
+    });
+    changed.unzip()
+}

@@ -1,0 +1,162 @@
+//! `preau region`: the regions of a pool.
+
+mod set;
+
+use admin::cluster;
+use admin::failure::Failure;
+use admin::output::Output;
+use admin::output::limits::{RegionLimits, limits_text};
+use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
+use admin::output::pools::Pools;
+use api::v1;
+use api::v1::change::Change;
+use clap::Subcommand;
+use serde::Serialize;
+
+use super::pool::read_pool;
+use crate::commands::apply::warn_of_removal;
+
+/// List, show, set and remove the regions of a pool.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    List(List),
+    Show(Show),
+    Set(set::Set),
+    Remove(Remove),
+}
+
+/// List the regions of one pool, or of all pools.
+#[derive(Debug, clap::Args)]
+#[command(after_help = format!("\
+{REGION_COLUMNS}
+
+Examples:
+  preau region list
+  preau region list ent --output json"))]
+struct List {
+    /// Name of the pool [default: all pools].
+    pool: Option<String>,
+    /// Read from any node without asking the leader; faster, but may be out of date.
+    #[arg(long)]
+    stale: bool,
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+/// Show one region.
+#[derive(Debug, clap::Args)]
+#[command(after_help = format!("\
+{REGION_COLUMNS}
+
+Example:
+  preau region show ent normandie"))]
+struct Show {
+    /// Name of the pool.
+    pool: String,
+    /// Name of the region.
+    region: String,
+    /// Read from any node without asking the leader; faster, but may be out of date.
+    #[arg(long)]
+    stale: bool,
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+/// Remove a region that holds no slots.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Example:
+  preau region set ent corse --nominal 0 --ceiling 0
+  preau region show ent corse                           # repeat until HELD is 0
+  preau region remove ent corse")]
+struct Remove {
+    /// Name of the pool.
+    pool: String,
+    /// Name of the region.
+    region: String,
+    #[command(flatten)]
+    cluster: cluster::Args,
+}
+
+#[derive(Serialize)]
+struct WithLimits<T, L> {
+    #[serde(flatten)]
+    it: T,
+    limits: L,
+}
+
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    match &args.command {
+        Command::List(args) => {
+            let cluster = args.cluster.cluster()?;
+            let pool = args.pool.as_deref().unwrap_or_default();
+            let pool = cluster.pool_name(pool, args.stale).await?;
+            let pools = Pools::from(cluster.pools(&pool, args.stale).await?);
+            let limits = cluster.regions(&pool, args.stale).await?.into_iter();
+            let limits = Vec::from_iter(limits.map(RegionLimits::from));
+            output.show(
+                &WithLimits {
+                    it: &pools,
+                    limits: &limits,
+                },
+                |_| regions_table(&pools.pools).trim_fmt() + &limits_text(&limits),
+            )
+        }
+        Command::Show(args) => {
+            let cluster = args.cluster.cluster()?;
+            let (pool, name) = cluster
+                .region_name((&args.pool, &args.region), args.stale)
+                .await?;
+            let mut pool = read_pool(&cluster, &pool, args.stale).await?;
+            pool.regions.retain(|region| region.name == name);
+            let Some(region) = pool.regions.first() else {
+                return Err(Failure::operation(format!(
+                    "region {:?} does not exist in pool {:?}; list its regions with: preau region list {}",
+                    name, pool.name, pool.name
+                )));
+            };
+            let mut limits = cluster.regions(&pool.name, args.stale).await?.into_iter();
+            let limits = limits.find(|it| it.name == name).map(RegionLimits::from);
+            output.show(
+                &WithLimits {
+                    it: region,
+                    limits: &limits,
+                },
+                |_| regions_table([&pool]).trim_fmt() + &limits_text(limits.as_slice()),
+            )
+        }
+        Command::Set(args) => set::run(args, output).await,
+        Command::Remove(args) => {
+            let cluster = args.cluster.cluster_to_change().await?;
+            let (pool, name) = cluster
+                .region_name((&args.pool, &args.region), false)
+                .await?;
+            let done = format!("region {name:?} of pool {pool:?} removed");
+            let before = cluster
+                .pools(&pool, false)
+                .await?
+                .pools
+                .pop()
+                .unwrap_or_default();
+            let connected = before
+                .regions
+                .iter()
+                .find(|it| it.name == name && it.leases > 0);
+            let change = Change::RemoveRegion(v1::RemoveRegion {
+                pool: pool.clone(),
+                name,
+            });
+            let changed = cluster.configure(vec![change], 0).await?;
+            if let Some(it) = connected {
+                warn_of_removal(&pool, &it.name, it.leases);
+            }
+            output.show(&changed, |c| c.text(&done))
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! The layers of a pool's settings, and which of them is in force.
+//!
+//! A pool and its regions have the values in force. A setting with more than the budget's own value
+//! also has a [`Stack`]. Each party writes only its own layer, so none can lose another's value.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::budget::overrides::{Key, Value};
+use crate::messages::settings::rules::{Mode, Reclaim, SessionRules};
+
+pub(crate) type Layers = BTreeMap<Key, Stack>;
+
+/// The layers of one setting, from the lowest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Stack {
+    /// The budget's own value. For a mode, it is always open.
+    pub own: Value,
+    /// The calendar's effect.
+    pub calendar: Option<Value>,
+    /// A program's latest value, and the budget's own at that time. A new own value is later still,
+    /// and so it counts until an undo takes it back.
+    pub signal: Option<(Value, Value)>,
+    /// A plain opening or closure, and when it was set. It lasts until its place's next entry.
+    pub plain: Option<(Value, i64)>,
+    pub overridden: Option<Overridden>,
+}
+
+/// An operator's value for an emergency. Times are in seconds since 1970 (UTC).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Overridden {
+    pub value: Value,
+    pub since_s: i64,
+    pub until_s: Option<i64>,
+    /// Of the session limits, those that it overrides.
+    pub fields: Fields,
+}
+
+/// A bit for each session limit, in the order of [`limits`].
+pub(crate) type Fields = u8;
+/// `max_s`, `when_waiting_s` and `reclaim`, which decide how long a session can last.
+const LENGTH: Fields = 0b111;
+
+impl Stack {
+    pub fn new(own: Value) -> Self {
+        Self {
+            own,
+            calendar: None,
+            signal: None,
+            plain: None,
+            overridden: None,
+        }
+    }
+
+    /// Returns the value in force.
+    pub fn in_force(&self) -> Value {
+        let usual = self.usual();
+        let Some(it) = &self.overridden else {
+            return usual.clone();
+        };
+        match (&it.value, usual) {
+            // A freeze admits users, so it must not keep the doors open outside the hours.
+            (Value::Mode(Mode::Frozen, _), Value::Mode(Mode::Closed | Mode::Paused, _))
+                if self.plain.is_none() =>
+            {
+                usual.clone()
+            }
+            (Value::Sessions(..), _) => mixed(usual, &it.value, it.fields),
+            _ => it.value.clone(),
+        }
+    }
+
+    /// Returns the value that is in force without the override.
+    pub fn usual(&self) -> &Value {
+        let plain = self.plain.as_ref().map(|it| &it.0);
+        plain
+            .or(self.signal())
+            .or(self.calendar.as_ref())
+            .unwrap_or(&self.own)
+    }
+
+    /// Returns the signal, if it counts.
+    pub fn signal(&self) -> Option<&Value> {
+        let (value, own) = self.signal.as_ref()?;
+        (*own == self.own).then_some(value)
+    }
+
+    pub fn set_override(&mut self, value: Value, since_s: i64, until_s: Option<i64>) {
+        let fields = LENGTH | differing(self.usual(), &value);
+        if mutation::on("override-loses-own") {
+            self.own = value.clone();
+        }
+        self.overridden = Some(Overridden {
+            value,
+            since_s,
+            until_s,
+            fields,
+        });
+    }
+
+    /// Takes the session limits in which a request differs from those in force. It only repeats the
+    /// others, because its message has room for all.
+    pub fn set_sessions(&mut self, to: &Value) {
+        let named = differing(&self.in_force(), to);
+        self.own = mixed(&self.own, to, named);
+        self.overridden
+            .iter_mut()
+            .for_each(|it| it.fields &= !named);
+    }
+
+    /// Whether it has more than the budget's own value.
+    pub fn is_needed(&self) -> bool {
+        *self != Self::new(self.own.clone())
+    }
+
+    /// Returns the values of all layers.
+    pub fn values(&self) -> impl Iterator<Item = &Value> {
+        let upper = [
+            self.calendar.as_ref(),
+            self.signal.as_ref().map(|it| &it.0),
+            self.plain.as_ref().map(|it| &it.0),
+            self.overridden.as_ref().map(|it| &it.value),
+        ];
+        upper.into_iter().flatten().chain([&self.own])
+    }
+}
+
+fn limits(value: &Value) -> [Option<u32>; 6] {
+    let Value::Sessions(it, reclaim) = value else {
+        return [None; 6];
+    };
+    let shortens = (*reclaim == Reclaim::Shorten).then_some(1);
+    [
+        it.max_s,
+        it.when_waiting_s,
+        shortens,
+        it.idle_s,
+        Some(it.warning_s),
+        Some(it.min_s),
+    ]
+}
+
+fn differing(a: &Value, b: &Value) -> Fields {
+    let pairs = limits(a).into_iter().zip(limits(b)).enumerate();
+    pairs.map(|(at, (a, b))| Fields::from(a != b) << at).sum()
+}
+
+/// Returns session limits with some fields of others. They are lowered until they fit together.
+fn mixed(base: &Value, top: &Value, fields: Fields) -> Value {
+    let (base, top) = (limits(base), limits(top));
+    let pick = |at: usize| {
+        if fields >> at & 1 == 1 {
+            top[at]
+        } else {
+            base[at]
+        }
+    };
+    let within = |limit: Option<u32>, most: Option<u32>| Some(limit?.min(most.or(limit)?));
+    let (max_s, when_waiting_s) = (pick(0), within(pick(1), pick(0)));
+    let session = SessionRules {
+        max_s,
+        idle_s: within(pick(3), max_s),
+        when_waiting_s,
+        warning_s: pick(4).unwrap_or(0),
+        min_s: within(pick(5), when_waiting_s).unwrap_or(0),
+    };
+    let reclaim = pick(2)
+        .and(when_waiting_s)
+        .map_or(Reclaim::Wait, |_| Reclaim::Shorten);
+    Value::Sessions(session, reclaim)
+}

@@ -1,0 +1,143 @@
+//! Edits that name a layer of a pool's settings, and what the leader writes into the calendar's.
+
+use serde::{Deserialize, Serialize};
+
+use crate::limits::{MAX_CALENDAR_ENTRIES, MAX_EFFECTS};
+use crate::messages::check;
+use crate::messages::refusal::Refusal;
+use crate::messages::settings::rules::Mode;
+
+/// A setting that an operator can override.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Overridable {
+    /// The mode of a place.
+    Mode(Place),
+    /// The pool's capacity.
+    Capacity,
+    /// The ceiling of this region.
+    Ceiling(String),
+    /// The slots of this region's portal.
+    PortalSlots(String),
+    /// The limits of sessions, and how slots are reclaimed.
+    Sessions,
+    /// The new users per minute of this region.
+    Rate(String),
+}
+
+/// A pool, a region, or a class in one of them: whatever has a mode.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Place {
+    /// The whole pool if `None`.
+    pub region: Option<String>,
+    /// All users if `None`.
+    pub class: Option<String>,
+}
+
+impl Place {
+    /// Makes a place.
+    pub fn new(region: Option<String>, class: Option<String>) -> Self {
+        Self { region, class }
+    }
+}
+
+/// An edit of a pool that needs cluster version 6.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EditPool {
+    /// The pool's name.
+    pub pool: String,
+    /// The edit.
+    pub edit: PoolEdit,
+}
+
+/// What an [`EditPool`] does. The position of a variant is its tag.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum PoolEdit {
+    /// The request's later changes set the budget's own values, and no other layer.
+    Own,
+    /// The request may leave a capacity below the nominals and bookings.
+    Lowered,
+    /// Sets [`Scheduled::since_s`](crate::Scheduled::since_s) of the entries with these names.
+    Since(Vec<(String, i64)>),
+    /// Ends an override. For a mode, it also ends what a plain opening or closure has set.
+    EndOverride(Overridable),
+}
+
+impl EditPool {
+    /// Makes an edit.
+    pub fn new(pool: &str, edit: PoolEdit) -> Self {
+        let pool = pool.into();
+        Self { pool, edit }
+    }
+
+    pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
+        check::name(&field("pool"), &self.pool)?;
+        match &self.edit {
+            PoolEdit::Since(all) => {
+                check::number(&field("since"), all.len(), &(0..=MAX_CALENDAR_ENTRIES))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The leader's request to bring the calendar's effect up to date. It makes no revision.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FollowCalendar {
+    /// The pool's name.
+    pub pool: String,
+    /// The revision of the budget from which the effects follow. Another one refuses them.
+    pub revision: u64,
+    /// The leader's wall clock, in seconds since 1970 (UTC).
+    pub now_s: i64,
+    /// At most [`MAX_EFFECTS`].
+    pub effects: Vec<Effect>,
+}
+
+/// A difference between what the calendar says and what the state has. Its position is its tag.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Effect {
+    /// A place has this mode and reason, because of the entry with the last name.
+    Mode(Place, Mode, String, String),
+    /// The pool has this capacity because of this entry; its own if `None`.
+    Capacity(Option<u64>, String),
+    /// This region's bookings claim these slots.
+    Booked(String, u64),
+    /// This entry has ended the plain opening or closure of a place.
+    EndPlain(Place, String),
+    /// This entry has ended an operator's pause of a place.
+    EndPause(Place, String),
+    /// A pool of an earlier cluster version gets layers, and nothing in force changes. The calendar
+    /// says this capacity, and other modes than the present ones for these places.
+    Adopt(Option<u64>, Vec<Place>),
+}
+
+impl FollowCalendar {
+    /// Makes a request.
+    pub fn new(pool: &str, revision: u64, now_s: i64, effects: Vec<Effect>) -> Self {
+        Self {
+            pool: pool.into(),
+            revision,
+            now_s,
+            effects,
+        }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        check::name("pool", &self.pool)?;
+        check::number("effects", self.effects.len(), &(0..=MAX_EFFECTS))?;
+        self.effects.iter().try_for_each(|effect| match effect {
+            Effect::Mode(.., entry)
+            | Effect::Capacity(_, entry)
+            | Effect::EndPlain(_, entry)
+            | Effect::EndPause(_, entry) => check::name("entry", entry),
+            Effect::Booked(_, slots) => check::slots("booked", *slots),
+            Effect::Adopt(..) => Ok(()),
+        })
+    }
+}
