@@ -16,6 +16,7 @@ mod certificates;
 mod console;
 mod damaged_log;
 mod frozen_node;
+mod in_force;
 mod killed_front_end;
 mod killed_nodes;
 mod lease_holder;

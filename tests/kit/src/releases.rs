@@ -35,7 +35,13 @@ pub fn last() -> Option<Release> {
     RELEASES.last().and_then(release)
 }
 
-/// Builds the releases before it. Tests with `older_releases` in their names run in `.ci/release`.
+/// Builds the release of this version.
+pub fn of(version: &str) -> Option<Release> {
+    RELEASES.iter().find(|it| it.1 == version).and_then(release)
+}
+
+/// Builds the releases before the last. Tests with `older_releases` in their names run in
+/// `.ci/release`.
 pub fn older() -> impl Iterator<Item = Release> {
     RELEASES[..RELEASES.len() - 1].iter().filter_map(release)
 }

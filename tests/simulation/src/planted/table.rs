@@ -156,6 +156,13 @@ pub const FINDERS: &[(&str, Finder)] = &[
         "wish-outlives-holder",
         story("stories::wish_of_a_dead_holder_lapses", "PeopleFirst"),
     ),
+    ("calendar-in-paris", law("law 1 is broken")),
+    ("rename-forgets-date", law("law 2 is broken")),
+    ("undo-forgets-date", law("law 3 is broken")),
+    ("override-loses-own", law("law 4 is broken")),
+    ("export-in-force", law("law 5 is broken")),
+    ("booking-by-today", law("law 6 is broken")),
+    ("set-ends-overrides", law("law 7 is broken")),
     ("free-unacknowledged", gates(1, 15, "found Budget")),
     ("copy-outlives-lease", gates(8, 115, "found Budget")),
     ("return-shared", gates(1, 0, "found Budget")),
@@ -175,6 +182,14 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("unknown-witness", gates(48, 39, "found Fence")),
     ("inherit-unchecked", gates(48, 1_631, "found Budget")),
 ];
+
+const fn law(text: &'static str) -> Finder {
+    Finder::Test {
+        program: "--workspace --test cluster",
+        name: "in_force::settings_that_work_alone_work_in_pairs",
+        text,
+    }
+}
 
 const fn story(name: &'static str, text: &'static str) -> Finder {
     Finder::Test {

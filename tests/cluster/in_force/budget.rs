@@ -1,0 +1,237 @@
+//! The model's budget, and what its calendar says at a time. It uses no code of the product: it
+//! walks through all days, and lets each occurrence happen.
+
+use std::collections::BTreeMap;
+
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ToSpan as _};
+
+pub const HOUR: i64 = 3_600;
+pub const DAY: i64 = 24 * HOUR;
+pub const NOMINAL: u64 = 30;
+pub const UNLIMITED: u64 = 1_000_000_000_000;
+/// The entry with which a command sets the capacity of a pool that has a calendar for it.
+pub const BY_HAND: &str = "set-by-hand";
+/// The reclaim time and a lease lifetime.
+const LEAD_S: i64 = 601;
+pub const REGIONS: [(&str, &str); 3] = [
+    ("corse", "Europe/Paris"),
+    ("martinique", "America/Martinique"),
+    ("reunion", "Indian/Reunion"),
+];
+
+/// A region and a class. Either can be empty.
+pub type Place = (&'static str, &'static str);
+/// The name of a mode, and its reason.
+pub type Mode = (&'static str, &'static str);
+pub const OPEN: Mode = ("open", "");
+/// The name of a limit in the file, and its region, if it has one.
+pub type Limit = (&'static str, &'static str);
+pub const CAPACITY: Limit = ("capacity", "");
+
+pub fn places() -> impl Iterator<Item = Place> {
+    let regions = [""].into_iter().chain(REGIONS.map(|it| it.0));
+    regions.flat_map(|region| [(region, ""), (region, "parents")])
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum When {
+    At(i64),
+    /// The local hour and minute, on the first days of each week.
+    Days(i8, i8, i8),
+}
+
+/// In one second, the later of these actions has the last word.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Action {
+    Open,
+    Resume,
+    Pause,
+    Close,
+    Capacity(std::cmp::Reverse<u64>),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Entry {
+    pub name: String,
+    pub place: Place,
+    pub when: When,
+    pub action: Action,
+    /// When it was applied.
+    pub since_s: i64,
+}
+
+/// A booking of Corse for two hours.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Booking {
+    pub at_s: i64,
+    pub slots: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    Accepted,
+    Warned,
+    Refused,
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Budget {
+    pub limits: BTreeMap<Limit, u64>,
+    pub entries: Vec<Entry>,
+    pub booking: Option<Booking>,
+}
+
+impl Entry {
+    /// Returns its occurrences in the last nine days, or on its one date.
+    pub fn occurrences(&self, now_s: i64) -> Vec<i64> {
+        let all = match self.when {
+            When::At(at_s) => {
+                let counts = at_s > self.since_s || matches!(self.action, Action::Capacity(_));
+                Vec::from_iter(counts.then_some(at_s))
+            }
+            When::Days(days, hour, minute) => {
+                let zone = REGIONS.iter().find(|it| it.0 == self.place.0);
+                let zone = TimeZone::get(zone.map_or("Europe/Paris", |it| it.1)).unwrap();
+                let first = Timestamp::from_second(now_s - 9 * DAY).unwrap();
+                let dates = zone.to_datetime(first).date().series(1.day()).take(11);
+                let dates = dates.filter(|it| it.weekday().to_monday_zero_offset() < days);
+                let times = dates.map(|it| zone.to_timestamp(it.at(hour, minute, 0, 0)).unwrap());
+                times.map(Timestamp::as_second).collect()
+            }
+        };
+        all.into_iter().filter(|&it| it <= now_s).collect()
+    }
+
+    fn text(&self) -> String {
+        let mut text = format!("[[pool.calendar]]\nname = '{}'\n", self.name);
+        for (key, name) in [("region", self.place.0), ("class", self.place.1)] {
+            if !name.is_empty() {
+                text += &format!("{key} = '{name}'\n");
+            }
+        }
+        text += &match self.when {
+            When::At(at_s) => format!("at = '{}'\n", moment(at_s)),
+            When::Days(days, hour, minute) => {
+                let last = if days == 5 { "fri" } else { "sun" };
+                format!("days = 'mon-{last}'\ntime = '{hour:02}:{minute:02}'\n")
+            }
+        };
+        text + &match self.action {
+            Action::Open => "action = 'open'\n".into(),
+            Action::Resume => "action = 'resume'\n".into(),
+            Action::Pause => "action = 'pause'\nreason = 'midi'\n".into(),
+            Action::Close => "action = 'close'\nreason = 'nuit'\n".into(),
+            Action::Capacity(it) => format!("action = 'capacity'\ncapacity = {}\n", it.0),
+        }
+    }
+}
+
+impl Budget {
+    pub fn first() -> Self {
+        let limits = [
+            (CAPACITY, 120),
+            (("idle_s", ""), 1_200),
+            (("max_s", ""), 7_200),
+            (("ceiling", "reunion"), 80),
+            (("new_users_per_minute", "martinique"), 900),
+        ];
+        Self {
+            limits: limits.into(),
+            ..Self::default()
+        }
+    }
+
+    fn past(&self, place: Place, now_s: i64) -> Vec<Action> {
+        let mut past = Vec::new();
+        for entry in self.entries.iter().filter(|it| it.place == place) {
+            let times = entry.occurrences(now_s).into_iter();
+            past.extend(times.map(|at_s| (at_s, entry.name == BY_HAND, entry.action)));
+        }
+        past.sort();
+        past.into_iter().map(|it| it.2).collect()
+    }
+
+    pub fn mode(&self, place: Place, now_s: i64) -> Mode {
+        let next = |mode: Mode, action| match (action, mode.0) {
+            (Action::Close, _) => ("closed", "nuit"),
+            (Action::Pause, "open") => ("paused", "midi"),
+            (Action::Open, "closed") | (Action::Resume, "paused") => OPEN,
+            _ => mode,
+        };
+        self.past(place, now_s).into_iter().fold(OPEN, next)
+    }
+
+    pub fn calendars_capacity(&self, now_s: i64) -> Option<u64> {
+        let mut past = self.past(("", ""), now_s).into_iter().rev();
+        past.find_map(|it| match it {
+            Action::Capacity(slots) => Some(slots.0),
+            _ => None,
+        })
+    }
+
+    pub fn capacity(&self, now_s: i64) -> u64 {
+        let own = self.limits[&CAPACITY];
+        self.calendars_capacity(now_s).unwrap_or(own)
+    }
+
+    pub fn booked(&self, now_s: i64) -> u64 {
+        let claims = |it: &Booking| (it.at_s - LEAD_S..it.at_s + 2 * HOUR).contains(&now_s);
+        self.booking.filter(claims).map_or(0, |it| it.slots)
+    }
+
+    /// A booking is refused only if no capacity of the budget has room for it by then.
+    pub fn verdict(&self, now_s: i64) -> Verdict {
+        let Some(Booking { at_s, slots }) = self.booking else {
+            return Verdict::Accepted;
+        };
+        let (from_s, end_s) = (at_s.max(now_s), at_s + 2 * HOUR);
+        let known = self
+            .entries
+            .iter()
+            .filter_map(|it| match (it.when, it.action) {
+                (When::At(at_s), _) if at_s > from_s => None,
+                (_, Action::Capacity(slots)) => Some(slots.0),
+                _ => None,
+            });
+        let most = known.fold(self.limits[&CAPACITY], u64::max);
+        let fits = |capacity| slots + 2 * NOMINAL <= capacity;
+        let mut minutes = (from_s..end_s).step_by(60);
+        match end_s <= now_s {
+            false if !fits(most) => Verdict::Refused,
+            false if minutes.all(|at_s| fits(self.capacity(at_s))) => Verdict::Accepted,
+            _ => Verdict::Warned,
+        }
+    }
+
+    /// Returns the budget file.
+    pub fn text(&self) -> String {
+        let keys = |region: &str, of_session: bool| {
+            let limits = self.limits.iter().filter(|((name, place), _)| {
+                *place == region && name.ends_with("_s") == of_session
+            });
+            String::from_iter(limits.map(|((name, _), value)| format!("{name} = {value}\n")))
+        };
+        let mut text = format!(
+            "[[pool]]\nname = 'ent'\nttl_ms = 1000\nreclaim_after_s = 600\n{}\
+             class = [{{ name = 'pupils' }}, {{ name = 'parents' }}]\n[pool.session]\n{}",
+            keys("", false),
+            keys("", true)
+        );
+        for (name, zone) in REGIONS {
+            text += &format!("[[pool.region]]\nname = '{name}'\nzone = '{zone}'\n");
+            text += &format!("nominal = {NOMINAL}\n{}", keys(name, false));
+        }
+        text.extend(self.entries.iter().map(Entry::text));
+        text.extend(self.booking.map(|Booking { at_s, slots }| {
+            let (at, ends) = (moment(at_s), moment(at_s + 2 * HOUR));
+            "[[pool.booking]]\nname = 'bac'\nregion = 'corse'\n".to_owned()
+                + &format!("slots = {slots}\nat = '{at}'\nends = '{ends}'\n")
+        }));
+        text
+    }
+}
+
+pub fn moment(unix_s: i64) -> String {
+    Timestamp::from_second(unix_s).unwrap().to_string()
+}

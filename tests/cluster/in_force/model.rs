@@ -1,0 +1,358 @@
+//! The four layers, and what each step does to them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::budget::{
+    Action, BY_HAND, Booking, Budget, CAPACITY, Entry, HOUR, Limit, Mode, OPEN, Place, REGIONS,
+    UNLIMITED, Verdict, When, places,
+};
+use super::steps::{Edit, Step};
+
+/// Each mode and limit by its name, in words. A limit that isn't set is left out.
+pub type InForce = BTreeMap<String, String>;
+
+#[derive(Debug, Clone, Copy)]
+struct Override<T> {
+    value: T,
+    since_s: i64,
+    until_s: Option<i64>,
+    /// Whether it outlasts commands on the whole pool.
+    is_regional: bool,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Model {
+    pub now_s: i64,
+    pub budget: Budget,
+    earlier: Option<Budget>,
+    limits: BTreeMap<Limit, Override<Option<u64>>>,
+    modes: BTreeMap<Place, Override<Mode>>,
+    /// What a plain `open` or `close` has set, and when.
+    plain: BTreeMap<Place, (Mode, i64)>,
+    /// Each value, with the budget's own at that time.
+    signals: BTreeMap<Limit, (u64, Option<u64>)>,
+    names: u32,
+}
+
+impl Model {
+    pub fn new(now_s: i64, budget: Budget) -> Self {
+        Self {
+            now_s,
+            budget,
+            ..Self::default()
+        }
+    }
+
+    pub fn in_force(&self) -> InForce {
+        let mut all = InForce::new();
+        for place in places() {
+            let (mode, reason) = self.mode(place);
+            all.insert(format!("mode {place:?}"), format!("{mode} {reason}"));
+        }
+        let limits = self.budget.limits.keys().chain(self.limits.keys());
+        for &limit in limits.chain(self.signals.keys()) {
+            let value = self.limits.get(&limit).map(|it| it.value);
+            let value = value.unwrap_or(self.usual(limit));
+            all.extend(value.map(|it| (format!("{limit:?}"), it.to_string())));
+        }
+        all.insert("booked".into(), self.budget.booked(self.now_s).to_string());
+        all
+    }
+
+    pub fn overridden_limits(&self) -> usize {
+        self.limits.len()
+    }
+
+    fn usual(&self, limit: Limit) -> Option<u64> {
+        let own = self.budget.limits.get(&limit).copied();
+        match self.signals.get(&limit) {
+            _ if limit == CAPACITY => Some(self.budget.capacity(self.now_s)),
+            Some(&(value, over)) if over == own => Some(value),
+            _ => own,
+        }
+    }
+
+    fn usual_mode(&self, place: Place) -> Mode {
+        let plain = self.plain.get(&place).map(|it| it.0);
+        plain.unwrap_or(self.budget.mode(place, self.now_s))
+    }
+
+    fn mode(&self, place: Place) -> Mode {
+        let usual = self.usual_mode(place);
+        let is_outside_hours = usual != OPEN && !self.plain.contains_key(&place);
+        let overridden = self.modes.get(&place).map(|it| it.value);
+        let overridden = overridden.filter(|it| it.0 != "frozen" || !is_outside_hours);
+        overridden.unwrap_or(usual)
+    }
+
+    /// Returns the budget that an edit of the file leads to.
+    pub fn edited(&mut self, edit: Edit) -> Budget {
+        let (mut budget, now_s) = (self.budget.clone(), self.now_s);
+        let (at, whole) = (|hours| When::At(now_s + hours * HOUR), ("", ""));
+        let capacity = |slots| Action::Capacity(Reverse(slots));
+        let mut add = |place, when, action| {
+            self.names += 1;
+            let is_new = |it: &Entry| (it.place, it.when, it.action) != (place, when, action);
+            if budget.entries.iter().all(is_new) {
+                let name = format!("entry-{}", self.names);
+                budget.entries.push(Entry {
+                    name,
+                    place,
+                    when,
+                    action,
+                    since_s: now_s,
+                });
+            }
+        };
+        match edit {
+            Edit::Hours(place, days, (closes, opens)) => {
+                add(place, When::Days(days, closes, 30), Action::Close);
+                add(place, When::Days(days, opens, 30), Action::Open);
+            }
+            Edit::Lunch(place) => {
+                add(place, When::Days(5, 12, 30), Action::Pause);
+                add(place, When::Days(5, 14, 0), Action::Resume);
+            }
+            Edit::Resume(place) => add(place, When::Days(7, 15, 0), Action::Resume),
+            Edit::Works(place, hours) => {
+                add(place, at(hours), Action::Close);
+                add(place, at(hours + 4), Action::Open);
+            }
+            Edit::NightCapacity(slots) => {
+                add(whole, When::Days(7, 22, 0), capacity(slots));
+                add(whole, When::Days(7, 7, 0), capacity(130));
+            }
+            Edit::DatedCapacity(hours, slots) => add(whole, at(hours), capacity(slots)),
+            Edit::Booking(hours, slots) => {
+                let at_s = now_s + hours * HOUR;
+                budget.booking = Some(Booking { at_s, slots });
+            }
+            Edit::Limit(limit, value) => drop(budget.limits.insert(limit, value)),
+            Edit::Remove(nth) if nth < budget.entries.len() => drop(budget.entries.remove(nth)),
+            Edit::Rename => {
+                budget.entries.reverse();
+                for entry in budget.entries.iter_mut().filter(|it| it.name != BY_HAND) {
+                    self.names += 1;
+                    entry.name = format!("entry-{}", self.names);
+                }
+            }
+            Edit::Remove(_) | Edit::Nothing => {}
+        }
+        budget
+    }
+
+    /// Makes a budget the present one, and returns how `apply` judges it.
+    pub fn apply(&mut self, budget: Budget, ends_overrides: bool) -> Verdict {
+        let verdict = budget.verdict(self.now_s);
+        if verdict != Verdict::Refused {
+            self.limits.retain(|_, _| !ends_overrides);
+            self.revise(budget);
+        }
+        verdict
+    }
+
+    fn revise(&mut self, budget: Budget) {
+        let lines = |it: &Budget| {
+            let mut sorted = it.clone();
+            sorted.entries.sort_by(|a, b| a.name.cmp(&b.name));
+            sorted.text()
+        };
+        if lines(&budget) != lines(&self.budget) {
+            self.earlier = Some(std::mem::replace(&mut self.budget, budget));
+        }
+    }
+
+    /// Takes a step that needs no file, and returns how its command ends.
+    pub fn take(&mut self, step: Step) -> Verdict {
+        match step {
+            Step::Restore(_) => self.earlier = None,
+            Step::Undo => return self.undo(),
+            Step::Set(limit, value) => self.set(limit, value),
+            Step::Book(hours, _) if hours < 0 => return Verdict::Refused,
+            Step::Book(hours, slots) => {
+                let budget = self.edited(Edit::Booking(hours, slots));
+                return self.apply(budget, false);
+            }
+            Step::Autoscale(region, slots) => {
+                let limit = ("portal_slots", region);
+                if self.usual(limit) != Some(slots) {
+                    let own = self.budget.limits.get(&limit).copied();
+                    self.signals.insert(limit, (slots, own));
+                }
+            }
+            Step::Mode(verb, place, hours) => self.set_mode(verb, place, hours),
+            Step::Slots(region, slots) => self.step_up(region, slots),
+            Step::Everyone(hours) => self.let_everyone_in(hours),
+            Step::Reset("") => {
+                self.limits.retain(|_, it| it.is_regional);
+                self.modes.retain(|_, it| it.is_regional);
+            }
+            Step::Reset(region) => {
+                self.limits
+                    .retain(|it, _| it.1 != region || it.0 == "ceiling");
+                self.modes.retain(|it, _| it.0 != region);
+            }
+            Step::ResetAll => (self.limits, self.modes, self.plain) = Default::default(),
+            _ => {}
+        }
+        Verdict::Accepted
+    }
+
+    /// Ends what has had its time.
+    pub fn tick(&mut self) {
+        let now_s = self.now_s;
+        self.budget
+            .entries
+            .iter_mut()
+            .for_each(|it| it.since_s = it.since_s.min(now_s));
+        let entries = &self.budget.entries;
+        let has_come = |place, since_s: i64, counts: &dyn Fn(Action) -> bool| {
+            let mut own = entries
+                .iter()
+                .filter(|it| it.place == place && counts(it.action));
+            own.any(|it| {
+                let since_s = since_s.max(it.since_s);
+                it.occurrences(now_s)
+                    .last()
+                    .is_some_and(|&at_s| at_s > since_s)
+            })
+        };
+        self.plain.retain(|&place, (mode, since_s)| {
+            *since_s = now_s.min(*since_s);
+            !has_come(place, *since_s, &|action| match action {
+                Action::Open | Action::Close => true,
+                Action::Pause | Action::Resume => *mode == OPEN,
+                Action::Capacity(_) => false,
+            })
+        });
+        self.modes.retain(|&place, it| {
+            it.since_s = now_s.min(it.since_s);
+            let pauses = |it: &Entry| it.place == place && it.action == Action::Pause;
+            let resumes = it.value.0 == "paused"
+                && !entries.iter().any(pauses)
+                && has_come(place, it.since_s, &|it| it == Action::Resume);
+            it.until_s.map_or(!resumes, |until_s| now_s < until_s)
+        });
+        self.limits
+            .retain(|_, it| it.until_s.is_none_or(|until_s| now_s < until_s));
+    }
+
+    fn undo(&mut self) -> Verdict {
+        let Some(mut earlier) = self.earlier.clone() else {
+            return Verdict::Refused;
+        };
+        for entry in &mut earlier.entries {
+            let what = |it: &Entry| (it.place, it.when, it.action);
+            let same = self
+                .budget
+                .entries
+                .iter()
+                .find(|it| what(it) == what(entry));
+            if matches!(entry.when, When::Days(..)) {
+                entry.since_s = same.map_or(self.now_s, |it| it.since_s);
+            }
+        }
+        self.revise(earlier);
+        Verdict::Accepted
+    }
+
+    fn set(&mut self, limit: Limit, value: u64) {
+        let (mut budget, now_s) = (self.budget.clone(), self.now_s);
+        budget.limits.insert(limit, value);
+        if limit == CAPACITY && budget.capacity(now_s) != value {
+            budget.entries.retain(|it| it.name != BY_HAND);
+            budget.entries.push(Entry {
+                name: BY_HAND.into(),
+                place: ("", ""),
+                when: When::At(now_s),
+                action: Action::Capacity(Reverse(value)),
+                since_s: now_s,
+            });
+        }
+        match self.limits.get_mut(&limit) {
+            // The session limits are lifted together, and so they come back together.
+            Some(it) if limit.0 == "max_s" => it.value = Some(value),
+            _ => drop(self.limits.remove(&limit)),
+        }
+        self.revise(budget);
+    }
+
+    fn until<T>(&self, value: T, until_s: Option<i64>, is_regional: bool) -> Override<T> {
+        Override {
+            value,
+            since_s: self.now_s,
+            until_s,
+            is_regional,
+        }
+    }
+
+    fn set_mode(&mut self, verb: &str, place: Place, hours: Option<i64>) {
+        let mode = match verb {
+            "open" => OPEN,
+            "close" => ("closed", "main"),
+            "pause" => ("paused", "main"),
+            _ => ("frozen", "main"),
+        };
+        let lasts = self.modes.get(&place).is_none_or(|it| it.until_s.is_none());
+        let until_s = hours.map(|it| self.now_s + it * HOUR);
+        if until_s.is_some() || ["pause", "freeze"].contains(&verb) {
+            self.modes
+                .insert(place, self.until(mode, until_s, !place.0.is_empty()));
+        } else if !(self.mode(place) == mode && lasts) {
+            self.set_plain(place, mode);
+        }
+    }
+
+    fn set_plain(&mut self, place: Place, mode: Mode) {
+        self.modes.remove(&place);
+        if mode == self.usual_mode(place) {
+            return;
+        }
+        match mode == self.budget.mode(place, self.now_s) {
+            true => self.plain.remove(&place),
+            false => self.plain.insert(place, (mode, self.now_s)),
+        };
+    }
+
+    fn step_up(&mut self, region: &'static str, slots: u64) {
+        let place = (region, "");
+        let is_stopped = !["open", "closed"].contains(&self.mode(place).0);
+        if !is_stopped || self.modes.remove(&place).is_none() {
+            self.set_plain(place, OPEN);
+        }
+        let (limit, slots) = match region {
+            "" => (CAPACITY, slots.min(self.budget.capacity(self.now_s))),
+            _ => (("portal_slots", region), slots),
+        };
+        self.limits
+            .insert(limit, self.until(Some(slots), None, !region.is_empty()));
+    }
+
+    fn let_everyone_in(&mut self, hours: Option<i64>) {
+        let until_s = hours.map(|it| self.now_s + it * HOUR + 1);
+        let mut lifted = vec![(CAPACITY, Some(UNLIMITED)), (("max_s", ""), None)];
+        for (region, _) in REGIONS {
+            lifted.push((("portal_slots", region), Some(UNLIMITED)));
+            for limit in [("ceiling", region), ("new_users_per_minute", region)] {
+                let is_set = self.usual(limit).is_some() || self.limits.contains_key(&limit);
+                lifted.extend(is_set.then_some((limit, None)));
+            }
+        }
+        for (limit, value) in lifted {
+            if !self.limits.get(&limit).is_some_and(|it| it.is_regional) {
+                self.limits.insert(limit, self.until(value, until_s, false));
+            }
+        }
+        for place in places() {
+            let has_hours = self.budget.entries.iter().any(|it| it.place == place);
+            let is_meant = match self.modes.get(&place) {
+                Some(it) => !it.is_regional,
+                None => has_hours || place == ("", "") || self.mode(place) != OPEN,
+            };
+            if is_meant {
+                self.modes.insert(place, self.until(OPEN, until_s, false));
+            }
+        }
+    }
+}
