@@ -2,6 +2,7 @@
 //! with the limits of disk and network. They also compare two builds, and measure how Préau scales,
 //! how fast it recovers and how it resists an attack.
 
+mod budget;
 mod compare;
 mod connection;
 mod environment;
@@ -76,6 +77,8 @@ enum What {
     /// Measure what one report per second from each holder costs, by number of holders, regions and
     /// pools.
     Scale(scale::Args),
+    /// Measure `preau apply` and the opening of 4,096 regions, and the check of many bookings.
+    Budget(environment::Args),
     /// Measure how long a cluster takes to recover from a restart and from a crash.
     Recover(recover::Args),
     /// Measure a gate with 100,000 waiting users, behind nginx and under a flood of requests.
@@ -148,6 +151,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::CompareRedis(args) => compare::redis(args).await,
         What::GrantLatency(args) => grant_latency::run(args).await,
         What::Scale(args) => scale::run(args).await,
+        What::Budget(args) => budget::run(args).await,
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
         What::GateSpeed(args) => gate::speed::run(args).await,

@@ -29,7 +29,7 @@ const LEADER_WITHIN: Duration = Duration::from_secs(60);
 const STATUS_WITHIN: Duration = Duration::from_secs(1);
 /// Pause between status calls.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// Maximum changes per call. The API allows 5,000.
+/// Maximum changes per call. Earlier releases allow 5,000.
 const CHANGES: usize = 4_000;
 
 /// Running cluster.
