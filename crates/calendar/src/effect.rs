@@ -195,20 +195,22 @@ impl<'a> Calendar<'a> {
         ties
     }
 
-    /// Returns the name of an entry that has come since an operator set a mode. Occurrences from
+    /// Returns the first occurrence that has come since an operator set a mode. Those from
     /// before the entry was set don't count: the operator's word is the later one.
     fn has_come(
         &self,
         place: &Place,
         (since_s, now_s): (i64, i64),
         ends: impl Fn(&Action) -> bool,
-    ) -> Option<String> {
-        let mut ending = self
+    ) -> Option<(i64, String)> {
+        let ending = self
             .entries(place)
             .iter()
             .filter(|it| ends(&it.entry.action));
-        let found = ending.find(|it| it.rule.last(now_s) > Some(since_s.max(it.since_s)));
-        Some(found?.entry.name.clone())
+        let times =
+            ending.filter_map(|it| Some((it.rule.next(since_s.max(it.since_s))?, it.entry)));
+        let (at_s, entry) = times.min_by_key(|it| it.0).filter(|it| it.0 <= now_s)?;
+        Some((at_s, entry.name.clone()))
     }
 
     fn effects_on(&self, known: &ModeLayers, now_s: i64) -> impl Iterator<Item = Effect> + use<> {
@@ -227,8 +229,10 @@ impl<'a> Calendar<'a> {
         let pause = paused_s
             .and_then(|since_s| self.has_come(place, (since_s, now_s), |it| *it == Action::Resume));
         let ends = [
-            plain.map(|entry| Effect::EndPlain(at(), entry)),
-            pause.map(|entry| Effect::EndPause(at(), entry)),
+            plain.map(|(at_s, entry)| Effect::EndPlain(at(), at_s, entry)),
+            (known.plain_ended_s > Some(now_s))
+                .then(|| Effect::RestorePlain(at(), NO_ENTRY.into())),
+            pause.map(|(_, entry)| Effect::EndPause(at(), entry)),
         ];
         set.into_iter().chain(ends.into_iter().flatten())
     }

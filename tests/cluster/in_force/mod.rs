@@ -72,7 +72,13 @@ fn findings<J: Send>(
 #[test]
 fn settings_that_work_alone_work_in_pairs() {
     let program = testkit::paths::program();
-    let more: [&[Step]; 4] = [
+    let more: [&[Step]; 5] = [
+        &[
+            Apply(Edit::Works(POOL, 1)),
+            Step::Mode("close", POOL, None),
+            Wait(1_440),
+            Wait(-1_440),
+        ],
         &[
             Apply(Edit::Hours(("reunion", ""), 7, (12, 3))),
             Wait(120),

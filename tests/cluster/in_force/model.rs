@@ -30,6 +30,8 @@ pub struct Model {
     modes: BTreeMap<Place, Override<Mode>>,
     /// What a plain `open` or `close` has set, and when.
     plain: BTreeMap<Place, (Mode, i64)>,
+    /// The last one that an entry has ended, and when.
+    ended: BTreeMap<Place, ((Mode, i64), i64)>,
     /// Each value, with the budget's own at that time.
     signals: BTreeMap<Limit, (u64, Option<u64>)>,
     names: u32,
@@ -208,30 +210,37 @@ impl Model {
             .for_each(|it| it.since_s = it.since_s.min(now_s));
         let entries = &self.budget.entries;
         let has_come = |place, since_s: i64, counts: &dyn Fn(Action) -> bool| {
-            let mut own = entries
+            let own = entries
                 .iter()
                 .filter(|it| it.place == place && counts(it.action));
-            own.any(|it| {
-                let since_s = since_s.max(it.since_s);
+            let times = own.flat_map(|it| {
                 it.occurrences(now_s)
-                    .last()
-                    .is_some_and(|&at_s| at_s > since_s)
-            })
+                    .into_iter()
+                    .filter(|&at_s| at_s > since_s.max(it.since_s))
+            });
+            times.min()
         };
+        self.ended.retain(|&place, &mut (plain, end_s)| {
+            self.plain.extend((now_s < end_s).then_some((place, plain)));
+            now_s >= end_s
+        });
         self.plain.retain(|&place, (mode, since_s)| {
             *since_s = now_s.min(*since_s);
-            !has_come(place, *since_s, &|action| match action {
+            let end_s = has_come(place, *since_s, &|action| match action {
                 Action::Open | Action::Close => true,
                 Action::Pause | Action::Resume => *mode == OPEN,
                 Action::Capacity(_) => false,
-            })
+            });
+            self.ended
+                .extend(end_s.map(|it| (place, ((*mode, *since_s), it))));
+            end_s.is_none()
         });
         self.modes.retain(|&place, it| {
             it.since_s = now_s.min(it.since_s);
             let pauses = |it: &Entry| it.place == place && it.action == Action::Pause;
             let resumes = it.value.0 == "paused"
                 && !entries.iter().any(pauses)
-                && has_come(place, it.since_s, &|it| it == Action::Resume);
+                && has_come(place, it.since_s, &|it| it == Action::Resume).is_some();
             it.until_s.map_or(!resumes, |until_s| now_s < until_s)
         });
         self.limits
@@ -309,6 +318,7 @@ impl Model {
         if mode == self.usual_mode(place) {
             return;
         }
+        self.ended.remove(&place);
         match mode == self.budget.mode(place, self.now_s) {
             true => self.plain.remove(&place),
             false => self.plain.insert(place, (mode, self.now_s)),

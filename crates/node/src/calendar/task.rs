@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quota::{Operation, Origin, Proposal, Refusal, State, Timetable};
+use quota::{Operation, Origin, Proposal, Refusal, Timetable};
 use tokio::sync::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -51,7 +51,10 @@ impl Keeper {
             return;
         }
         for _ in 0..MAX_ROUNDS {
-            let (revision, now_s) = (replica.with_state(State::revision), unix_time_s());
+            let (revision, now_s) = (
+                replica.with_state(|it| (it.revision(), it.version())),
+                unix_time_s(),
+            );
             if waiting
                 .as_ref()
                 .is_some_and(|it| it.goes_on(revision, now_s))
@@ -59,7 +62,7 @@ impl Keeper {
                 return;
             }
             *waiting = None;
-            let Some((due, next)) = due(replica, revision, now_s).await else {
+            let Some((due, next)) = due(replica, revision.0, now_s).await else {
                 return;
             };
             match propose(replica, due).await {
@@ -142,13 +145,14 @@ async fn propose(replica: &Replica, due: Vec<Operation>) -> Option<bool> {
 /// Nothing is due until the next entry, unless the budget changes or the clock goes back.
 #[derive(Debug)]
 struct Waiting {
-    revision: u64,
+    /// With the cluster version, whose rise makes no revision.
+    revision: (u64, u8),
     now_s: i64,
     next: Option<i64>,
 }
 
 impl Waiting {
-    fn goes_on(&self, revision: u64, now_s: i64) -> bool {
+    fn goes_on(&self, revision: (u64, u8), now_s: i64) -> bool {
         self.revision == revision
             && self.now_s <= now_s
             && self.next.is_none_or(|next| now_s < next)
@@ -162,13 +166,14 @@ mod tests {
     #[test]
     fn waiting_ends_with_the_next_entry_a_new_budget_or_a_clock_that_goes_back() {
         let waiting = Waiting {
-            revision: 4,
+            revision: (4, 5),
             now_s: 100,
             next: Some(110),
         };
-        assert!(waiting.goes_on(4, 100) && waiting.goes_on(4, 109));
-        assert!(!waiting.goes_on(4, 110), "an entry is due");
-        assert!(!waiting.goes_on(5, 105), "the budget has changed");
-        assert!(!waiting.goes_on(4, 99), "the clock went back");
+        assert!(waiting.goes_on((4, 5), 100) && waiting.goes_on((4, 5), 109));
+        assert!(!waiting.goes_on((4, 5), 110), "an entry is due");
+        assert!(!waiting.goes_on((5, 5), 105), "the budget has changed");
+        assert!(!waiting.goes_on((4, 6), 105), "the cluster was upgraded");
+        assert!(!waiting.goes_on((4, 5), 99), "the clock went back");
     }
 }

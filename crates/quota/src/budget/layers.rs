@@ -24,6 +24,8 @@ pub(crate) struct Stack {
     pub signal: Option<(Value, Value)>,
     /// A plain opening or closure, and when it was set. It lasts until its place's next entry.
     pub plain: Option<(Value, i64)>,
+    /// The last one that an entry has ended, and that entry's time. The clock may have been ahead.
+    pub ended: Option<((Value, i64), i64)>,
     pub overridden: Option<Overridden>,
 }
 
@@ -49,6 +51,7 @@ impl Stack {
             calendar: None,
             signal: None,
             plain: None,
+            ended: None,
             overridden: None,
         }
     }
@@ -120,6 +123,7 @@ impl Stack {
             self.calendar.as_ref(),
             self.signal.as_ref().map(|it| &it.0),
             self.plain.as_ref().map(|it| &it.0),
+            self.ended.as_ref().map(|it| &it.0.0),
             self.overridden.as_ref().map(|it| &it.value),
         ];
         upper.into_iter().flatten().chain([&self.own])

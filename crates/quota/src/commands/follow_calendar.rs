@@ -45,7 +45,8 @@ impl State {
         for effect in effects {
             let (key, entry) = match effect {
                 Effect::Mode(at, .., entry)
-                | Effect::EndPlain(at, entry)
+                | Effect::EndPlain(at, _, entry)
+                | Effect::RestorePlain(at, entry)
                 | Effect::EndPause(at, entry) => (Key::Mode(at.clone()), entry),
                 Effect::Capacity(_, entry) => (Key::Capacity, entry),
                 Effect::Booked(region, slots) => {
@@ -102,7 +103,8 @@ fn take_effect(stack: &mut Stack, effect: &Effect) {
             stack.calendar = Some(mode).filter(|it| *it != Value::OPEN);
         }
         Effect::Capacity(slots, _) => stack.calendar = slots.map(|it| Value::Slots(Some(it))),
-        Effect::EndPlain(..) => stack.plain = None,
+        Effect::EndPlain(_, at_s, _) => stack.ended = stack.plain.take().map(|it| (it, *at_s)),
+        Effect::RestorePlain(..) => stack.plain = stack.ended.take().map(|it| it.0),
         Effect::EndPause(..) => stack.overridden = None,
         Effect::Booked(..) | Effect::Adopt(..) => {}
     }
@@ -132,7 +134,7 @@ impl PoolDraft {
             });
         let mut all = vec![
             Effect::Mode(place.clone(), status.mode, status.reason, name()),
-            Effect::EndPlain(place.clone(), name()),
+            Effect::EndPlain(place.clone(), i64::MIN, name()),
         ];
         all.extend(ends_pause.then(|| Effect::EndPause(place, name())));
         all

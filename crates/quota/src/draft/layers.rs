@@ -177,7 +177,7 @@ impl PoolDraft {
             _ if to == *stack.usual() => {}
             Key::Mode(_) => {
                 let planned = stack.calendar.as_ref().unwrap_or(&stack.own);
-                stack.plain = (to != *planned).then_some((to, now_s));
+                (stack.plain, stack.ended) = ((to != *planned).then_some((to, now_s)), None);
             }
             Key::PortalSlots(_) if is_signal => stack.signal = Some((to, stack.own.clone())),
             Key::Capacity if stack.calendar.is_some() => self.set_by_hand(stack, to, now_s),

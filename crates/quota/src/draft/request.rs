@@ -91,7 +91,7 @@ impl Drafted {
         let until_s = stack.and_then(|it| it.overridden?.until_s);
         let is_marker = *key == Key::Sessions && pool.has_opening_until(until_s);
         let event = self.draft.restack(state, (name, key), |stack| {
-            stack.plain = None;
+            (stack.plain, stack.ended) = (None, None);
             stack.overridden = stack.overridden.take().filter(|_| is_marker);
             stack.overridden.iter_mut().for_each(|it| it.fields = 0);
         });

@@ -21,6 +21,8 @@ pub struct ModeLayers {
     pub calendar: (Mode, String),
     /// A plain opening or closure, its reason, and when it was set.
     pub plain: Option<(Mode, String, i64)>,
+    /// When an entry has ended the last plain opening or closure.
+    pub plain_ended_s: Option<i64>,
     /// When an operator has set a pause that has no end.
     pub paused_s: Option<i64>,
 }
@@ -104,6 +106,7 @@ impl PoolDraft {
                     .plain
                     .as_ref()
                     .map(|(it, at_s)| (mode(it).0, mode(it).1, *at_s)),
+                plain_ended_s: stack.ended.as_ref().map(|it| it.1),
                 paused_s: pause.map(|it| it.since_s),
             })
         }))

@@ -61,7 +61,7 @@ pub fn story() -> Vec<LogEntry> {
 
 pub fn tail() -> Vec<LogEntry> {
     let of_pool = |edit| Edit::Pool(EditPool::new("ent", edit));
-    let opening = vec![Effect::EndPlain(Place::default(), "morning".into())];
+    let opening = vec![Effect::EndPlain(Place::default(), 8_000, "morning".into())];
     vec![
         set(6_000, vec![of_pool(PoolEdit::Own), capacity(120)]),
         // Refused, because the budget has changed.

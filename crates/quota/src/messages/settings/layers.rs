@@ -108,13 +108,15 @@ pub enum Effect {
     Capacity(Option<u64>, String),
     /// This region's bookings claim these slots.
     Booked(String, u64),
-    /// This entry has ended the plain opening or closure of a place.
-    EndPlain(Place, String),
+    /// At this time, this entry has ended the plain opening or closure of a place.
+    EndPlain(Place, i64, String),
     /// This entry has ended an operator's pause of a place.
     EndPause(Place, String),
     /// A pool of an earlier cluster version gets layers, and nothing in force changes. The calendar
     /// says this capacity, and other modes than the present ones for these places.
     Adopt(Option<u64>, Vec<Place>),
+    /// The clock has gone back before the end of a place's plain opening or closure.
+    RestorePlain(Place, String),
 }
 
 impl FollowCalendar {
@@ -134,7 +136,8 @@ impl FollowCalendar {
         self.effects.iter().try_for_each(|effect| match effect {
             Effect::Mode(.., entry)
             | Effect::Capacity(_, entry)
-            | Effect::EndPlain(_, entry)
+            | Effect::EndPlain(.., entry)
+            | Effect::RestorePlain(_, entry)
             | Effect::EndPause(_, entry) => check::name("entry", entry),
             Effect::Booked(_, slots) => check::slots("booked", *slots),
             Effect::Adopt(..) => Ok(()),
