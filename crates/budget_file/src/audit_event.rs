@@ -177,7 +177,14 @@ impl Event {
                 "reprise après la perte des données",
                 "recovery after data loss",
             )),
-            Change::SetTerm(it) => about(&it.pool, "").titled(("dérogation", "override")),
+            Change::SetTerm(it) => {
+                let what = "budget changed, but nothing in force; see `preau budget history`";
+                let title = (
+                    "réglages modifiés, sans effet immédiat",
+                    "budget changed, for later",
+                );
+                Self::about(&it.pool, "", what).titled(title)
+            }
             Change::SetCalendar(it) => about(&it.pool, "").titled(CALENDAR_CHANGED),
             Change::SetRules(v1::SetRules { pool, .. })
             | Change::SetCapacity(v1::SetCapacity { pool, .. }) => about(pool, ""),

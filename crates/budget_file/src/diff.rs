@@ -214,10 +214,12 @@ impl Diff {
                     .unwrap_or(otherwise_s);
                 if entry.counts(since_s) != entry.counts(otherwise_s) {
                     let value = |at_s| {
-                        text(
-                            format!("calendar {name:?} late"),
-                            entry.counts(at_s).to_string(),
-                        )
+                        let effect = if entry.counts(at_s) {
+                            "counts"
+                        } else {
+                            "ignored"
+                        };
+                        text(format!("past date of calendar {name:?}"), effect)
                     };
                     before.push(value(otherwise_s));
                     after.push(value(since_s));

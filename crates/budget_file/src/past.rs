@@ -1,6 +1,6 @@
 //! Calendar entries and bookings whose last date has passed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::v1;
 use calendar::Rule;
@@ -81,11 +81,30 @@ impl Budget {
             });
             let names = listed(late.map(|it| format!("{:?}", it.0.message.name)).collect())?;
             Some(format!(
-                "pool {:?}: {names}: an entry has no effect if its last date had passed when it \
-                 was applied. With late = true, it has",
+                "pool {:?}: entry {names} has no effect, because its date has passed. To make it \
+                 count all the same, give it late = true",
                 pool.name
             ))
         }))
+    }
+
+    /// Returns a pool's entries, without those that would come too late for a new cluster.
+    pub fn entries_that_count<'a>(&self, pool: &'a Pool) -> Vec<&'a v1::CalendarEntry> {
+        let now_s = Timestamp::now().as_second();
+        let late = pool.dated().filter(|it| {
+            let is_once = matches!(it.rule, Rule::At(_));
+            is_once
+                && !it.counts(
+                    self.settings
+                        .since_s(&pool.name, &it.message.name)
+                        .unwrap_or(now_s),
+                )
+        });
+        let late = BTreeSet::from_iter(late.map(|it| &it.message.name));
+        pool.calendar
+            .iter()
+            .filter(|it| !late.contains(&it.name))
+            .collect()
     }
 
     /// Returns a warning for each pool with bookings that are over.

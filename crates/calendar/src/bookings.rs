@@ -5,7 +5,7 @@
 
 use quota::{Booking, EditRegion, RegionSetting, RegionTimetable, Timetable};
 
-pub use crate::fit::{Misfit, misfit, shortfall};
+pub use crate::fit::{Misfit, misfit, shortfalls};
 use crate::recurrence::Rule;
 
 /// The times at which a booking claims slots.

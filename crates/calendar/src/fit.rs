@@ -10,6 +10,8 @@ use quota::{Action, RegionTimetable, Timetable, When};
 use crate::bookings::{Claim, claims};
 use crate::effect::Calendar;
 
+/// A booking for each region can fall short thousands of times.
+const MAX_SHORTFALLS: usize = 8;
 const WEEK_S: i64 = 7 * 24 * 60 * 60;
 /// Weekly bookings are compared for two such years, which have both shifts of the clocks.
 const YEAR_S: i64 = 53 * WEEK_S;
@@ -72,8 +74,9 @@ pub fn misfit(
     pool.find(now_s, is_judged, |_, _| steps.clone())
 }
 
-/// Finds a booking that is still to end, and won't get its slots at the capacity of its own hours.
-pub fn shortfall(timetable: &Timetable, now_s: i64) -> Option<Misfit> {
+/// Finds the first few bookings that are still to end, and won't get their slots at the capacity
+/// of their own hours.
+pub fn shortfalls(timetable: &Timetable, now_s: i64) -> Vec<Misfit> {
     let pool = Pool::new(timetable, |claim, _| claim.booking.slots.is_some());
     let calendar = Calendar::of(timetable);
     let steps = |from_s, until_s| {
@@ -84,7 +87,18 @@ pub fn shortfall(timetable: &Timetable, now_s: i64) -> Option<Misfit> {
         let later = later.filter(|_| !mutation::on("booking-by-today"));
         Vec::from_iter([(i64::MIN, first)].into_iter().chain(later))
     };
-    pool.find(now_s, |_, _| true, steps)
+    let mut all: Vec<Misfit> = Vec::new();
+    while all.len() < MAX_SHORTFALLS {
+        let is_new = |region: &str, name: &str| {
+            all.iter()
+                .all(|it| (&*it.region, &*it.booking) != (region, name))
+        };
+        let Some(found) = pool.find(now_s, is_new, steps) else {
+            break;
+        };
+        all.push(found);
+    }
+    all
 }
 
 /// A pool's capacity from each of these times on. The first is before all others.

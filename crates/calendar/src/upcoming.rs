@@ -5,8 +5,8 @@ use quota::{Action, CalendarEntry, Change, EntryView, State};
 use crate::effect::{counts, rank};
 use crate::recurrence::{DEFAULT_ZONE, Rule};
 
-/// Returns the capacities that a pool's calendar will set next, each with the seconds until then, in the order of the times. The
-/// leader may be about to set the first one.
+/// Returns the capacities that a pool's calendar will set next, each with the seconds until then,
+/// in the order of the times. The leader may be about to set the first one.
 pub fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)> {
     let mut overrides = state.overrides(pool).into_iter();
     if overrides.any(|it| matches!(it.usual, Change::SetCapacity { .. })) {

@@ -117,6 +117,34 @@ async fn booking_that_does_not_fit_is_refused_and_a_backup_keeps_the_others() {
 }
 
 #[test]
+fn plan_names_each_booking_that_the_capacity_of_its_hours_is_too_low_for() {
+    let less = "[[pool.calendar]]\nname = 'less'\nat = 'DATE 00:00'
+                action = 'capacity'\ncapacity = 60";
+    let both = EXAM.replace(
+        "days = \"mon-sun\"\ntime = \"8:00\"",
+        "at = 'YEAR-06-15 08:00'",
+    );
+    let both = both.replace("45", "31") + &both.replace("corse", "bretagne");
+    let year = (Timestamp::now() + 9_000.hours())
+        .strftime("%Y")
+        .to_string();
+    let file = |date| {
+        [BUDGET, &less.replace("DATE", date), &both]
+            .concat()
+            .replace("YEAR", &year)
+    };
+    let said = preau_with(&words("plan -f -"), &file("YEAR-01-01")).err;
+    for room in [
+        "31 given, expected at most 22",
+        "45 given, expected at most 37",
+    ] {
+        assert!(said.contains(room), "{said}");
+    }
+    // The exam is over by then.
+    assert_eq!(preau_with(&words("plan -f -"), &file("YEAR-06-16")).err, "");
+}
+
+#[test]
 fn plan_says_how_long_a_region_could_wait_for_its_guarantee() {
     let file = [BUDGET, EXAM].concat();
     let plan = |at: &str| {

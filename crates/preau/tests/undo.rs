@@ -210,6 +210,51 @@ async fn hours_of_2_600_regions_are_in_force_when_apply_returns() {
 }
 
 #[tokio::test]
+async fn apply_says_what_the_difference_alone_would_hide() {
+    let cluster = Cluster::start(1).await;
+    run(&cluster, "apply -f -", BUDGET);
+    run(&cluster, "region set ent corse --portal-slots 0", "");
+    let said = run(
+        &cluster,
+        "apply -f -",
+        &(BUDGET.to_owned() + "portal_slots = 20"),
+    );
+    assert!(
+        said.contains("portal_slots of region \"corse\" 0 -> ended"),
+        "{said}"
+    );
+    run(&cluster, "budget undo", "");
+    assert_eq!(limits(&cluster)[1], None, "no old signal comes back");
+
+    run(&cluster, "pool open ent --slots 20", "");
+    run(
+        &cluster,
+        "apply -f - --keep-overrides --comment ticket-42",
+        &BUDGET.replace("120", "130"),
+    );
+    assert!(cluster.run(&["audit"]).contains("ticket-42"));
+
+    let file = BUDGET.replace(
+        "[[pool.region]]",
+        "calendar = [
+           { name = 'morning', days = 'mon-sun', time = '7:00', action = 'open' },
+           { name = 'works', at = '2099-04-05 12:00', action = 'close', reason = 'Works' },
+           { name = 'done', at = '2099-04-06 14:00', action = 'open' },
+           { name = 'day', days = 'mon-sun', time = '6:00', action = 'capacity', capacity = 120 },
+           { name = 'exam', at = '2099-06-15 06:00', action = 'capacity', capacity = 200 },
+         ]
+         [[pool.region]]",
+    );
+    let said = run(&cluster, "apply -f - --dry-run", &file);
+    for clash in [
+        "\"morning\" ends the closure before",
+        "wins against, entry \"exam\"",
+    ] {
+        assert!(said.contains(clash), "{said}");
+    }
+}
+
+#[tokio::test]
 async fn dry_run_has_the_verdict_of_the_cluster() {
     let cluster = Cluster::start(1).await;
     run(&cluster, "apply -f -", BUDGET);

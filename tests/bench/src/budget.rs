@@ -14,7 +14,7 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use crate::environment::{self, Environment};
-use crate::figures::Spread;
+use crate::figures::{Figures, Spread};
 use crate::front_ends;
 use crate::load::lazily;
 use crate::machine::busy_percent;
@@ -38,8 +38,9 @@ struct Run {
     apply_most: f64,
     last_opening: f64,
     check: f64,
-    slowest_renewal_before: f64,
-    slowest_renewal_during: f64,
+    /// The p99 and the slowest of the renewals.
+    renewals_before: [f64; 2],
+    renewals_during: [f64; 2],
 }
 
 pub async fn run(args: &environment::Args) -> Result<(), Failure> {
@@ -70,11 +71,13 @@ pub async fn run(args: &environment::Args) -> Result<(), Failure> {
             row("apply, 4,096 regions", |it| it.apply_most),
             row("until all 4,096 are open", |it| it.last_opening),
             row("check of 18 × 64 bookings", |it| it.check),
-            row("slowest renewal, without checks", |it| {
-                it.slowest_renewal_before
+            row("renewals without checks, p99", |it| it.renewals_before[0]),
+            row("renewals during checks, p99", |it| it.renewals_during[0]),
+            row("renewals without checks, slowest", |it| {
+                it.renewals_before[1]
             }),
-            row("slowest renewal, during checks", |it| {
-                it.slowest_renewal_during
+            row("renewals during checks, slowest", |it| {
+                it.renewals_during[1]
             }),
         ],
     });
@@ -218,8 +221,9 @@ async fn check_bookings(
     };
     let ((_, during), times) = tokio::try_join!(front_ends::renew(all, time), checks)?;
     run.check = Spread::of(times).map_or(0.0, |it| it.median);
-    run.slowest_renewal_before = before.figures(time)?.max_us as f64 / 1e6;
-    run.slowest_renewal_during = during.figures(time)?.max_us as f64 / 1e6;
+    let seconds = |it: Figures| [it.p99_us, it.max_us].map(|us| us as f64 / 1e6);
+    run.renewals_before = seconds(before.figures(time)?);
+    run.renewals_during = seconds(during.figures(time)?);
     Ok(())
 }
 

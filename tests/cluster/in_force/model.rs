@@ -32,8 +32,7 @@ pub struct Model {
     plain: BTreeMap<Place, (Mode, i64)>,
     /// The last one that an entry has ended, and when.
     ended: BTreeMap<Place, ((Mode, i64), i64)>,
-    /// Each value, with the budget's own at that time.
-    signals: BTreeMap<Limit, (u64, Option<u64>)>,
+    signals: BTreeMap<Limit, u64>,
     names: u32,
 }
 
@@ -68,10 +67,9 @@ impl Model {
 
     fn usual(&self, limit: Limit) -> Option<u64> {
         let own = self.budget.limits.get(&limit).copied();
-        match self.signals.get(&limit) {
-            _ if limit == CAPACITY => Some(self.budget.capacity(self.now_s)),
-            Some(&(value, over)) if over == own => Some(value),
-            _ => own,
+        match limit {
+            CAPACITY => Some(self.budget.capacity(self.now_s)),
+            _ => self.signals.get(&limit).copied().or(own),
         }
     }
 
@@ -160,6 +158,9 @@ impl Model {
             sorted.entries.sort_by(|a, b| a.name.cmp(&b.name));
             sorted.text()
         };
+        // The latest value counts.
+        self.signals
+            .retain(|it, _| budget.limits.get(it) == self.budget.limits.get(it));
         if lines(&budget) != lines(&self.budget) {
             self.earlier = Some(std::mem::replace(&mut self.budget, budget));
         }
@@ -177,11 +178,7 @@ impl Model {
                 return self.apply(budget, false);
             }
             Step::Autoscale(region, slots) => {
-                let limit = ("portal_slots", region);
-                if self.usual(limit) != Some(slots) {
-                    let own = self.budget.limits.get(&limit).copied();
-                    self.signals.insert(limit, (slots, own));
-                }
+                self.signals.insert(("portal_slots", region), slots);
             }
             Step::Mode(verb, place, hours) => self.set_mode(verb, place, hours),
             Step::Slots(region, slots) => self.step_up(region, slots),

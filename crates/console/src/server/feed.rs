@@ -89,7 +89,12 @@ fn weeks(status: &Status, limits: &[RegionLimits]) -> Vec<Week> {
         .filter(|pool| !pool.calendar.is_empty() || has_booked(&pool.name))
         .map(|pool| {
             let regions = pool.regions.iter().map(|it| (&*it.name, &*it.zone));
-            let entries = pool.calendar.iter().map(|it| &it.message);
+            // An entry that came too late has neither time.
+            let entries = pool
+                .calendar
+                .iter()
+                .filter(|it| it.last_unix_s.or(it.next_unix_s).is_some());
+            let entries = entries.map(|it| &it.message);
             Week::with_bookings(
                 &pool.name,
                 regions,

@@ -46,14 +46,21 @@ pub(crate) fn check_fit(request: &EditBudget, after: &State, now_s: i64) -> Resu
         if let Some(it) = bookings::misfit(&pool, now_s, is_new) {
             let at = at(&it.region, &it.booking).unwrap_or(0);
             let field = format!("changes[{at}].region.setting.booking.slots");
-            return Err(invalid(&field, it.slots, it.expected));
+            let expected = format!(
+                "{}, for booking {:?} of {:?}",
+                it.expected, it.booking, it.region
+            );
+            return Err(invalid(&field, it.slots, expected));
         }
     }
     Ok(())
 }
 
-/// Describes a booking of each pool that won't get its slots.
+/// Describes the bookings that won't get their slots.
 pub(crate) fn shortfalls(state: &State, now_s: i64) -> Vec<String> {
     let pools = state.pools().filter_map(|it| state.timetable(&it.name));
-    Vec::from_iter(pools.filter_map(|it| Some(bookings::shortfall(&it, now_s)?.text(&it.pool))))
+    Vec::from_iter(pools.flat_map(|pool| {
+        let found = bookings::shortfalls(&pool, now_s).into_iter();
+        found.map(move |it| it.text(&pool.pool))
+    }))
 }

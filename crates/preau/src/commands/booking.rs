@@ -5,7 +5,7 @@ use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, note, table, thousands, warn};
 use budget_file::settings::Settings;
-use budget_file::{Pool, Region, booking};
+use budget_file::{Budget, Pool, Region, booking};
 use calendar::Rule;
 use clap::Subcommand;
 use jiff::Timestamp;
@@ -170,7 +170,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Warns if the nominals, a ceiling or the capacity of its hours leave too few slots for a booking.
 pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
-    if let Ok(Some(why)) = cluster.usual_budget(pool).await.map(|it| it.misfit()) {
+    let budget = cluster.usual_budget(pool).await;
+    for why in budget.iter().flat_map(Budget::shortfalls) {
         warn(&format!(
             "a booking doesn't fit, or no longer fits, and gets fewer slots: {why}"
         ));

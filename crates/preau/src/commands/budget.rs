@@ -45,8 +45,9 @@ struct History {
 
 /// Go back to the budget before the last change, or to an earlier revision.
 ///
-/// It prints the difference, as `preau apply` does. Leases, overrides, signals, passes and roles
-/// stay. An undo is a change too, so a second one takes it back.
+/// It prints the difference, as `preau apply` does. Leases, overrides, passes and roles stay, and
+/// so does a signal unless `portal_slots` changes. An undo is a change too, so a second one takes
+/// it back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -103,8 +104,12 @@ async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
         let after = Budget::of_cluster(&pools, settings.clone());
         go_back(&now, (&mut pools, &mut settings), it);
         let mut by = Diff::between(&pools, &[], &after, true).ok();
-        by.iter_mut()
-            .for_each(|it| it.add_settings(&settings, &after));
+        if let Some(diff) = &mut by {
+            diff.add_settings(&settings, &after);
+            if now.layers.is_some() {
+                diff.add_dates((&pools, &settings), &after);
+            }
+        }
         revisions.insert(
             0,
             Replaced {

@@ -14,9 +14,9 @@ use super::apply::overrides::Overridden;
 
 /// Print the pools, regions and roles as a budget file.
 ///
-/// `preau apply` finds nothing to change in it at any hour, so it is the place to add opening hours.
-/// School days appear as lists of dates. Overrides, signals and passes are no part of a budget
-/// file: `preau backup` has them.
+/// `preau apply` finds nothing to change in it at any hour, so it is the place to add opening
+/// hours. School days appear as lists of dates. Overrides, signals and passes are no part of a
+/// budget file: `preau backup` has them.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

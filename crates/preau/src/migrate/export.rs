@@ -165,7 +165,8 @@ impl Pool {
         Ok(changes)
     }
 
-    /// Returns the modes, apart from openings and closures that an entry has ended since the export.
+    /// Returns the modes, apart from openings and closures that an entry has ended since the
+    /// export.
     fn modes(&self, now_s: i64) -> Vec<Change> {
         let due = self
             .calendar

@@ -189,8 +189,11 @@ async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(),
             .iter()
             .for_each(|it| note(it));
     }
-    budget.past_bookings().iter().for_each(|it| warn(it));
-    if let Some(why) = budget.misfit() {
+    [budget.past_bookings(), budget.clashes()]
+        .concat()
+        .iter()
+        .for_each(|it| warn(it));
+    for why in budget.shortfalls() {
         warn(&format!("a booking won't get all its slots: {why}"));
     }
     if args.week {
@@ -293,7 +296,7 @@ fn show_week(
         &Week::with_bookings(
             &pool.name,
             regions,
-            &pool.calendar,
+            budget.entries_that_count(pool),
             &budget.settings,
             from_s,
         ),

@@ -19,9 +19,8 @@ pub(crate) struct Stack {
     pub own: Value,
     /// The calendar's effect.
     pub calendar: Option<Value>,
-    /// A program's latest value, and the budget's own at that time. A new own value is later still,
-    /// and so it counts until an undo takes it back.
-    pub signal: Option<(Value, Value)>,
+    /// A program's latest value. A new own value is later still, and ends it.
+    pub signal: Option<Value>,
     /// A plain opening or closure, and when it was set. It lasts until its place's next entry.
     pub plain: Option<(Value, i64)>,
     /// The last one that an entry has ended, and that entry's time. The clock may have been ahead.
@@ -78,15 +77,14 @@ impl Stack {
     pub fn usual(&self) -> &Value {
         let plain = self.plain.as_ref().map(|it| &it.0);
         plain
-            .or(self.signal())
+            .or(self.signal.as_ref())
             .or(self.calendar.as_ref())
             .unwrap_or(&self.own)
     }
 
-    /// Returns the signal, if it counts.
-    pub fn signal(&self) -> Option<&Value> {
-        let (value, own) = self.signal.as_ref()?;
-        (*own == self.own).then_some(value)
+    pub fn set_own(&mut self, own: Value) {
+        self.signal.take_if(|_| own != self.own);
+        self.own = own;
     }
 
     pub fn set_override(&mut self, value: Value, since_s: i64, until_s: Option<i64>) {
@@ -121,7 +119,7 @@ impl Stack {
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         let upper = [
             self.calendar.as_ref(),
-            self.signal.as_ref().map(|it| &it.0),
+            self.signal.as_ref(),
             self.plain.as_ref().map(|it| &it.0),
             self.ended.as_ref().map(|it| &it.0.0),
             self.overridden.as_ref().map(|it| &it.value),

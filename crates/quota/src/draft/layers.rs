@@ -153,7 +153,7 @@ impl PoolDraft {
         match self.term {
             Some(Term::Override { until_s }) => stack.set_override(write.to, write.now_s, until_s),
             Some(Term::Usual) => self.set_usual(key, stack, write),
-            None if self.sets_own && !is_mode => stack.own = write.to,
+            None if self.sets_own && !is_mode => stack.set_own(write.to),
             // This is how released programs end an override.
             None if stack.overridden.is_some() && to == stack.usual() => stack.overridden = None,
             None if is_stop => stack.set_override(write.to, write.now_s, None),
@@ -179,7 +179,7 @@ impl PoolDraft {
                 let planned = stack.calendar.as_ref().unwrap_or(&stack.own);
                 (stack.plain, stack.ended) = ((to != *planned).then_some((to, now_s)), None);
             }
-            Key::PortalSlots(_) if is_signal => stack.signal = Some((to, stack.own.clone())),
+            Key::PortalSlots(_) if is_signal => stack.signal = Some(to),
             Key::Capacity if stack.calendar.is_some() => self.set_by_hand(stack, to, now_s),
             _ => (stack.own, stack.signal) = (to, None),
         }

@@ -57,18 +57,19 @@ impl State {
     /// slots.
     pub fn signals(&self, pool: &str) -> Vec<(&str, Option<u64>)> {
         let layers = self.find_pool(pool).and_then(|it| it.layers.as_ref());
-        Vec::from_iter(
-            layers
-                .into_iter()
-                .flatten()
-                .filter_map(|(key, stack)| match key {
-                    Key::PortalSlots(region) => Some((
-                        &**region,
-                        stack.signal().filter(|it| **it != stack.own)?.limit(),
-                    )),
-                    _ => None,
-                }),
-        )
+        Vec::from_iter(layers.into_iter().flatten().filter_map(|(key, stack)| {
+            match key {
+                Key::PortalSlots(region) => Some((
+                    &**region,
+                    stack
+                        .signal
+                        .as_ref()
+                        .filter(|it| **it != stack.own)?
+                        .limit(),
+                )),
+                _ => None,
+            }
+        }))
     }
 }
 

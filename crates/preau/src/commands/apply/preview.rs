@@ -6,8 +6,9 @@ use admin::cluster::{Cluster, Live};
 use admin::failure::Failure;
 use admin::output::layers::Layers;
 use admin::output::modes::{mode_name, modes, place_text};
-use admin::output::{note, warn};
+use admin::output::{note, thousands, warn};
 use api::v1;
+use api::v1::change::Change;
 use budget_file::Budget;
 use budget_file::diff::Diff;
 use budget_file::values::{Values, number, text};
@@ -24,7 +25,7 @@ pub struct Remarks {
 impl Remarks {
     pub fn of_file(budget: &Budget) -> Self {
         Self {
-            shortfalls: budget.misfit().into_iter().collect(),
+            shortfalls: budget.shortfalls(),
             notes: Vec::new(),
         }
     }
@@ -53,11 +54,18 @@ pub async fn ask(
         let name = &layers.name;
         remarks.notes.extend(Layers::from(layers).lines());
         let ended = overrides.iter().filter(|it| it.ended && it.pool == *name);
-        diff.add_result(
-            name,
-            ended.map(|it| text(it.field(), "in force")).collect(),
-            Vec::new(),
-        );
+        let ended = ended.map(|it| (text(it.field(), "active"), text(it.field(), "ended")));
+        let (from, to) = ended.unzip();
+        diff.add_result(name, from, to);
+        let modes = after
+            .overrides
+            .iter()
+            .filter(|it| matches!(it.change(), Some(Change::SetMode(_))));
+        if modes.count() > 0 {
+            remarks.notes.push(format!(
+                "overrides of modes in pool {name:?} stay in force; `preau pool show` lists them"
+            ));
+        }
         if diff.is_empty() {
             // The calendar may have gone on since the pools were read.
             continue;
@@ -71,6 +79,15 @@ pub async fn ask(
         let capacities = [earlier, Some(layers)].map(|it| it.and_then(|it| it.calendar_capacity));
         from.push(number("capacity by the calendar", capacities[0]));
         to.push(number("capacity by the calendar", capacities[1]));
+        let signals = earlier.iter().flat_map(|it| &it.signals);
+        for (region, signal) in signals.filter(|it| !layers.signals.contains_key(it.0)) {
+            let field = format!("signal for portal_slots of region {region:?}");
+            from.push(text(
+                field.clone(),
+                signal.most.map_or("auto".into(), thousands),
+            ));
+            to.push(text(field, "ended"));
+        }
         diff.add_result(name, from, to);
     }
     Ok(remarks)

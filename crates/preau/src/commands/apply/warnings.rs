@@ -14,7 +14,10 @@ pub fn print((now, settings): (&[v1::Pool], &Settings), budget: &Budget, prune: 
         .late_entries(now, settings)
         .iter()
         .for_each(|it| note(it));
-    budget.past_bookings().iter().for_each(|it| warn(it));
+    [budget.past_bookings(), budget.clashes()]
+        .concat()
+        .iter()
+        .for_each(|it| warn(it));
     for pool in &budget.pools {
         let before = now
             .iter()

@@ -41,10 +41,12 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         );
     }
     if !outcome.limits.iter().all(|it| it.bookings.is_empty())
-        && let Ok(Some(why)) = cluster.usual_budget("").await.map(|it| it.misfit())
+        && let Ok(budget) = cluster.usual_budget("").await
     {
         let action = "Raise the capacity or the ceiling, or book fewer: preau booking set --help";
-        report.warning(format!("A booking no longer fits: {why}."), action);
+        for why in budget.shortfalls() {
+            report.warning(format!("A booking no longer fits: {why}."), action);
+        }
     }
     for node in status
         .nodes

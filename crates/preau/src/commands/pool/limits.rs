@@ -9,7 +9,8 @@ use quota::limits::{MAX_SLOTS, NEW_USERS_PER_MINUTE};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
-    /// Most users at once: the pool's capacity, up to its usual one, or a region's portal limit.
+    /// Most users at once: the pool's capacity, up to its usual one of this hour, or a region's
+    /// portal limit.
     /// For a region, `all` ignores a slow portal.
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots, conflicts_with = "class")]
     pub slots: Option<u64>,

@@ -9,6 +9,7 @@ use admin::output::modes::{mode_name, mode_of, modes, place_text};
 use admin::output::time::zoned_text;
 use admin::output::{Output, warn};
 use api::v1;
+use api::v1::change::Change;
 use quota::EditRegion;
 use quota::limits::MAX_REASON_BYTES;
 
@@ -71,6 +72,14 @@ pub async fn run(
         let changes = match pool {
             Some(pool) if limits.is_step() => {
                 reached = emergency::after_step(pool, region).mode();
+                if pool
+                    .overrides
+                    .iter()
+                    .any(|it| matches!(it.change(), Some(Change::SetRules(_))))
+                {
+                    still_limited +=
+                        "\nthe other limits and hours that --everyone has lifted stay lifted";
+                }
                 match limits.slots {
                     Some(slots) => emergency::step(pool, region, slots, until_s),
                     None => emergency::reopen(pool, region, until_s),

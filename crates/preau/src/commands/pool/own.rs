@@ -68,8 +68,9 @@ impl Own {
         self.overrides.iter().for_each(|it| it.print(""));
         if self.is_by_hand {
             note(&format!(
-                "the calendar decides this pool's capacity, so the budget gets the entry \
-                 {SET_BY_HAND:?} for now; a later entry or `preau apply` replaces it"
+                "this sets the pool's own capacity, which its calendar hides. The budget therefore \
+                 also gets the entry {SET_BY_HAND:?}, which counts until the next entry or \
+                 `preau apply`"
             ));
         }
     }

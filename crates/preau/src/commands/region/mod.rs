@@ -117,7 +117,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             pool.regions.retain(|region| region.name == name);
             let Some(region) = pool.regions.first() else {
                 return Err(Failure::operation(format!(
-                    "region {:?} does not exist in pool {:?}; list its regions with: preau region list {}",
+                    "region {:?} does not exist in pool {:?}; list its regions with: \
+                     preau region list {}",
                     name, pool.name, pool.name
                 )));
             };

@@ -30,7 +30,8 @@ pub struct Set {
     pool: String,
     /// Name of the region.
     region: String,
-    /// Slots guaranteed to the region. The nominals of a pool must fit into its capacity [new region: 0].
+    /// Slots guaranteed to the region. The nominals of a pool must fit into its capacity [new
+    /// region: 0].
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     nominal: Option<u64>,
     /// Most slots that the region may hold, at least its nominal [new region: no ceiling].
@@ -39,8 +40,8 @@ pub struct Set {
     /// Remove the ceiling.
     #[arg(long, conflicts_with = "ceiling")]
     no_ceiling: bool,
-    /// Part in the slots that are lent, 1 to 1,000,000: a region of weight 2 gets twice as many as one of weight 1
-    /// [new region: 1].
+    /// Part in the slots that are lent, 1 to 1,000,000: a region of weight 2 gets twice as many as
+    /// one of weight 1 [new region: 1].
     #[arg(long, value_name = "N", value_parser = whole::<u32>(1..=u64::from(MAX_WEIGHT)))]
     weight: Option<u32>,
     /// Most slots of its nominal that other regions may borrow, or "unlimited"
@@ -54,18 +55,20 @@ pub struct Set {
     /// IANA time zone for the calendar, such as Europe/Paris; empty for none.
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
-    /// Slots set aside for the region's front-ends, which share them when they are cut off from the cluster; 0 for none.
+    /// Slots set aside for the region's front-ends, which share them when they are cut off from the
+    /// cluster; 0 for none.
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(0..=MAX_SLOTS))]
     reserve: Option<u64>,
     /// Slots set aside for one front-end when it is cut off; 0 for none. Repeat for each front-end.
     #[arg(long, value_name = "HOLDER=SLOTS", value_parser = parse_holder_reserve)]
     holder_reserve: Vec<(String, u64)>,
-    /// Fix the slots that the region may use, whatever its portal's health. With "all", it may use every slot that it gets.
-    /// With "auto", it follows the portal's health. On its own, this is a signal: it changes no
-    /// budget, and ends no override [new region: auto].
+    /// Fix the slots that the region may use, whatever its portal's health. With "all", it may use
+    /// every slot that it gets. With "auto", it follows the portal's health. On its own, this is a
+    /// signal: it changes no budget, and ends no override [new region: auto].
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots)]
     portal_slots: Option<FixedSlots>,
-    /// An answer of the portal that takes longer is slow, in milliseconds, 10 to 60,000 [new region: 2,000].
+    /// An answer of the portal that takes longer is slow, in milliseconds, 10 to 60,000 [new
+    /// region: 2,000].
     #[arg(long, value_name = "MS")]
     #[arg(value_parser = whole::<u32>(u64::from(*SLOW_MS.start())..=u64::from(*SLOW_MS.end())))]
     portal_slow_ms: Option<u32>,
@@ -73,8 +76,8 @@ pub struct Set {
     #[arg(long, value_name = "N")]
     #[arg(value_parser = whole::<u32>(0..=u64::from(MAX_MIN_GATES)))]
     min_gates: Option<u32>,
-    /// Leave an emergency's ceiling and rate in force, and set only their usual values. Give this in
-    /// a scheduled job.
+    /// Leave an emergency's ceiling and rate in force, and set only their usual values. Give this
+    /// in a scheduled job.
     #[arg(long)]
     keep_overrides: bool,
     #[command(flatten)]

@@ -13,9 +13,11 @@ use crate::draft::{Draft, PoolDraft, RegionDraft};
 use crate::index::{CallerId, LeaseIndex, PoolIndex, RegionIndex};
 use crate::leases::lease::Phase;
 use crate::limits::{MAX_POOLS, MAX_REGIONS_PER_POOL};
+use crate::messages::audit::AuditEvent;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Configured, Outcome, OverCapacity, Reply};
+use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::edit::EditBudget;
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
@@ -36,8 +38,10 @@ impl State {
         let now_ms = author.origin.map_or(self.now.0, |it| it.unix_ms);
         let drafted = self.draft_request(edit, (now_ms / 1_000).cast_signed())?;
         let Draft { pools, access, .. } = drafted.draft;
+        let last_record = self.audit.last();
+        let mut revised = Vec::new();
         if drafted.is_revised {
-            self.keep_revision(author, &edit.changes, &pools);
+            revised = self.keep_revision(author, &edit.changes, &pools);
             self.revision += 1;
         }
         for (event, is_signal) in drafted.events {
@@ -45,6 +49,23 @@ impl State {
         }
         for (before, edit) in drafted.edited {
             self.record_edit(author, before, &edit);
+        }
+        if self.audit.last() == last_record {
+            // Other layers hide all new values, but the trail must say who has set them.
+            revised.retain(|it| self.has_layers(it));
+            for pool in revised {
+                let after = Change::SetTerm {
+                    pool,
+                    term: Term::Usual,
+                };
+                self.record(
+                    author,
+                    AuditEvent::Changed {
+                        before: vec![after.clone()],
+                        after,
+                    },
+                );
+            }
         }
         if !access.is_empty() {
             let owners = self.lasting_owners();

@@ -10,26 +10,27 @@ use crate::state::audit::Author;
 use crate::state::revisions::Revision;
 
 impl State {
-    /// Call this before the drafts take effect.
+    /// Call this before the drafts take effect. Returns the pools whose budget changes.
     pub(super) fn keep_revision(
         &mut self,
         author: Author<'_>,
         edits: &[Edit],
         drafts: &BTreeMap<String, Option<PoolDraft>>,
-    ) {
+    ) -> Vec<String> {
         let mut edits = edits.iter().filter(|it| it.is_of_budget()).peekable();
         // No one wants to go back to the time before the first budget.
         let is_first = self.pool_names.is_empty() && self.revisions().next().is_none();
         if self.version() < 5 || is_first || edits.peek().is_none() {
-            return;
+            return Vec::new();
         }
         let is_local = edits.all(Edit::is_local);
-        let mut pools = Vec::new();
+        let (mut pools, mut names) = (Vec::new(), Vec::new());
         for (name, to) in drafts {
             let before = drafted(self, name).map(|it| it.budget(name));
             if before != to.as_ref().map(|it| it.budget(name)) {
                 let removal = || vec![Edit::Change(Change::RemovePool { name: name.clone() })];
                 pools.extend(before.unwrap_or_else(removal));
+                names.push(name.clone());
             }
         }
         if !pools.is_empty() {
@@ -41,5 +42,6 @@ impl State {
                 is_local,
             });
         }
+        names
     }
 }

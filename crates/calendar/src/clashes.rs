@@ -1,0 +1,69 @@
+//! Entries that keep other entries from doing what they say.
+
+use std::cmp::Reverse;
+
+use quota::{Action, CalendarEntry};
+
+use crate::effect::{Calendar, first, last, of_kind, rank};
+use crate::recurrence::Rule;
+
+/// The search takes quadratic time, so it ends after this many dated entries of a place.
+const MAX_DATED: usize = 64;
+
+/// Whether the winner of one second undoes another entry. An opening and a resumption both count.
+fn defeats(winner: &CalendarEntry, other: &CalendarEntry) -> bool {
+    winner.action != other.action && winner.action != Action::Resume
+}
+
+impl<'a> Calendar<'a> {
+    /// Returns the times until `until_s` at which an entry loses against another of its place.
+    pub fn ties(&self, after_s: i64, until_s: i64) -> Vec<(i64, [&'a CalendarEntry; 2])> {
+        let mut ties = Vec::new();
+        for entries in self.modes.values().chain([&self.capacities]) {
+            let mut all = Vec::new();
+            for it in entries {
+                let times = it.rule.series(after_s).take_while(|at_s| *at_s <= until_s);
+                all.extend(times.map(|at_s| (at_s, it.entry)));
+            }
+            all.sort_by_key(|&(at_s, entry)| (at_s, Reverse(rank(entry))));
+            for second in all.chunk_by(|a, b| a.0 == b.0) {
+                let (at_s, winner) = second[0];
+                let losers = second.iter().filter(|it| defeats(winner, it.1));
+                ties.extend(losers.map(|it| (at_s, [winner, it.1])));
+            }
+        }
+        ties
+    }
+
+    /// Returns the entries for a date to come that another entry defeats, with the time and that
+    /// entry first. It wins in the same second, or opens before the date on which a closure ends.
+    pub fn clashes(&self, now_s: i64) -> Vec<(i64, [&'a CalendarEntry; 2])> {
+        let mut clashes = Vec::new();
+        for all in self.modes.values().chain([&self.capacities]) {
+            let once = all.iter().filter_map(|it| match it.rule {
+                Rule::At(at_s) if at_s > now_s => Some((at_s, it.entry)),
+                _ => None,
+            });
+            for (at_s, entry) in once.take(MAX_DATED) {
+                let winner = last(all.iter(), at_s).filter(|it| defeats(it.1, entry));
+                let dated = last(
+                    of_kind(all, |it| matches!(it, Action::Open | Action::Close { .. }))
+                        .filter(|it| matches!(it.rule, Rule::At(_))),
+                    at_s - 1,
+                );
+                let works =
+                    dated.filter(|it| entry.action == Action::Open && it.1.action != Action::Open);
+                let opens = of_kind(all, |it| *it == Action::Open);
+                let early = works
+                    .and_then(|it| first(opens, it.0 + 1))
+                    .filter(|it| it.0 < at_s);
+                clashes.extend(
+                    winner
+                        .or(early)
+                        .map(|(at_s, winner)| (at_s, [winner, entry])),
+                );
+            }
+        }
+        clashes
+    }
+}
