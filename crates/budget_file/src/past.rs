@@ -80,9 +80,14 @@ impl Budget {
                 )
             });
             let names = listed(late.map(|it| format!("{:?}", it.0.message.name)).collect())?;
+            let scope = if cluster.is_empty() {
+                " in a new cluster"
+            } else {
+                ""
+            };
             Some(format!(
-                "pool {:?}: entry {names} has no effect, because its date has passed. To make it \
-                 count all the same, give it late = true",
+                "pool {:?}: no effect{scope}, because the date has passed: {names}. With \
+                 late = true, an entry counts all the same",
                 pool.name
             ))
         }))

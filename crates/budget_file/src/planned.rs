@@ -108,6 +108,7 @@ impl Budget {
                 let (at, by, name) = (local_time(at_s, ""), &winner.name, &loser.name);
                 let what = match winner.action {
                     Action::Open => "ends the closure before",
+                    _ if loser.when != (quota::When::At { unix_s: at_s }) => "soon replaces",
                     _ => "has the same time as, and wins against,",
                 };
                 all.push(format!(

@@ -2,13 +2,15 @@
 
 use std::cmp::Reverse;
 
-use quota::{Action, CalendarEntry};
+use quota::{Action, CalendarEntry, When};
 
 use crate::effect::{Calendar, first, last, of_kind, rank};
 use crate::recurrence::Rule;
 
 /// The search takes quadratic time, so it ends after this many dated entries of a place.
 const MAX_DATED: usize = 64;
+/// A capacity for one date is hardly meant for less than half a school day.
+const SOON_S: i64 = 4 * 60 * 60;
 
 /// Whether the winner of one second undoes another entry. An opening and a resumption both count.
 fn defeats(winner: &CalendarEntry, other: &CalendarEntry) -> bool {
@@ -36,7 +38,8 @@ impl<'a> Calendar<'a> {
     }
 
     /// Returns the entries for a date to come that another entry defeats, with the time and that
-    /// entry first. It wins in the same second, or opens before the date on which a closure ends.
+    /// entry first. It wins in the same second, opens before the date on which a closure ends, or
+    /// soon replaces a capacity.
     pub fn clashes(&self, now_s: i64) -> Vec<(i64, [&'a CalendarEntry; 2])> {
         let mut clashes = Vec::new();
         for all in self.modes.values().chain([&self.capacities]) {
@@ -57,9 +60,15 @@ impl<'a> Calendar<'a> {
                 let early = works
                     .and_then(|it| first(opens, it.0 + 1))
                     .filter(|it| it.0 < at_s);
+                let next = first(all.iter(), at_s.saturating_add(1)).filter(|(next_s, it)| {
+                    let is_weekly = !matches!(it.when, When::At { .. });
+                    let is_capacity = matches!(it.action, Action::SetCapacity(_));
+                    is_weekly && is_capacity && defeats(it, entry) && next_s - at_s < SOON_S
+                });
                 clashes.extend(
                     winner
                         .or(early)
+                        .or(next)
                         .map(|(at_s, winner)| (at_s, [winner, entry])),
                 );
             }

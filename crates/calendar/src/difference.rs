@@ -50,10 +50,13 @@ impl Calendar<'_> {
     fn effects_on(&self, known: &ModeLayers, now_s: i64) -> impl Iterator<Item = Effect> + use<> {
         let (place, at) = (&known.place, || known.place.clone());
         let (mode, reason) = self.mode(place, now_s);
-        let set = ((mode, reason) != (known.calendar.0, &*known.calendar.1)).then(|| {
-            let entry = self.deciding(place, now_s).map_or(NO_ENTRY, |it| &it.name);
-            Effect::Mode(at(), mode, reason.into(), entry.into())
-        });
+        let entry = || {
+            self.deciding(place, now_s)
+                .map_or(NO_ENTRY, |it| &it.name)
+                .to_owned()
+        };
+        let differs = (mode, reason) != (known.calendar.0, &*known.calendar.1);
+        let set = differs.then(|| Effect::Mode(at(), mode, reason.into(), entry()));
         let plain = known.plain.as_ref().and_then(|&(plain, _, since_s)| {
             self.has_come(place, (since_s, now_s), |it| ends_plain(plain, it))
         });
@@ -63,7 +66,7 @@ impl Calendar<'_> {
         let pause = paused_s
             .and_then(|since_s| self.has_come(place, (since_s, now_s), |it| *it == Action::Resume));
         let ends = [
-            plain.map(|(at_s, entry)| Effect::EndPlain(at(), at_s, entry)),
+            plain.map(|(at_s, _)| Effect::EndPlain(at(), at_s, entry())),
             (known.plain_ended_s > Some(now_s))
                 .then(|| Effect::RestorePlain(at(), NO_ENTRY.into())),
             pause.map(|(_, entry)| Effect::EndPause(at(), entry)),

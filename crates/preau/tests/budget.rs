@@ -521,6 +521,7 @@ async fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
     assert_eq!(shown("mode"), "closed");
     run("pool open ent");
     assert!(apply(&closed).starts_with("nothing to change"));
+    run("pool reset ent --all");
 
     run("pool pause ent --reason repairs");
     apply(&closed.replace("classe", "cours"));

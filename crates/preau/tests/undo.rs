@@ -242,6 +242,7 @@ async fn apply_says_what_the_difference_alone_would_hide() {
            { name = 'done', at = '2099-04-06 14:00', action = 'open' },
            { name = 'day', days = 'mon-sun', time = '6:00', action = 'capacity', capacity = 120 },
            { name = 'exam', at = '2099-06-15 06:00', action = 'capacity', capacity = 200 },
+           { name = 'oral', at = '2099-06-16 05:00', action = 'capacity', capacity = 200 },
          ]
          [[pool.region]]",
     );
@@ -249,6 +250,7 @@ async fn apply_says_what_the_difference_alone_would_hide() {
     for clash in [
         "\"morning\" ends the closure before",
         "wins against, entry \"exam\"",
+        "soon replaces entry \"oral\"",
     ] {
         assert!(said.contains(clash), "{said}");
     }

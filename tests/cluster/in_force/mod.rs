@@ -112,14 +112,22 @@ fn settings_that_work_alone_work_in_pairs() {
 
 #[test]
 #[ignore = "long: builds the last release"]
-fn judge_finds_each_pair_in_release_0_5_0() {
+fn judge_finds_each_pair_at_random_in_release_0_5_0() {
     let Some(release) = testkit::releases::of("0.5.0") else {
         return;
     };
-    let missed = findings(PAIRS.iter(), async |&(law, steps)| {
-        let failure = stage(&release.program, 0).run(steps).await.err();
-        let is_found = failure.as_ref().is_some_and(|it| it.law == law);
-        (!is_found).then(|| format!("{steps:?} should break law {law}: {failure:?}"))
+    let missed = findings(PAIRS.iter(), async |&(law, example)| {
+        for seed in 0..40 {
+            let stage = stage(&release.program, seed * 8);
+            if let Err(failure) = stage.run(&steps::like(example, seed)).await
+                && failure.law == law
+            {
+                let judge::Failure { steps, why, .. } = stage.shorten(failure).await;
+                println!("law {law} is broken by seed {seed}: {steps:?}\n  {why:.200}");
+                return None;
+            }
+        }
+        Some(format!("no steps like {example:?} break law {law}"))
     });
     assert_eq!(missed, [""; 0]);
 }

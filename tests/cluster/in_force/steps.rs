@@ -1,6 +1,8 @@
 //! What admins, autoscalers and clocks do, and random sequences of it. Each step makes sense after
 //! any other, so a failing sequence can be shortened.
 
+use std::mem::discriminant;
+
 use fastrand::Rng;
 
 use super::budget::{CAPACITY, Limit, Place, REGIONS, places};
@@ -76,6 +78,25 @@ pub fn sequence(seed: u64) -> Vec<Step> {
         dice.step(kind)
     };
     Vec::from_iter((0..24).map(step))
+}
+
+/// Returns random steps of the kinds that an example has.
+pub fn like(example: &[Step], seed: u64) -> Vec<Step> {
+    let kind = |step: &Step| match step {
+        Step::Apply(edit) => (discriminant(step), Some(discriminant(edit))),
+        _ => (discriminant(step), None),
+    };
+    let mut dice = Dice {
+        rng: Rng::with_seed(seed),
+        places: vec![("", "")],
+    };
+    let all = std::iter::repeat_with(|| {
+        let kind = dice.rng.usize(..KINDS);
+        dice.step(kind)
+    });
+    all.filter(|step| example.iter().any(|it| kind(it) == kind(step)))
+        .take(10)
+        .collect()
 }
 
 struct Dice {

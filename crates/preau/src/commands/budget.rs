@@ -106,7 +106,8 @@ async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
         let mut by = Diff::between(&pools, &[], &after, true).ok();
         if let Some(diff) = &mut by {
             diff.add_settings(&settings, &after);
-            if now.layers.is_some() {
+            // A new entry's date may have passed only since.
+            if now.layers.is_some() && diff.is_empty() {
                 diff.add_dates((&pools, &settings), &after);
             }
         }

@@ -4,6 +4,7 @@ use admin::emergency::usual_capacity;
 use admin::flag_values::whole;
 use admin::output::counted;
 use api::v1;
+use api::v1::calendar_entry::Action;
 use budget_file::portal;
 use quota::limits::{MAX_SLOTS, NEW_USERS_PER_MINUTE};
 
@@ -18,8 +19,8 @@ pub struct Limits {
     #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
     #[arg(requires = "region", conflicts_with = "class")]
     pub new_users_per_minute: Option<u64>,
-    /// Let everyone in: no capacity, ceiling, rate, closing hours or longest session. A region's
-    /// own pause and emergency limits stay.
+    /// Let everyone in: no capacity, ceiling, portal limit, rate, closure or longest session. A
+    /// region's own pause and emergency limits stay.
     #[arg(long, conflicts_with_all = ["slots", "new_users_per_minute", "region", "class"])]
     pub everyone: bool,
 }
@@ -53,7 +54,18 @@ impl Limits {
         let most = usual_capacity(pool);
         let slots = match self.slots {
             Some(slots) if region.is_empty() && slots >= most => {
-                format!(" with its usual capacity of {}", counted(most, "slot"))
+                let mut entries = pool
+                    .calendar
+                    .iter()
+                    .filter_map(|it| it.entry.as_ref()?.action.as_ref());
+                let later = match entries.any(|it| matches!(it, Action::SetCapacity(_))) {
+                    true => " at this hour, whatever the calendar says later",
+                    false => "",
+                };
+                format!(
+                    " with its usual capacity of {}{later}",
+                    counted(most, "slot")
+                )
             }
             None if self.everyone => " to everyone".into(),
             None => String::new(),

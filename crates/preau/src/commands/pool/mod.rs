@@ -156,7 +156,14 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let layers = layers.as_ref().map(Layers::from);
             output.show(&Shown { pool, layers }, |it| {
                 let lines = it.layers.iter().flat_map(Layers::lines);
-                let lines = Vec::from_iter(lines).join("\n");
+                let late = it
+                    .pool
+                    .calendar
+                    .iter()
+                    .filter(|it| it.last_unix_s.or(it.next_unix_s).is_none());
+                let late =
+                    late.map(|it| format!("entry {:?} came too late, and has no effect", it.name));
+                let lines = Vec::from_iter(lines.chain(late)).join("\n");
                 [it.pool.text(), lines].join("\n\n").trim_end().to_owned()
             })
         }

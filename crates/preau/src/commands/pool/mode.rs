@@ -5,6 +5,7 @@ use admin::diagnosis::Outcome;
 use admin::emergency::{self, rates};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
+use admin::output::layers::Layers;
 use admin::output::modes::{mode_name, mode_of, modes, place_text};
 use admin::output::time::zoned_text;
 use admin::output::{Output, warn};
@@ -96,6 +97,19 @@ pub async fn run(
         Ok((changes, edits))
     };
     let changed = cluster.edit_pool(&args.name, decide).await?;
+    if limits.everyone {
+        let layers = cluster.layers(&args.name, false).await.ok().flatten();
+        let by_hand = layers
+            .iter()
+            .flatten()
+            .flat_map(|it| Layers::from(it).by_hand);
+        for it in by_hand.filter(|it| it.mode == "closed") {
+            warn(&format!(
+                "this also opens what an operator has closed: {}",
+                it.text(&args.name)
+            ));
+        }
+    }
     if mode == v1::Mode::Frozen {
         // A freeze admits users, so it waits for the place's hours.
         let after = cluster

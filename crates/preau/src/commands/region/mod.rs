@@ -4,13 +4,14 @@ mod set;
 
 use admin::cluster;
 use admin::failure::Failure;
-use admin::output::Output;
 use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::pool_tables::{REGION_COLUMNS, regions_table};
 use admin::output::pools::Pools;
+use admin::output::{Output, thousands};
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
+use quota::limits::MAX_SLOTS;
 use serde::Serialize;
 
 use super::pool::read_pool;
@@ -129,7 +130,16 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                     it: region,
                     limits: &limits,
                 },
-                |_| regions_table([&pool]).trim_fmt() + &limits_text(limits.as_slice()),
+                |_| {
+                    let slots = region
+                        .portal
+                        .slots
+                        .filter(|it| *it < MAX_SLOTS)
+                        .map(thousands);
+                    let portal =
+                        slots.map_or(String::new(), |it| format!("\n\nportal_slots: {it}"));
+                    regions_table([&pool]).trim_fmt() + &limits_text(limits.as_slice()) + &portal
+                },
             )
         }
         Command::Set(args) => set::run(args, output).await,

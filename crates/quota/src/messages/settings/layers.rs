@@ -108,7 +108,7 @@ pub enum Effect {
     Capacity(Option<u64>, String),
     /// This region's bookings claim these slots.
     Booked(String, u64),
-    /// At this time, this entry has ended the plain opening or closure of a place.
+    /// The plain opening or closure of a place has ended at this time. This entry decides now.
     EndPlain(Place, i64, String),
     /// This entry has ended an operator's pause of a place.
     EndPause(Place, String),
