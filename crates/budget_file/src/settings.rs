@@ -20,7 +20,7 @@ pub struct Settings(
     pub(crate) BTreeMap<String, Marks>,
 );
 
-/// What a [`Pool`](crate::Pool) has no field for.
+/// Keys of a file that a [`Pool`](crate::Pool) has no field for.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Marks {
     /// Whether its nominals and bookings may exceed its capacity.

@@ -1,5 +1,5 @@
-//! What a pool's calendar says at a given time. `quota` keeps the entries, but knows no time zones
-//! and no wall clock.
+//! The effect of a pool's calendar at a given time. `quota` keeps the entries, but knows no time
+//! zones and no wall clock.
 //!
 //! Nodes, budget files and the console share this, so a plan agrees with what the cluster does.
 

@@ -117,7 +117,7 @@ fn judge_finds_each_pair_at_random_in_release_0_5_0() {
         return;
     };
     let missed = findings(PAIRS.iter(), async |&(law, example)| {
-        for seed in 0..40 {
+        for seed in 0..400 {
             let stage = stage(&release.program, seed * 8);
             if let Err(failure) = stage.run(&steps::like(example, seed)).await
                 && failure.law == law

@@ -28,7 +28,7 @@ pub struct Model {
     earlier: Option<Budget>,
     limits: BTreeMap<Limit, Override<Option<u64>>>,
     modes: BTreeMap<Place, Override<Mode>>,
-    /// What a plain `open` or `close` has set, and when.
+    /// Plain openings and closures, and when each was set.
     plain: BTreeMap<Place, (Mode, i64)>,
     /// The last one that an entry has ended, and when.
     ended: BTreeMap<Place, ((Mode, i64), i64)>,

@@ -1,4 +1,4 @@
-//! What admins, autoscalers and clocks do, and random sequences of it. Each step makes sense after
+//! Steps of admins, autoscalers and clocks, and random sequences. Each step makes sense after
 //! any other, so a failing sequence can be shortened.
 
 use std::mem::discriminant;
@@ -19,7 +19,7 @@ pub enum Edit {
     Lunch(Place),
     /// Resumes at 15:00 each day.
     Resume(Place),
-    /// Closes in so many hours, and opens four hours later.
+    /// Closes after these hours, and opens four hours later.
     Works(Place, i64),
     /// Has this capacity from 22:00, and 130 slots from 07:00.
     NightCapacity(u64),
@@ -55,7 +55,7 @@ pub enum Step {
     Reset(&'static str),
     ResetAll,
     Export,
-    /// Compares `plan --at` in so many hours.
+    /// Compares `plan --at` for a time these hours ahead.
     Plan(i64),
 }
 

@@ -9,7 +9,7 @@ use super::reads::if_known;
 use super::services::budget;
 use crate::failure::Failure;
 
-/// A cluster's pools as they are in force, with all that lies behind.
+/// A cluster's pools as they are in force, with their layers.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Live {

@@ -73,7 +73,7 @@ pub fn everyone(pool: &v1::Pool, until_s: Option<i64>) -> Vec<Change> {
     let (name, kept) = (name(pool), of_regions(pool));
     let kept = BTreeSet::from_iter(kept.iter().map(place_of));
     let is_kept = |setting, (region, class): (&str, &str)| kept.contains(&(setting, region, class));
-    // What an earlier command has lifted gets this one's end.
+    // Limits that an earlier command has lifted get this one's end.
     let all = Vec::from_iter(pool.overrides.iter().filter_map(Override::of));
     let lifted = BTreeSet::from_iter(all.iter().map(place_of));
     let mut changes = vec![term(name, until_s), capacity(name, MAX_SLOTS)];

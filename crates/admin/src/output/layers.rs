@@ -1,4 +1,4 @@
-//! What lies between a pool's budget and its overrides. The field names are those of the JSON.
+//! The layers between a pool's budget and its overrides. The field names are those of the JSON.
 
 use std::collections::BTreeMap;
 

@@ -34,7 +34,7 @@ pub(crate) struct Overridden {
     pub value: Value,
     pub since_s: i64,
     pub until_s: Option<i64>,
-    /// Of the session limits, those that it overrides.
+    /// The session limits that it overrides.
     pub fields: Fields,
 }
 

@@ -71,7 +71,7 @@ impl State {
                 }));
             }
         }
-        // What was set while the clock was ahead would otherwise sleep through the next entries.
+        // A mode that was set while the clock was ahead would outlast the next entries.
         let pool = draft.pool(self, name)?;
         pool.calendar
             .iter_mut()

@@ -19,7 +19,7 @@ use crate::messages::settings::layers::{EditPool, Place, PoolEdit};
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
-/// A new value, and what is known of its request.
+/// A new value, with the time and the kind of its request.
 struct Write {
     to: Value,
     now_s: i64,

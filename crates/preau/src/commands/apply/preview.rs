@@ -15,7 +15,7 @@ use budget_file::values::{Values, number, text};
 
 use super::overrides::Overridden;
 
-/// What the difference doesn't show.
+/// Warnings and notes that go with a difference.
 #[derive(Debug, Default)]
 pub struct Remarks {
     shortfalls: Vec<String>,

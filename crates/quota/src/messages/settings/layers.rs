@@ -52,7 +52,7 @@ pub struct EditPool {
     pub edit: PoolEdit,
 }
 
-/// What an [`EditPool`] does. The position of a variant is its tag.
+/// The effect of an [`EditPool`]. The position of a variant is its tag.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum PoolEdit {
