@@ -1,10 +1,8 @@
 //! Entries that keep other entries from doing what they say.
 
-use std::cmp::Reverse;
-
 use quota::{Action, CalendarEntry, When};
 
-use crate::effect::{Calendar, first, last, of_kind, rank};
+use crate::effect::{Calendar, first, last, occurrences, of_kind};
 use crate::recurrence::Rule;
 
 /// The search takes quadratic time, so it ends after this many dated entries of a place.
@@ -22,12 +20,7 @@ impl<'a> Calendar<'a> {
     pub fn ties(&self, after_s: i64, until_s: i64) -> Vec<(i64, [&'a CalendarEntry; 2])> {
         let mut ties = Vec::new();
         for entries in self.modes.values().chain([&self.capacities]) {
-            let mut all = Vec::new();
-            for it in entries {
-                let times = it.rule.series(after_s).take_while(|at_s| *at_s <= until_s);
-                all.extend(times.map(|at_s| (at_s, it.entry)));
-            }
-            all.sort_by_key(|&(at_s, entry)| (at_s, Reverse(rank(entry))));
+            let all = occurrences(entries, after_s, until_s);
             for second in all.chunk_by(|a, b| a.0 == b.0) {
                 let (at_s, winner) = second[0];
                 let losers = second.iter().filter(|it| defeats(winner, it.1));

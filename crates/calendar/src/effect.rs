@@ -72,6 +72,21 @@ pub(crate) fn first<'a: 'b, 'b>(
     times.min_by_key(|&(at_s, entry)| (at_s, Reverse(rank(entry))))
 }
 
+/// Returns the occurrences of a period in order. Within one second, the winner comes first.
+pub(crate) fn occurrences<'a>(
+    entries: &[Timed<'a>],
+    after_s: i64,
+    until_s: i64,
+) -> Vec<Occurrence<'a>> {
+    let mut all = Vec::new();
+    for it in entries {
+        let times = it.rule.series(after_s).take_while(|at_s| *at_s <= until_s);
+        all.extend(times.map(|at_s| (at_s, it.entry)));
+    }
+    all.sort_by_key(|&(at_s, entry)| (at_s, Reverse(rank(entry))));
+    all
+}
+
 impl<'a> Calendar<'a> {
     /// Reads the entries of a timetable.
     pub fn of(timetable: &'a Timetable) -> Self {
@@ -145,12 +160,7 @@ impl<'a> Calendar<'a> {
 
     /// Returns each time at which an entry sets the capacity, and the capacity from then on.
     pub(crate) fn capacities(&self, after_s: i64, until_s: i64) -> Vec<(i64, u64)> {
-        let mut all = Vec::new();
-        for it in &self.capacities {
-            let times = it.rule.series(after_s).take_while(|at_s| *at_s <= until_s);
-            all.extend(times.map(|at_s| (at_s, it.entry)));
-        }
-        all.sort_by_key(|&(at_s, entry)| (at_s, Reverse(rank(entry))));
+        let mut all = occurrences(&self.capacities, after_s, until_s);
         all.dedup_by_key(|it| it.0);
         all.into_iter()
             .map(|(at_s, entry)| (at_s, slots_of(entry)))
