@@ -93,7 +93,7 @@ impl Budget {
         }))
     }
 
-    /// Returns a pool's entries, without those that would come too late for a new cluster.
+    /// Returns a pool's entries, except past ones that a new cluster would ignore.
     pub fn entries_that_count<'a>(&self, pool: &'a Pool) -> Vec<&'a v1::CalendarEntry> {
         let now_s = Timestamp::now().as_second();
         let late = pool.dated().filter(|it| {

@@ -29,8 +29,8 @@ impl Calendar<'_> {
         Some(first(ending, now_s.saturating_add(1))?.0)
     }
 
-    /// Returns the first occurrence that has come since an operator set a mode. Those from
-    /// before the entry was set don't count: the operator's word is the later one.
+    /// Returns the first occurrence that has come since an operator set a mode. An entry's
+    /// occurrences count only from the time at which the budget got that entry.
     fn has_come(
         &self,
         place: &Place,
@@ -60,7 +60,7 @@ impl Calendar<'_> {
         let plain = known.plain.as_ref().and_then(|&(plain, _, since_s)| {
             self.has_come(place, (since_s, now_s), |it| ends_plain(plain, it))
         });
-        // If the calendar has no pause of its own, a resumption is meant for the operator's.
+        // If the calendar has no pause of its own, its resumption ends the operator's pause.
         let mut pauses = of_kind(self.entries(place), |it| matches!(it, Action::Pause { .. }));
         let paused_s = known.paused_s.filter(|_| pauses.next().is_none());
         let pause = paused_s

@@ -46,8 +46,8 @@ impl Cluster {
         self.live_of(pool, pools).await
     }
 
-    /// The same, for pools that were just read. Calendars and signals change them without a
-    /// revision, so only later layers have the own values of all that they hide.
+    /// The same, for pools that were just read. A calendar or a signal can hide a budget's value
+    /// without a revision, so the layers, which keep that value, must be read after the pools.
     pub async fn live_of(&self, pool: &str, read: v1::ListPoolsResponse) -> Result<Live, Failure> {
         let (regions, layers) =
             tokio::try_join!(self.regions(pool, false), self.layers(pool, false))?;

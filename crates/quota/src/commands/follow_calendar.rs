@@ -140,8 +140,8 @@ impl PoolDraft {
         all
     }
 
-    /// Gives a pool layers that lead to what is in force. Where that differs from the calendar, it
-    /// lasts until the next entry.
+    /// Gives a pool layers that lead to what is in force. A value that differs from the
+    /// calendar's lasts until the next entry.
     fn adopt(&mut self, by_calendar: Option<u64>, differing: &[Place], now_s: i64) {
         if self.layers.is_some() {
             return;

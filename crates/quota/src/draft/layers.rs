@@ -185,8 +185,8 @@ impl PoolDraft {
         }
     }
 
-    /// Sets the capacity until the calendar's next entry for it. That is what an entry for this
-    /// moment does, and as an entry, an export and an undo have it too.
+    /// Sets the capacity until the calendar's next entry for it. The capacity becomes an
+    /// entry dated now, so that an export and an undo keep it.
     pub fn set_by_hand(&mut self, stack: &mut Stack, to: Value, now_s: i64) {
         self.calendar.retain(|it| it.entry.name != SET_BY_HAND);
         stack.own = to.clone();

@@ -38,7 +38,7 @@ pub struct RegionDetails {
     pub rate_override: Option<RateOverride>,
 }
 
-/// A pool's calendar and bookings, with all that decides their effect and whether they fit.
+/// A pool's calendar and bookings, with the zones, limits and modes needed to judge them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Timetable {
@@ -149,7 +149,7 @@ impl State {
     }
 }
 
-/// Returns a region's need, with the users whom a mode keeps out.
+/// Returns a region's need, including the users who wait in a closed or paused queue.
 fn need_once_open(region: &Region) -> u64 {
     let classes = (0..).zip(&region.queue.classes);
     let shut = classes.filter(|&(class, _)| region.queue.is_shut(class));
