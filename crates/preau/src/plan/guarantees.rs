@@ -3,7 +3,7 @@
 use admin::output::{table, thousands};
 use budget_file::booking;
 use calendar::bookings::begun;
-use quota::{PoolView, RegionRequest, RegionView, State, share};
+use quota::{PoolView, State};
 use serde::Serialize;
 
 /// A region's guarantee, if all other regions have borrowed what they can.
@@ -23,18 +23,13 @@ impl Guarantee {
     /// Returns those of a pool's regions, by name. Without a time, no booking counts.
     pub fn all(state: &State, pool: &PoolView, at_s: Option<i64>) -> Vec<Self> {
         let timetable = state.timetable(&pool.name).unwrap_or_default();
-        let usable = pool.capacity.saturating_sub(pool.reserved);
-        let most = |ceiling: Option<u64>| ceiling.unwrap_or(usable);
-        let ceilings: u64 = timetable.regions.iter().map(|it| most(it.ceiling)).sum();
-        let regions = timetable
-            .regions
-            .iter()
-            .zip(state.region_details(&pool.name));
-        Vec::from_iter(regions.map(|(region, it)| {
-            let kept = it.settings.never_lent(region.nominal);
-            let out_of_reach = usable.saturating_sub(ceilings - most(region.ceiling));
-            let booked = at_s.map_or(0, |at_s| begun(region, at_s));
-            let at_once = kept.max(out_of_reach).max(booked).min(it.guarantee);
+        let regions = timetable.regions.iter();
+        let booked = regions
+            .clone()
+            .map(|it| at_s.map_or(0, |at_s| begun(it, at_s)));
+        let at_once = state.at_once(&pool.name, &Vec::from_iter(booked));
+        let regions = regions.zip(state.region_details(&pool.name)).zip(at_once);
+        Vec::from_iter(regions.map(|((region, it), at_once)| {
             let zone = region.zone.as_deref().unwrap_or_default();
             Self {
                 guarantee: it.guarantee,
@@ -54,32 +49,6 @@ impl Guarantee {
             }
         }))
     }
-}
-
-/// Returns the slots that each region gets. One without a demand asks for all.
-pub fn granted(
-    pool: &PoolView,
-    regions: &[RegionView],
-    guarantees: &[Guarantee],
-    demands: impl Iterator<Item = Option<u64>>,
-) -> Vec<u64> {
-    let usable = pool.capacity.saturating_sub(pool.reserved);
-    let needs = Vec::from_iter(regions.iter().zip(demands).map(|(region, demand)| {
-        let limits = [demand, region.ceiling, region.portal.settings.slots];
-        limits.into_iter().flatten().fold(usable, u64::min)
-    }));
-    let requests = regions.iter().zip(&needs).zip(guarantees);
-    let requests = requests.map(|((region, &need), it)| RegionRequest {
-        name: &region.name,
-        demand: need.max(it.unlent),
-        nominal: it.guarantee,
-        ceiling: None,
-        weight: region.weight,
-    });
-    let shares = share(usable, &Vec::from_iter(requests))
-        .into_iter()
-        .zip(needs);
-    Vec::from_iter(shares.map(|(share, need)| share.min(need)))
 }
 
 /// Returns a table that follows the plan.

@@ -171,14 +171,7 @@ async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(),
     }
     let regions = state.regions(&pool.name);
     let demands = demands_by_name(&args.demand.concat(), &pool, &regions)?;
-    let plan = Plan::new(
-        &pool,
-        &regions,
-        Guarantee::all(&state, &pool, at_s),
-        demands,
-        at_s,
-    )
-    .map_err(Failure::usage)?;
+    let plan = Plan::new(&state, &pool, &regions, demands, at_s).map_err(Failure::usage)?;
     budget.print_notes();
     if let Some(at) = &args.at {
         at.print_reading("--at");
@@ -328,9 +321,9 @@ fn find_pool(state: &State, name: Option<&str>) -> Result<PoolView, String> {
 impl Plan {
     /// Applies the sharing rules. A region that `demands` leaves out asks for all the slots that it can get.
     fn new(
+        state: &State,
         pool: &PoolView,
         regions: &[RegionView],
-        guarantees: Vec<Guarantee>,
         mut demands: BTreeMap<String, u64>,
         at_unix_s: Option<i64>,
     ) -> Result<Self, String> {
@@ -367,7 +360,9 @@ impl Plan {
             };
             asked.push((demand, closed));
         }
-        let shares = guarantees::granted(pool, regions, &guarantees, asked.iter().map(|it| it.0));
+        let demands = Vec::from_iter(asked.iter().map(|it| it.0.unwrap_or(MAX_SLOTS)));
+        let shares = state.granted_for(&pool.name, &demands);
+        let guarantees = Guarantee::all(state, pool, at_unix_s);
         let granted = regions.iter().zip(asked).zip(shares.iter().zip(guarantees));
         let granted = granted.map(
             |((region, (demand, closed)), (&granted, guarantee))| Granted {

@@ -10,10 +10,10 @@ use api::v1;
 use api::v1::calendar_entry::Action;
 use budget_file::Budget;
 use calendar::bookings::begun;
-use quota::{LimitedBy, PoolView, RegionView, Timetable};
+use quota::{LimitedBy, RegionView, State, Timetable};
 use serde::Serialize;
 
-use super::guarantees::{Guarantee, granted};
+use super::guarantees::Guarantee;
 use super::suggestion::{self, Demand};
 use crate::commands::report::no_figures;
 
@@ -59,7 +59,7 @@ struct Served {
 struct Trial {
     budget: Budget,
     timetable: Timetable,
-    terms: Option<(PoolView, Vec<RegionView>, Vec<Guarantee>)>,
+    terms: Option<(State, Vec<RegionView>, Vec<Guarantee>)>,
     /// When a booking or the calendar next changes the terms.
     until_s: i64,
     served: Vec<Served>,
@@ -148,7 +148,8 @@ impl Trial {
         self.until_s = calendar::next_change(&timetable, now_s).unwrap_or(i64::MAX);
         self.terms = state.pool(name).map(|pool| {
             let guarantees = Guarantee::all(&state, &pool, None);
-            (pool, state.regions(name), guarantees)
+            let regions = state.regions(name);
+            (state, regions, guarantees)
         });
         self.served
             .resize_with(timetable.regions.len(), Served::default);
@@ -160,7 +161,7 @@ impl Trial {
         if now.unix_s >= self.until_s {
             self.advance(&now.pool, now.unix_s)?;
         }
-        let Some((pool, regions, guarantees)) = &self.terms else {
+        let Some((state, regions, guarantees)) = &self.terms else {
             return Ok(());
         };
         let shares = Vec::from_iter(regions.iter().map(|region| {
@@ -171,12 +172,7 @@ impl Trial {
                 (shares[at].demand, shares[at].below_guarantee > 0)
             })
         }));
-        let granted = granted(
-            pool,
-            regions,
-            guarantees,
-            shares.iter().map(|it| Some(it.0)),
-        );
+        let granted = state.granted_for(&now.pool, &Vec::from_iter(shares.iter().map(|it| it.0)));
         for (at, it) in self.served.iter_mut().enumerate() {
             let ((demand, has_waited), own) = (shares[at], &guarantees[at]);
             it.nominal = regions[at].nominal;

@@ -11,5 +11,4 @@ pub(crate) mod queue;
 pub(crate) mod rate;
 pub(crate) mod recovery;
 pub(crate) mod sessions;
-pub(crate) mod turns;
 pub(crate) mod walk_in;

@@ -3,7 +3,7 @@
 //! Free slots serve, in this order:
 //!
 //! 1. needs within a guarantee, and slots that are booked or not lent;
-//! 2. a borrower's [trickle](super::lending::Trickle);
+//! 2. a borrower's [trickle](super::trickle);
 //! 3. needs above the guarantee, up to the target that [`sharing`](super::sharing) gives by weight;
 //! 4. spare slots that no arrivals justify.
 //!
@@ -12,33 +12,79 @@
 
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
+use crate::budget::trickle::Trickle;
+use crate::index::RegionIndex;
+
+/// A region's figures, from which its place in each line follows.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Standing {
+    /// Slots that it has.
+    pub own: u64,
+    pub need: u64,
+    pub guarantee: u64,
+    pub trickle: u64,
+    pub target: u64,
+}
+
+impl Standing {
+    /// Returns the slots that the region asks for in each of the four lines, beyond its own.
+    pub fn lines(self) -> [u64; 4] {
+        let beyond_own = |slots: u64| slots.saturating_sub(self.own);
+        [
+            beyond_own(self.need.min(self.guarantee)),
+            beyond_own(self.need).min(self.trickle),
+            beyond_own(self.need.min(self.target)),
+            beyond_own(self.target),
+        ]
+    }
+}
 
 impl Pool {
     /// Returns the slots that a region may take, if it first gives back `idle` of its own.
     pub fn may_take(&self, region: &Region, idle: u64) -> u64 {
-        let (need, guarantee) = (region.counted.need, self.guarantee(region));
-        let (own, held) = (region.leases.own() - idle, region.leases.held - idle);
-        let mut others = self.demand.without(region);
+        let standing = self.standing(region, idle);
+        let mut others = self.demand_beside(region);
         if mutation::on("first-to-renew") {
-            others.unmet = 0;
+            others.lacks.guaranteed = 0;
         }
         if mutation::on("guarantee-up-for-grabs") {
-            (others.unmet, others.kept) = (others.unmet + others.kept, 0);
+            (others.lacks.guaranteed, others.kept) = (others.lacks.guaranteed + others.kept, 0);
         }
         let unheld = self.usable().saturating_sub(self.held - idle);
         let free = unheld.saturating_sub(others.kept);
-        let kept = (region.kept.slots + idle).min(unheld);
+        let kept = (region.kept.slots() + idle).min(unheld);
+        let room = (standing.guarantee).saturating_sub(region.leases.held - idle);
+        let supply = [
+            room.min(free).max(kept),
+            free.saturating_sub(others.lacks.guaranteed),
+            free.saturating_sub(others.lacks.guaranteed + others.lacks.trickle),
+            free.saturating_sub(others.lacks.all),
+        ];
+        let lines = standing.lines().into_iter().zip(supply);
+        lines.fold(0, |most, (asked, supply)| most.max(asked.min(supply)))
+    }
 
-        let guaranteed = need.min(guarantee).saturating_sub(own);
-        let guaranteed = guaranteed.min(guarantee.saturating_sub(held).min(free).max(kept));
-        let trickle = region.trickle.slots.min(need.saturating_sub(own));
-        let trickle = trickle.min(free.saturating_sub(others.unmet));
-        let target = self.target(region);
-        let borrowed = target.min(need).saturating_sub(own);
-        let borrowed = borrowed.min(free.saturating_sub(others.unmet + others.trickle));
-        let spare = target.saturating_sub(own);
-        let spare = spare.min(free.saturating_sub(others.short));
-        guaranteed.max(trickle).max(borrowed).max(spare)
+    fn standing(&self, region: &Region, idle: u64) -> Standing {
+        Standing {
+            own: region.leases.own() - idle,
+            need: region.counted.asked.need,
+            guarantee: self.guarantee(region),
+            trickle: region.trickle.slots(),
+            target: self.target(region),
+        }
+    }
+
+    /// Counts the slots that a queue has just given back. The caller then recounts the demand.
+    pub fn earn_trickle(&mut self, index: RegionIndex, returned: u64) {
+        let region = &self.regions[index];
+        let (own, target) = (region.leases.own(), self.target(region));
+        if own < target || own >= region.counted.asked.need {
+            self.regions[index].trickle = Trickle::default();
+            return;
+        }
+        let owed_to_others = self.demand_beside(region).lacks.guaranteed;
+        let free = (self.free() + region.kept.slots()).saturating_sub(owed_to_others);
+        (self.regions[index].trickle).earn(returned, (own, target), free);
     }
 
     /// Whether a region limits its new users, and has slots for more of them than that allows.
@@ -52,12 +98,12 @@ impl Pool {
 
     /// Slots that the sharing rules give a region, once the others have given theirs back.
     pub fn target(&self, region: &Region) -> u64 {
-        let (need, wish) = (region.counted.need, region.counted.wish);
+        let (need, wish) = (region.counted.asked.need, region.counted.asked.wish);
         if !self.is_contended() {
             return wish;
         }
         // A region need not wait for the next rebalance to get what is certainly its due.
-        let certain = match self.demand.claim() <= self.usable() {
+        let certain = match self.demand.asked.claim() <= self.usable() {
             true => need,
             false => need.min(self.guarantee(region)),
         };

@@ -17,13 +17,13 @@ impl Pool {
     /// guarantee, and all slots that no other region has users for. A pause costs none while no
     /// other region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
-        let others = self.demand.without(region);
-        let harms_none = others.short == 0 || mutation::on("keep-while-stopped");
+        let others = self.demand_beside(region);
+        let harms_none = others.lacks.all == 0 || mutation::on("keep-while-stopped");
         if !region.admits && harms_none && !self.is_frozen_above_limits(region) {
             return region.leases.own();
         }
         let guaranteed = region.need().min(self.guarantee(region));
-        let left = self.usable().saturating_sub(others.users);
+        let left = self.usable().saturating_sub(others.asked.users);
         let most = region.ceiling.unwrap_or(u64::MAX);
         self.target(region).max(guaranteed.max(left).min(most))
     }
@@ -60,7 +60,7 @@ impl Pool {
 
     /// Guaranteed slots that the other regions need, beyond the free slots.
     fn lacking_beside(&self, region: &Region) -> u64 {
-        (self.demand.unmet - region.counted.unmet).saturating_sub(self.free())
+        (self.demand.lacks.guaranteed - region.counted.lacks.guaranteed).saturating_sub(self.free())
     }
 
     /// Whether a region would have room for all its users, alone with its guarantee. Its sessions
@@ -75,7 +75,10 @@ impl Pool {
     /// Whether a region's reclaim time runs. It goes on until reclaimed slots have reached their
     /// owner, whose demand may grow meanwhile.
     fn owes(&self, region: &Region) -> bool {
-        let (leases, has_users) = (&region.leases, region.leases.own() <= region.counted.need);
+        let (leases, has_users) = (
+            &region.leases,
+            region.leases.own() <= region.counted.asked.need,
+        );
         if has_users && !self.has_borrowed(region) {
             return false;
         }
@@ -90,7 +93,7 @@ impl Pool {
 
     /// Whether a region is above its guarantee, with the reclaimed slots and those kept for it.
     fn has_borrowed(&self, region: &Region) -> bool {
-        region.leases.held + region.kept.slots > self.guarantee(region)
+        region.leases.held + region.kept.slots() > self.guarantee(region)
     }
 
     /// Starts or stops a region's reclaim time.

@@ -9,13 +9,13 @@ use crate::admission::portal_health::Round;
 use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
-use crate::budget::demand::Demand;
+use crate::budget::demand::{Asked, Demand};
 use crate::budget::layers::Layers;
 use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
-use crate::budget::sharing::{Guarantees, RegionRequest, fill, share_by_name};
+use crate::budget::sharing::{Guarantees, Part, RegionRequest, fill, share_by_name};
 use crate::budget::wishes::LapsedWishes;
 use crate::index::{LeaseId, LeaseIndex, RegionIndex, Slab};
 use crate::leases::holders::Holders;
@@ -168,6 +168,11 @@ impl Pool {
         }
     }
 
+    /// The demand of all other regions.
+    pub fn demand_beside(&self, region: &Region) -> Demand {
+        self.demand.without(region.counted)
+    }
+
     /// Slots that no lease has.
     pub fn unheld(&self) -> u64 {
         self.usable().saturating_sub(self.held)
@@ -192,7 +197,7 @@ impl Pool {
 
     /// Whether the regions ask for more than there is.
     pub fn is_contended(&self) -> bool {
-        self.demand.wish + self.demand.aside > self.usable()
+        self.demand.asked.wish + self.demand.asked.aside > self.usable()
     }
 
     /// A grant on the pool's terms.
@@ -247,7 +252,7 @@ impl Pool {
             }
         }
         let taken = now.held.saturating_sub(before.held);
-        region.kept.slots = region.kept.slots.saturating_sub(taken);
+        region.kept.take(taken);
         // A reclaimed slot comes free with its expiry, and may be meant for its own region.
         let freed = match now.count {
             0 => before.held,
@@ -262,8 +267,8 @@ impl Pool {
         let now = self.accounts.count_demand(region, guarantee, freed);
         let before = std::mem::replace(&mut region.counted, now);
         self.demand = self.demand.replacing(before, now);
-        self.is_unbalanced |=
-            (before.claim(), before.need, before.wish) != (now.claim(), now.need, now.wish);
+        let figures = |it: Asked| (it.claim(), it.need, it.wish);
+        self.is_unbalanced |= figures(before.asked) != figures(now.asked);
     }
 
     /// Counts the demand of all regions again.
@@ -399,22 +404,28 @@ impl Pool {
         }
     }
 
-    /// Shares the capacity among the regions: by their needs, and the rest by their wishes.
-    pub fn rebalance(&mut self, now: ClusterTime) {
-        self.update_guarantees();
-        let requests = self.regions_by_name().map(|region| RegionRequest {
+    /// Returns the regions' shares if they claim these slots. Both are in the order of their names.
+    pub fn shares(&self, claims: impl Iterator<Item = u64>) -> Vec<Part> {
+        let regions = self.regions_by_name().zip(claims);
+        let requests = regions.map(|(region, demand)| RegionRequest {
             name: &region.name,
-            demand: region.counted.claim(),
+            demand,
             nominal: self.guarantee(region),
             ceiling: None,
             weight: region.weight,
         });
-        let mut parts = share_by_name(self.usable(), self.guarantees.slots.into(), requests);
-        if self.demand.claim() < self.usable() {
+        share_by_name(self.usable(), self.guarantees.slots.into(), requests)
+    }
+
+    /// Shares the capacity among the regions: by their needs, and the rest by their wishes.
+    pub fn rebalance(&mut self, now: ClusterTime) {
+        self.update_guarantees();
+        let mut parts = self.shares(self.regions_by_name().map(|it| it.counted.asked.claim()));
+        if self.demand.asked.claim() < self.usable() {
             for (part, region) in parts.iter_mut().zip(self.regions_by_name()) {
-                part.wants = region.counted.wish - region.counted.need;
+                part.wants = region.counted.asked.wish - region.counted.asked.need;
             }
-            fill(self.usable() - self.demand.claim(), &mut parts);
+            fill(self.usable() - self.demand.asked.claim(), &mut parts);
         }
         for (&index, part) in self.region_names.values().zip(parts) {
             self.regions[index].share = part.slots;

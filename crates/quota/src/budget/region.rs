@@ -13,10 +13,12 @@ use crate::admission::recovery::Recovery;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::allowances::Allowances;
 use crate::budget::demand::Demand;
-use crate::budget::lending::Trickle;
+use crate::budget::kept::Kept;
+use crate::budget::lending::Ownership;
 use crate::budget::mode::Modes;
-use crate::budget::owners::Requests;
+use crate::budget::requests::Requests;
 use crate::budget::reserves::Reserves;
+use crate::budget::trickle::Trickle;
 use crate::index::{LeaseId, LeaseIndex};
 use crate::leases::demand_index::DemandIndex;
 use crate::leases::totals::LeaseTotals;
@@ -79,23 +81,6 @@ pub(crate) struct Region {
     pub gates: BTreeSet<LeaseId>,
 }
 
-/// Free slots that a region was allowed to take, and that its front-ends have yet to fetch.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Kept {
-    pub slots: u64,
-    /// When the allocator last allowed all of them.
-    pub allowed_at: ClusterTime,
-}
-
-impl Kept {
-    pub fn set(&mut self, slots: u64) {
-        *self = match slots {
-            0 => Self::default(),
-            _ => Self { slots, ..*self },
-        };
-    }
-}
-
 /// The place of a lease's new demand in the region's queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Turn {
@@ -144,6 +129,20 @@ impl Region {
             issuers: BTreeSet::new(),
             gates: BTreeSet::new(),
         }
+    }
+
+    pub fn ownership(&self) -> Ownership {
+        Ownership::new(self.nominal, self.ceiling, &self.settings)
+    }
+
+    /// See [`Ownership::extra`].
+    pub fn extra(&self) -> u64 {
+        self.ownership().extra()
+    }
+
+    /// See [`Ownership::unlent`].
+    pub fn unlent(&self, guarantee: u64) -> u64 {
+        self.ownership().unlent(guarantee)
     }
 
     /// Slots that the region asks for. While its mode admits no users, it asks for no more than it has.

@@ -139,7 +139,7 @@ impl Pool {
         };
         let debtor = debtor.filter(|_| reason == LimitedBy::Owed);
         let owed = debtor.map_or(0, |_| owed);
-        let asked = region.requests.0.front();
+        let asked = region.requests.oldest();
         let shortage = Shortage {
             reason,
             slots: lacks

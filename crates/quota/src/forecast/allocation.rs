@@ -1,7 +1,8 @@
-//! Hands out the free slots of a step, in the order of the [allocator](crate::budget::allocator).
+//! Hands out the free slots of a step, by the [allocator](crate::budget::allocator)'s lines.
 
-use crate::budget::lending::TRICKLE_ONE_IN;
+use crate::budget::allocator::Standing;
 use crate::budget::sharing::{Guarantees, Part, RegionRequest, fill, share_by_name};
+use crate::budget::trickle::TRICKLE_ONE_IN;
 use crate::forecast::region::RegionOutlook;
 use crate::forecast::step::{PARTS, Step, parts};
 
@@ -14,50 +15,62 @@ pub(super) fn allocate(
     is_busy: bool,
 ) -> Vec<u64> {
     let in_parts = |slots: u64| slots.saturating_mul(PARTS);
-    let extra = |it: &RegionOutlook| it.booked.saturating_sub(it.nominal);
-    let nominals = regions.iter().map(|it| it.nominal).sum();
-    let guarantees = Guarantees::new(usable, nominals, regions.iter().map(extra).sum());
+    let owners = regions.iter().map(|it| it.ownership);
+    let nominals = owners.clone().map(|it| it.nominal).sum();
+    let guarantees = Guarantees::new(usable, nominals, owners.map(|it| it.extra()).sum());
     let needs =
         Vec::from_iter(regions.iter().map(|it| {
             (parts(it.held) + it.wanted(step)).min(it.ceiling.map_or(u64::MAX, in_parts))
         }));
     let claims = Vec::from_iter(regions.iter().zip(&needs).map(|(it, &need)| {
-        let guarantee = guarantees.of(it.nominal, extra(it));
+        let guarantee = guarantees.of(it.ownership.nominal, it.ownership.extra());
         let need = match is_busy && it.is_awaited {
             true => in_parts(it.ceiling.unwrap_or(usable)),
             false => need,
         };
         RegionRequest {
             name: &it.name,
-            demand: need.max(in_parts(it.unlent.max(it.booked).min(guarantee))),
+            demand: need.max(in_parts(it.ownership.unlent(guarantee))),
             nominal: in_parts(guarantee),
             ceiling: None,
             weight: it.weight,
         }
     }));
-    let shares = share_by_name(
-        in_parts(usable),
-        in_parts(guarantees.slots).into(),
-        claims.iter().copied(),
-    );
-    // Within a line, each front-end takes what is free when it reports.
+    let guaranteed = in_parts(guarantees.slots).into();
+    let shares = share_by_name(in_parts(usable), guaranteed, claims.iter().copied());
+    let standings = regions.iter().zip(claims).zip(shares);
+    let lines = Vec::from_iter(standings.map(|((it, claim), share)| {
+        let standing = Standing {
+            own: parts(it.held),
+            need: claim.demand,
+            guarantee: claim.nominal,
+            trickle: parts(it.freed) / TRICKLE_ONE_IN,
+            target: share.slots,
+        };
+        standing.lines()
+    }));
+    let unheld = in_parts(usable).saturating_sub(regions.iter().map(|it| parts(it.held)).sum());
+    let all = regions
+        .iter()
+        .zip(needs)
+        .zip(serve(regions, &lines, unheld));
+    Vec::from_iter(all.map(|((it, need), got)| got.slots.min(need.saturating_sub(parts(it.held)))))
+}
+
+/// Serves one line after the other. Within a line, each front-end takes what is free as it reports.
+fn serve(regions: &[RegionOutlook], lines: &[[u64; 4]], unheld: u64) -> Vec<Part> {
     let mut takers = Vec::from_iter(regions.iter().map(|it| Part {
-        slots: parts(it.held),
+        slots: 0,
         wants: 0,
         weight: it.front_ends,
     }));
-    let mut serve = |up_to: &dyn Fn(usize) -> u64| {
-        let mut free = in_parts(usable);
-        for (at, taker) in takers.iter_mut().enumerate() {
-            taker.wants = up_to(at).saturating_sub(taker.slots);
-            free = free.saturating_sub(taker.slots);
+    for line in 0..4 {
+        let mut free = unheld;
+        for (taker, lines) in takers.iter_mut().zip(lines) {
+            taker.wants = lines[line].saturating_sub(taker.slots);
+            free -= taker.slots;
         }
         fill(free, &mut takers);
-    };
-    serve(&|at| claims[at].demand.min(claims[at].nominal));
-    serve(&|at| needs[at].min(parts(regions[at].held) + parts(regions[at].freed) / TRICKLE_ONE_IN));
-    serve(&|at| shares[at].slots);
-    let all = regions.iter().zip(takers).zip(needs);
-    all.map(|((it, taker), need)| taker.slots.min(need).saturating_sub(parts(it.held)))
-        .collect()
+    }
+    takers
 }

@@ -215,7 +215,7 @@ impl Outlook {
             region.pass_time(step, chances, arrivals);
         }
         for (_, at, slots) in self.bookings.extract_if(.., |it| it.0 < middle_s) {
-            self.regions[at].booked = slots;
+            self.regions[at].ownership.booked = slots;
         }
         let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
         let free = allocate(

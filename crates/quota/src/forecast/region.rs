@@ -8,6 +8,7 @@ use crate::admission::arrivals::{ExpectedArrivals, RecentArrivals};
 use crate::admission::priority::{self, Priority};
 use crate::admission::queue::{ClassQueue, NOTICED_S, TermsByClass};
 use crate::admission::sessions::WINDOW_S;
+use crate::budget::lending::Ownership;
 use crate::budget::mode::Modes;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
@@ -28,13 +29,11 @@ const UNREPORTED_S: f64 = 1.0;
 #[derive(Debug, Clone)]
 pub(super) struct RegionOutlook {
     pub name: SmolStr,
-    pub nominal: u64,
+    pub ownership: Ownership,
+    /// The ceiling, or the limit of its portal.
     pub ceiling: Option<u64>,
     pub weight: u32,
     pub front_ends: u32,
-    /// Slots above the lending limit.
-    pub unlent: u64,
-    pub booked: u64,
     /// Whether it has booked slots for a crowd that has yet to come.
     pub is_awaited: bool,
     /// Most new users in a second.
@@ -133,12 +132,10 @@ impl RegionOutlook {
         }
         Self {
             name: region.name.clone(),
-            nominal: region.nominal,
+            ownership: region.ownership(),
             ceiling: region.usable(),
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
-            unlent: region.settings.never_lent(region.nominal),
-            booked: region.settings.booked,
             is_awaited: region.need() < region.settings.booked,
             rate: region
                 .shared_interval()
@@ -312,8 +309,8 @@ pub(super) fn is_paced(pool: &Pool, region: &Region) -> bool {
         .saturating_sub(region.leases.held);
     let free = pool
         .free()
-        .saturating_sub(pool.demand.without(region).short)
-        + region.kept.slots;
+        .saturating_sub(pool.demand_beside(region).lacks.all)
+        + region.kept.slots();
     region.settings.new_users_per_minute.is_some()
         && region.queue.users_who_count() <= room.min(free)
 }

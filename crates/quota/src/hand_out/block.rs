@@ -45,10 +45,10 @@ impl State {
         if left_for_others > 0 && more > most {
             (more, target) = (most, kept + most);
         }
-        if let announced @ 1.. = region.announced() {
-            // A lease grows from the kept slots first, and these are for users of the queue.
-            pool.regions[lease.region].kept.slots = region.kept.slots.max(announced + more);
-        }
+        let announced = region.announced();
+        pool.regions[lease.region]
+            .kept
+            .allow_beside(more, announced);
         let granted = pool.grant(kept + more, target);
         let may_hoard = lease.may_hoard(&granted);
         if mutation::on("lower-at-once") {

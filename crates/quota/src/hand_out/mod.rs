@@ -2,11 +2,11 @@
 //!
 //! | question | file |
 //! | --- | --- |
-//! | How much does a region ask for? | `budget/demand.rs`, `budget/lending.rs` |
-//! | How much does it get? | `budget/allocator.rs`, `budget/owners.rs` |
+//! | How much does a region ask for? | `budget/need.rs`, `budget/lending.rs` |
+//! | How much does it get? | `budget/allocator.rs`, `budget/kept.rs`, `budget/owners.rs` |
 //! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
 //! | Who enters on those slots? | `admit.rs` |
-//! | How fast? | `admission/rate.rs` |
+//! | How fast? | `budget/pace.rs` |
 //! | What does it give back, and when? | `budget/debts.rs`, `allowances.rs`, `reclaim.rs` |
 
 mod admit;
@@ -129,11 +129,11 @@ impl Accounts for Current {
         if is_overdrawn {
             pool.cut_kept_slots();
         }
-        if pool.has_expiry || pool.demand.unready > 0 {
+        if pool.has_expiry || pool.demand.lacks.unlent > 0 {
             pool.serve_owners(now);
         }
         // Sessions above a portal's limit can fill a pool that needs no rebalance.
-        let is_full = !pool.is_contended() && pool.demand.unmet > pool.free();
+        let is_full = !pool.is_contended() && pool.demand.lacks.guaranteed > pool.free();
         if pool.has_new_shares || is_full || is_overdrawn {
             pool.note_requests(now);
             pool.note_debts(now);

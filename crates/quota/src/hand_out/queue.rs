@@ -10,7 +10,7 @@ use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::index::LeaseIndex;
 use crate::leases::lease::{Granted, Lease, QueueAnswer};
-use crate::limits::{MAX_SLOTS, STALE_MS};
+use crate::limits::MAX_SLOTS;
 use crate::messages::command::Renew;
 use crate::messages::queue_report::QueueReport;
 use crate::messages::reply::Admission;
@@ -68,7 +68,7 @@ impl State {
         let region = &mut pool.regions[lease.region];
         region.count_admitted(admitted, now);
         region.queue.rebase_passes();
-        region.trickle.slots = region.trickle.slots.saturating_sub(admitted);
+        region.trickle.spend(admitted);
         let slots = decision.slots.max(renew.kept);
         self.change_lease(index, |lease| lease.slots = slots);
 
@@ -140,10 +140,9 @@ impl State {
         let (kept, in_use, users) = (lease.slots, known.in_use, lease.wanted - known.stock);
         let parts = region.parts(pool.target(region));
         let (held, part) = (region.leases.queue_held, parts.with_queue);
-        let room = |idle| part.saturating_sub(held - idle).max(region.trickle.slots);
+        let room = |idle| part.saturating_sub(held - idle).max(region.trickle.slots());
         let may_take = |idle| pool.may_take(region, idle).min(room(idle));
-        // Announced admissions may finish, but no front-end can put them off for ever.
-        let announced = match now < region.kept.allowed_at.plus_ms(STALE_MS) {
+        let announced = match region.kept.is_fresh(now) {
             true => region.announced().min(pool.unheld()),
             false => 0,
         };
@@ -157,7 +156,7 @@ impl State {
         };
         let tokens = region.tokens(now, 0);
         let for_arrivals = tokens.saturating_sub(region.queue.users_who_count());
-        let ready = region
+        let unlent = region
             .unlent(pool.guarantee(region))
             .saturating_sub(region.leases.held);
         let supply = match kept + available >= users {
@@ -168,11 +167,7 @@ impl State {
         };
 
         let region = &mut pool.regions[lease.region];
-        // Counting the lease's new slots leaves only guaranteed or announced slots.
-        region.kept.slots = allowed.max(announced).max(region.kept.slots.min(ready));
-        if allowed >= announced {
-            region.kept.allowed_at = now;
-        }
+        region.kept.allow_queue(allowed, (unlent, announced), now);
         switch(region, supply, now);
         let is_open = region.walk_in.is_open(now);
         if !is_open && !region.walk_in.ends_open() {

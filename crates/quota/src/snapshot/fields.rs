@@ -7,11 +7,12 @@ use serde::{Deserialize, Serialize};
 use crate::admission::rate::Rate;
 use crate::admission::recovery::Recovery;
 use crate::budget::allowances::Allowances;
+use crate::budget::kept::Kept;
 use crate::budget::layers::Stack;
-use crate::budget::lending::Trickle;
 use crate::budget::overrides::{Key, Override};
-use crate::budget::owners::Requests;
-use crate::budget::region::{Kept, Turn};
+use crate::budget::region::Turn;
+use crate::budget::requests::Requests;
+use crate::budget::trickle::Trickle;
 use crate::codec::DecodeError;
 use crate::draft::drafted;
 use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
@@ -156,9 +157,9 @@ impl State {
                     let (pool, region) = (pool.name.to_string(), region.name.to_string());
                     fields.push(Field::Pace { pool, region, pace });
                 }
-                if region.kept.slots > 0
+                if region.kept.slots() > 0
                     || region.owes_since.is_some()
-                    || !region.requests.0.is_empty()
+                    || region.requests.oldest().is_some()
                 {
                     fields.push(Field::Balance {
                         pool: pool.name.to_string(),
@@ -313,8 +314,7 @@ impl State {
                 requests,
                 owes_since,
             } => {
-                let latest = kept.allowed_at.max(owes_since.unwrap_or_default());
-                (latest <= self.now).then_some(())?;
+                (kept.is_sound(self.now) && *owes_since <= Some(self.now)).then_some(())?;
                 let (pool, region) = self.find_region(pool, region)?;
                 self.pools[pool].change_region(region, |region| {
                     (region.kept, region.owes_since) = (*kept, *owes_since);

@@ -7,6 +7,7 @@ pub(crate) mod health;
 pub(crate) mod layers;
 pub(crate) mod leases;
 pub(crate) mod overrides;
+mod plans;
 pub(crate) mod pools;
 pub(crate) mod queues;
 pub(crate) mod regions;

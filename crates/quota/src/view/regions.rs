@@ -3,7 +3,6 @@
 use crate::budget::calendar::Scheduled;
 use crate::budget::overrides::{Key, Value};
 use crate::budget::region::Region;
-use crate::budget::sharing::{RegionRequest, share};
 use crate::budget::shortage::Shortage;
 use crate::draft::request::Drafted;
 use crate::draft::{PoolDraft, drafted};
@@ -87,14 +86,8 @@ impl State {
             return Vec::new();
         };
         let desired = |need: fn(&Region) -> u64| {
-            let requests = Vec::from_iter(pool.regions_by_name().map(|region| RegionRequest {
-                name: &region.name,
-                demand: need(region).max(region.unlent(pool.guarantee(region))),
-                nominal: pool.guarantee(region),
-                ceiling: region.ceiling,
-                weight: region.weight,
-            }));
-            let shares = pool.regions_by_name().zip(share(pool.usable(), &requests));
+            let needs = pool.regions_by_name().map(need);
+            let shares = pool.regions_by_name().zip(pool.shares_for(needs));
             shares.map(move |(region, share)| share.min(need(region).max(region.settings.booked)))
         };
         // A queue that is kept out for hours must not take servers from the regions that are open.

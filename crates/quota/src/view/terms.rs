@@ -79,10 +79,10 @@ impl State {
 /// A lease's part of half the slots that no region needs. With the whole, holders that all take
 /// their parts would swing between many spare slots and none.
 fn spare(pool: &Pool, region: &Region) -> u64 {
-    let free = pool.free().saturating_sub(pool.demand.short);
+    let free = pool.free().saturating_sub(pool.demand.lacks.all);
     let room = region
         .usable()
         .unwrap_or(u64::MAX)
-        .saturating_sub(region.counted.need);
+        .saturating_sub(region.counted.asked.need);
     (free / pool.leases.max(1)).min(room / region.leases.count.max(1)) / 2
 }

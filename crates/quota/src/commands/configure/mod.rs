@@ -258,7 +258,7 @@ impl State {
         for &index in removed {
             if let Some(region) = pool.regions.remove(index) {
                 pool.region_names.remove(&region.name);
-                pool.demand = pool.demand.without(&region);
+                pool.demand = pool.demand_beside(&region);
                 pool.nominals -= region.nominal;
                 pool.extras -= region.extra();
                 pool.reserved -= region.reserves.reserved();

@@ -1,6 +1,6 @@
 //! The demands, targets and shares.
 
-use crate::budget::demand::Demand;
+use crate::budget::demand::{Asked, Demand, Lacks};
 use crate::budget::parts::Parts;
 use crate::budget::pool::{Accounts, Pool};
 use crate::budget::region::Region;
@@ -19,7 +19,8 @@ impl Accounts for Legacy {
         self.0
     }
 
-    /// All demand is a need. `kept` counts overtaken users, and `unmet` the assured among them.
+    /// All demand is a need. `kept` counts overtaken users, and `lacks.guaranteed` the
+    /// assured among them.
     fn count_demand(&self, region: &mut Region, _: u64, _: u64) -> Demand {
         let (usable, held) = (region.usable().unwrap_or(u64::MAX), region.leases.held);
         let (need, assured) = (region.demand().min(usable), region.assured_slots(held));
@@ -28,13 +29,18 @@ impl Accounts for Legacy {
             .min(usable.saturating_sub(held))
             .max(assured);
         Demand {
-            users: need,
-            need,
-            wish: need,
+            asked: Asked {
+                users: need,
+                need,
+                wish: need,
+                aside: 0,
+            },
             kept: if region.admits || self.0 < 4 { kept } else { 0 },
-            short: need.saturating_sub(held),
-            unmet: if region.admits { assured } else { 0 },
-            ..Demand::default()
+            lacks: Lacks {
+                all: need.saturating_sub(held),
+                guaranteed: if region.admits { assured } else { 0 },
+                ..Lacks::default()
+            },
         }
     }
 
@@ -86,7 +92,7 @@ fn guarantee(pool: &Pool, region: &Region) -> u64 {
 }
 
 pub(super) fn target(pool: &Pool, region: &Region) -> u64 {
-    let need = region.counted.need;
+    let need = region.counted.asked.need;
     if !pool.is_contended() {
         need
     } else if pool.with_queue > 0 {
@@ -104,7 +110,7 @@ pub(super) fn lasting_parts(pool: &Pool, region: &Region) -> Parts {
     let limit = region.demand().min(region.ceiling.unwrap_or(u64::MAX));
     let left = pool
         .usable()
-        .saturating_sub(pool.demand.without(region).need);
+        .saturating_sub(pool.demand_beside(region).asked.need);
     let slots = target(pool, region).max(limit.min(guarantee(pool, region).max(left)));
     region.split(slots, region.leases.queue_demand)
 }

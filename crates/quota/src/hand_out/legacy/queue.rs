@@ -91,7 +91,7 @@ fn decide(
     let settle = region.leases.with_queue > 1;
     let unclaimed = pool
         .unheld()
-        .saturating_sub(pool.demand.without(region).kept);
+        .saturating_sub(pool.demand_beside(region).kept);
     let available = part.saturating_sub(region.leases.queue_held).min(unclaimed);
     let reachable = part.min(region.leases.queue_held + available);
     let supply = match supply(region, reachable, now.second()) {
@@ -165,11 +165,11 @@ fn free(pool: &Pool, region: &Region, part: u64, idle: u64, version: u8) -> u64 
         .saturating_sub(region.leases.queue_held - idle)
         .max(overtaken);
     let unheld = pool.usable().saturating_sub(pool.held - idle);
-    let others = pool.demand.without(region);
+    let others = pool.demand_beside(region);
     let assured = region.assured_slots(held).min(unheld);
     let free = due.min(unheld.saturating_sub(others.kept)).max(assured);
     match version >= 4 {
-        true => free.max(overtaken.min(unheld.saturating_sub(others.unmet))),
+        true => free.max(overtaken.min(unheld.saturating_sub(others.lacks.guaranteed))),
         false => free,
     }
 }
