@@ -20,7 +20,8 @@ pub struct RegionFigures {
     pub alone: Waits,
     /// Seconds in which its users waited while it had fewer sessions than its nominal.
     pub below_guarantee_s: u32,
-    /// Longest time in which users waited, none entered, and a dozen of its sessions ended.
+    /// Longest time in which users waited, none entered, and a dozen of its sessions had ended
+    /// for longer than a hand-over.
     pub longest_standstill_s: u32,
 }
 
@@ -64,12 +65,13 @@ impl RegionMeter {
     /// Ends a second. `unused` are the guaranteed slots without a session, if some user has waited
     /// for longer than a hand-over.
     pub fn second(&mut self, has_queue: bool, unused: u64) {
-        self.below_guarantee_s += u32::from(unused > self.ended.iter().sum());
+        let on_their_way = self.ended.iter().sum();
+        self.below_guarantee_s += u32::from(unused > on_their_way);
         self.ended.rotate_right(1);
         self.ended[0] = 0;
         let (stall_s, ended) = self.stall;
         self.longest_stall_s = self.longest_stall_s.max(stall_s);
-        if ended >= DOZEN {
+        if ended >= DOZEN + on_their_way {
             self.longest_standstill_s = self.longest_standstill_s.max(stall_s);
         }
         self.stall = if has_queue {
