@@ -7,6 +7,7 @@ pub mod date;
 pub mod days;
 pub mod echo;
 pub mod name;
+pub mod near_day;
 pub mod number;
 pub mod time;
 pub mod toml;

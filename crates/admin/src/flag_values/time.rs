@@ -1,22 +1,23 @@
 //! Times in flags: a date and time, a time of today, or a duration before or after now.
 
 use input::date::{self, in_words};
+use input::near_day;
 use input::time::{duration_s, of_day};
-use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, ToSpan as _};
+use jiff::{SignedDuration, Timestamp};
 
 use crate::output::note;
 
 const EXPECTED: &str = "expected an age such as 90s, 15m, 1h or 2d, or a time such as 8:00, \
      \"yesterday 9:00\" or \"2027-04-06 08:00\"";
 const MOMENT_EXPECTED: &str = "expected a time such as 9:00 or \"2027-04-06 09:00\"";
-const END_EXPECTED: &str =
-    "expected a duration such as 2h or 3d, or a time to come such as 18:00 or \"2027-04-09 18:00\"";
+const END_EXPECTED: &str = "expected a duration such as 2h or 3d, or a time to come such as 18:00, \
+     \"tuesday 18:00\" or \"2027-04-09 18:00\"";
 
 /// A time that an operator has typed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TypedTime {
+    text: String,
     at: Timestamp,
     /// The text, the time in words, and the other reading if the text has two.
     reading: String,
@@ -39,6 +40,11 @@ impl TypedTime {
     /// Returns the time in milliseconds since 1970, or 0 if it is earlier.
     pub fn unix_ms(&self) -> u64 {
         u64::try_from(self.at.as_millisecond()).unwrap_or(0)
+    }
+
+    /// Reads the end of something again, by the clock of another time zone.
+    pub fn end_in(&self, zone: &TimeZone) -> Result<Self, String> {
+        end(&self.text, Timestamp::now(), zone)
     }
 
     /// Prints how the flag's value was read.
@@ -108,36 +114,19 @@ fn parse(
             let at = zone.to_ambiguous_timestamp(today).compatible();
             (at, could_be_duration.then_some(remark))
         }
-        (None, None) => (
-            Ok(near_day(text, now, zone).map_or_else(|| date::moment(text, zone), Ok)?),
-            None,
-        ),
+        (None, None) => {
+            let near = match durations {
+                Durations::Ago => near_day::last(text, now, zone),
+                _ => near_day::next(text, now, zone),
+            };
+            (Ok(near.map_or_else(|| date::moment(text, zone), Ok)?), None)
+        }
     };
     let at = at.map_err(|_| date::Cure::default())?;
     let (words, remark) = (in_words(at, zone), remark.unwrap_or_default());
     let reading = format!("{text} is {words}{remark}");
-    Ok(TypedTime { at, reading })
-}
-
-/// Reads "yesterday 9:00" or "hier à 9h". Without a time, a day that has begun means its start.
-fn near_day(text: &str, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-    let plain = input::name::plain(text).replace(',', " ");
-    let mut words = plain
-        .split_whitespace()
-        .filter(|it| !["a", "at"].contains(it));
-    let days: i64 = match &*words.next()?.replace(|it: char| !it.is_alphabetic(), "") {
-        "avanthier" => -2,
-        "yesterday" | "hier" => -1,
-        "today" | "aujourdhui" => 0,
-        "tomorrow" | "demain" => 1,
-        _ => return None,
-    };
-    let time = match &*Vec::from_iter(words).join(" ") {
-        "" if days <= 0 => Time::midnight(),
-        time => of_day(time)?,
-    };
-    let day = zone.to_datetime(now).date().checked_add(days.days()).ok()?;
-    zone.to_timestamp(day.to_datetime(time)).ok()
+    let text = text.into();
+    Ok(TypedTime { text, at, reading })
 }
 
 #[cfg(test)]
