@@ -13,6 +13,7 @@ mod api;
 mod applications;
 mod browser;
 mod chaos;
+mod classes;
 mod connected_portal;
 mod connectors;
 mod crashes;

@@ -15,16 +15,16 @@ const FORM: &[(&str, &str)] = &[
     ("sec-fetch-site", "same-origin"),
     ("content-type", "application/x-www-form-urlencoded"),
 ];
-const PAGE: &str = "/preau/enter?to=%2Fcours";
+pub const PAGE: &str = "/preau/enter?to=%2Fcours";
 
 /// A user whose browser also keeps the cookie of a pass.
-struct Browser {
-    user: User,
+pub struct Browser {
+    pub user: User,
     pass: String,
 }
 
 impl Browser {
-    fn new(port: u16) -> Self {
+    pub fn new(port: u16) -> Self {
         Self {
             user: User::new(port),
             pass: String::new(),
@@ -46,7 +46,7 @@ impl Browser {
     }
 
     /// Opens a page, and returns where it leads or what it shows.
-    async fn open(&mut self, path: &str) -> String {
+    pub async fn open(&mut self, path: &str) -> String {
         let answer = self.send(Method::GET, path, String::new()).await;
         match answer.status.is_redirection() {
             true => answer.header(LOCATION.as_str()).to_owned(),

@@ -39,7 +39,7 @@ const REASONS: [(&str, &str, &str); 6] = [
 ];
 
 /// Returns a pool's report, once it has a minute that ends after this time.
-async fn next_report(cluster: &Cluster, pool: &str, after_s: i64) -> Value {
+pub async fn next_report(cluster: &Cluster, pool: &str, after_s: i64) -> Value {
     sleep(Duration::from_secs(
         (after_s / 60 * 60 + 60 - Timestamp::now().as_second()).max(0) as u64,
     ))

@@ -6,11 +6,14 @@ use std::collections::BTreeMap;
 use api::v1;
 use budget_file::settings::Settings;
 use calendar::{DEFAULT_ZONE, Rule, zone};
+use jiff::civil::Date;
 use jiff::{Timestamp, ToSpan};
 use quota::{Action, Booking, CalendarEntry};
 use serde::Serialize;
 
 use crate::output::thousands;
+
+const WHOLE_DAY: &str = "00:00-24:00";
 
 /// The week of a pool.
 #[derive(Debug, Clone, Serialize)]
@@ -35,6 +38,9 @@ pub struct Day {
     #[serde(skip)]
     weekday: String,
     pub changes: Vec<Change>,
+    /// The hours in which the regions have their whole nominal at once, as in `08:45-17:00`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at_once: Option<Vec<String>>,
 }
 
 /// One occurrence of an entry.
@@ -69,6 +75,19 @@ impl Week {
         settings: &Settings,
         from_s: i64,
     ) -> Self {
+        let regions = regions.map(|(name, zone)| (name, zone, None));
+        Self::with_guarantees(pool, regions, calendar, settings, from_s)
+    }
+
+    /// The same, with the hours in which a region has its guarantee at once. Each region also comes
+    /// with the slots that it has to book for that: its nominal, or 0 if it lends none.
+    pub fn with_guarantees<'a>(
+        pool: &str,
+        regions: impl Iterator<Item = (&'a str, &'a str, Option<u64>)>,
+        calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
+        settings: &Settings,
+        from_s: i64,
+    ) -> Self {
         let entries = calendar
             .into_iter()
             .cloned()
@@ -76,15 +95,26 @@ impl Week {
         let entries: Vec<CalendarEntry> = entries.collect();
         let mut weeks: Vec<RegionsWeek> = Vec::new();
         let mut known = BTreeMap::new();
-        for (region, zone) in regions {
+        for (region, zone, to_book) in regions {
             let zone = if zone.is_empty() { DEFAULT_ZONE } else { zone };
             // A pool can have thousands of regions without entries of their own.
             let own = entries
                 .iter()
                 .find_map(|it| it.region.as_deref().filter(|it| *it == region));
             let bookings = settings.of(pool, region).bookings;
-            let days = known.entry((own.or(bookings.first().map(|_| region)), zone));
-            let days = days.or_insert_with(|| days_of(&entries, &bookings, region, zone, from_s));
+            let days = known.entry((
+                own.or(bookings.first().map(|_| region)),
+                zone,
+                to_book.map(|it| it > 0),
+            ));
+            let days = days.or_insert_with(|| {
+                let mut days = days_of(&entries, &bookings, region, zone, from_s)?;
+                for day in &mut days {
+                    day.at_once =
+                        to_book.and_then(|slots| hours_at_once(day, &bookings, zone, slots));
+                }
+                Some(days)
+            });
             let days = days.clone().unwrap_or_default();
             match weeks
                 .iter_mut()
@@ -117,10 +147,87 @@ impl Week {
                 };
                 text += &format!("\n  {} {}  {changes}", day.weekday, day.date);
             }
-            text
+            text + &week.at_once_text().unwrap_or_default()
         };
         self.weeks.iter().map(week).collect::<Vec<_>>().join("\n\n")
     }
+}
+
+impl RegionsWeek {
+    /// Returns a line such as `guarantee at once: Mon, Tue 08:45-17:00; Wed 08:45-12:00`.
+    fn at_once_text(&self) -> Option<String> {
+        let mut days: Vec<(Vec<&str>, String)> = Vec::new();
+        for day in &self.days {
+            let hours = day.at_once.as_ref()?.join(" and ");
+            match days.iter_mut().find(|it| it.1 == hours) {
+                Some(same) => same.0.push(&day.weekday),
+                None if hours.is_empty() => {}
+                None => days.push((vec![&day.weekday], hours)),
+            }
+        }
+        let text = match &days[..] {
+            [] => "at no hour; lent slots come back as sessions end".into(),
+            [(all, hours)] if all.len() == self.days.len() && hours == WHOLE_DAY => "always".into(),
+            _ => Vec::from_iter(
+                days.iter()
+                    .map(|it| format!("{} {}", it.0.join(", "), it.1)),
+            )
+            .join("; "),
+        };
+        Some(format!("\n  guarantee at once: {text}"))
+    }
+}
+
+/// Returns the hours of a day in which bookings of at least these slots have begun.
+fn hours_at_once(
+    day: &Day,
+    bookings: &[Booking],
+    zone_name: &str,
+    slots: u64,
+) -> Option<Vec<String>> {
+    if slots == 0 {
+        return Some(vec![WHOLE_DAY.into()]);
+    }
+    let (zone, date) = (zone(zone_name)?, day.date.parse::<Date>().ok()?);
+    let start_s = |date: Date| Some(zone.to_timestamp(date.into()).ok()?.as_second());
+    let (from_s, until_s) = (start_s(date)?, start_s(date.tomorrow().ok()?)?);
+    let covers = |it: &&Booking| match &it.class {
+        None => it.slots.is_none_or(|booked| booked >= slots),
+        Some(class) => class.is_on_top,
+    };
+    let mut periods = Vec::new();
+    for it in bookings.iter().filter(covers) {
+        let (rule, duration_s) = (
+            Rule::of(&it.when, Some(zone_name))?,
+            i64::from(it.duration_s),
+        );
+        let starts = rule
+            .after(from_s - duration_s)
+            .take_while(|it| *it < until_s);
+        periods.extend(starts.map(|at_s| (at_s.max(from_s), until_s.min(at_s + duration_s))));
+    }
+    periods.sort_unstable();
+    periods.dedup_by(|next, last| {
+        let is_joined = next.0 <= last.1;
+        last.1 = if is_joined {
+            last.1.max(next.1)
+        } else {
+            last.1
+        };
+        is_joined
+    });
+    let time = |at_s| match at_s == until_s {
+        true => Some("24:00".into()),
+        false => Some(
+            zone.to_datetime(Timestamp::from_second(at_s).ok()?)
+                .strftime("%H:%M")
+                .to_string(),
+        ),
+    };
+    periods
+        .into_iter()
+        .map(|it| Some(format!("{}-{}", time(it.0)?, time(it.1)?)))
+        .collect()
 }
 
 fn days_of(
@@ -139,10 +246,11 @@ fn days_of(
         .ok()?
         .as_second();
     let dates = first.date().series(1.day()).take(7);
-    let day = |date: jiff::civil::Date| Day {
+    let day = |date: Date| Day {
         date: date.to_string(),
         weekday: date.strftime("%a").to_string(),
         changes: Vec::new(),
+        at_once: None,
     };
     let mut days: Vec<Day> = dates.map(day).collect();
     let mut rules: Vec<(Rule, i64, Change)> = Vec::new();
@@ -154,12 +262,15 @@ fn days_of(
         rules.extend(rule.map(|rule| (rule, 0, Change::of(entry))));
     }
     for it in bookings {
+        // Its slots differ from region to region, so that no two would share a week.
+        let class = it.class.as_ref().map(|it| it.name.clone());
         for (later_s, action, slots) in [
-            (0, "booking", it.slots),
+            (0, "booking", it.slots.filter(|_| class.is_none())),
             (it.duration_s, "booking_ends", None),
         ] {
             let rule = Rule::of(&it.when, Some(zone_name));
-            rules.extend(rule.map(|rule| (rule, later_s.into(), Change::new(action, None, slots))));
+            let change = Change::new(action, class.clone(), slots);
+            rules.extend(rule.map(|rule| (rule, later_s.into(), change)));
         }
     }
     for (rule, later_s, change) in rules {

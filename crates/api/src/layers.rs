@@ -11,6 +11,7 @@ pub(crate) fn edit(field: &str, message: v1::EditPool) -> Result<EditPool, Refus
     let edit = match message.edit {
         Some(Said::Own(_)) => PoolEdit::Own,
         Some(Said::Lowered(_)) => PoolEdit::Lowered,
+        Some(Said::PassesOf(it)) => PoolEdit::PassesOf(Some(it).filter(|it| !it.is_empty())),
         Some(Said::Since(it)) => PoolEdit::Since(it.since_unix_s.into_iter().collect()),
         Some(Said::EndOverride(it)) => PoolEdit::EndOverride(it.known().ok_or_else(|| {
             let field = format!("{field}.pool.end_override.setting");
@@ -18,7 +19,7 @@ pub(crate) fn edit(field: &str, message: v1::EditPool) -> Result<EditPool, Refus
             invalid(&field, format!("{:?}", it.setting), expected)
         })?),
         None => {
-            let expected = "own, lowered, since or end_override";
+            let expected = "own, lowered, since, end_override or passes_of";
             return Err(invalid(&format!("{field}.pool.edit"), "nothing", expected));
         }
     };
@@ -73,6 +74,7 @@ impl From<EditPool> for v1::Edit {
         let edit = match it.edit {
             PoolEdit::Own => Some(Said::Own(v1::Flag {})),
             PoolEdit::Lowered => Some(Said::Lowered(v1::Flag {})),
+            PoolEdit::PassesOf(it) => Some(Said::PassesOf(it.unwrap_or_default())),
             PoolEdit::Since(all) => Some(Said::Since(v1::EntryDates {
                 since_unix_s: all.into_iter().collect(),
             })),

@@ -1,6 +1,9 @@
 //! Converts the lending limits, bookings and rates of regions.
 
-use quota::{Booking, EditRegion, Refusal, RegionDetails, RegionSetting, RegionSettings};
+use quota::{
+    BookedClass, Booking, ClassSlots, EditRegion, Refusal, RegionDetails, RegionSetting,
+    RegionSettings,
+};
 
 use crate::status::invalid;
 use crate::v1;
@@ -40,15 +43,56 @@ impl v1::RegionSetting {
             Setting::NewUsersPerMinute(it) => RegionSetting::NewUsersPerMinute(it.most),
             Setting::NoBooking(name) => RegionSetting::NoBooking(name),
             Setting::Booked(slots) => RegionSetting::Booked(slots),
-            Setting::Booking(it) => {
-                let when = match it.when? {
-                    booking::When::AtUnixS(at) => calendar_entry::When::AtUnixS(at),
-                    booking::When::Weekly(it) => calendar_entry::When::Weekly(it),
-                    booking::When::Dated(it) => calendar_entry::When::Dated(it),
-                };
-                RegionSetting::Booking(Booking::new(it.name, when.into(), it.duration_s, it.slots))
+            Setting::Booking(it) => RegionSetting::Booking(it.known()?),
+            Setting::ClassBooking(it) => {
+                let mut booking = it.booking?.known()?;
+                booking.class = Some(BookedClass::new(&it.class, it.on_top));
+                RegionSetting::Booking(booking)
+            }
+            Setting::ClassSlots(it) => {
+                let mut slots =
+                    ClassSlots::new(&it.class, it.slots, it.begins_unix_s, it.ends_unix_s);
+                (slots.used, slots.has_begun) = (it.used, it.has_begun);
+                RegionSetting::ClassSlots(it.booking, (it.slots > 0).then_some(slots))
             }
         })
+    }
+}
+
+impl v1::Booking {
+    fn known(self) -> Option<Booking> {
+        let when = match self.when? {
+            booking::When::AtUnixS(at) => calendar_entry::When::AtUnixS(at),
+            booking::When::Weekly(it) => calendar_entry::When::Weekly(it),
+            booking::When::Dated(it) => calendar_entry::When::Dated(it),
+        };
+        Some(Booking::new(
+            self.name,
+            when.into(),
+            self.duration_s,
+            self.slots,
+        ))
+    }
+}
+
+fn booking_setting(it: Booking) -> Setting {
+    let booking = v1::Booking {
+        name: it.name,
+        when: Some(match it.when.into() {
+            calendar_entry::When::AtUnixS(at) => booking::When::AtUnixS(at),
+            calendar_entry::When::Weekly(it) => booking::When::Weekly(it),
+            calendar_entry::When::Dated(it) => booking::When::Dated(it),
+        }),
+        duration_s: it.duration_s,
+        slots: it.slots,
+    };
+    match it.class {
+        None => Setting::Booking(booking),
+        Some(class) => Setting::ClassBooking(v1::ClassBooking {
+            booking: Some(booking),
+            class: class.name,
+            on_top: class.is_on_top,
+        }),
     }
 }
 
@@ -61,16 +105,19 @@ impl From<RegionSetting> for v1::RegionSetting {
             }
             RegionSetting::NoBooking(name) => Setting::NoBooking(name),
             RegionSetting::Booked(slots) => Setting::Booked(slots),
-            RegionSetting::Booking(it) => Setting::Booking(v1::Booking {
-                name: it.name,
-                when: Some(match it.when.into() {
-                    calendar_entry::When::AtUnixS(at) => booking::When::AtUnixS(at),
-                    calendar_entry::When::Weekly(it) => booking::When::Weekly(it),
-                    calendar_entry::When::Dated(it) => booking::When::Dated(it),
-                }),
-                duration_s: it.duration_s,
-                slots: it.slots,
-            }),
+            RegionSetting::Booking(it) => booking_setting(it),
+            RegionSetting::ClassSlots(booking, it) => {
+                let it = it.unwrap_or_default();
+                Setting::ClassSlots(v1::ClassSlots {
+                    booking,
+                    class: it.class,
+                    slots: it.slots,
+                    used: it.used,
+                    begins_unix_s: it.begins_s,
+                    ends_unix_s: it.ends_s,
+                    has_begun: it.has_begun,
+                })
+            }
             _ => return Self::default(),
         };
         Self {
@@ -89,6 +136,7 @@ impl v1::RegionDetails {
             guarantee: it.guarantee,
             unlent: it.unlent,
             desired: it.desired,
+            for_classes: it.for_classes,
             shortage: it.shortage.map(|it| v1::Shortage {
                 reason: it.reason.name().into(),
                 slots: it.slots,

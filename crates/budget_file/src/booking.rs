@@ -5,10 +5,10 @@ use calendar::zone;
 use input::date;
 use jiff::Timestamp;
 use quota::limits::{BOOKING_S, MAX_BOOKINGS, MAX_CALENDAR_ENTRIES, MAX_SLOTS};
-use quota::{Booking, RegionSetting, When};
+use quota::{BookedClass, Booking, ClassSlots, RegionSetting, When};
 use terminal::calendar::{local_time, when_text};
-use terminal::counted;
 use terminal::toml_file::TomlTable;
+use terminal::{counted, thousands};
 
 use super::region::{Region, Regions};
 use super::school::Schools;
@@ -17,17 +17,19 @@ use super::time_zones;
 use super::times::{Times, parse_minute};
 
 const DAY_MINUTES: i64 = 24 * 60;
+const MAX_PERCENT: u64 = 1_000;
 const ENDS_EXPECTED: &str =
     "a later time of day, such as \"12:00\"; with at, also a date and time within seven days";
 
 /// Takes the bookings of a pool, and adds them to the settings of their regions.
 pub(super) fn take_all(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
+    (regions, rules): (&[Region], &v1::Rules),
     schools: &Schools,
     settings: &mut ByRegion,
 ) -> Result<(), String> {
     let by_name = Regions::new(regions);
+    let classes = Vec::from_iter(rules.classes.iter().map(|it| it.name.as_str()));
     for mut table in table.tables("booking", MAX_CALENDAR_ENTRIES)? {
         let regions = match (by_name.take(&mut table)?, table.flag("for_each_region")?) {
             (Some(region), false) => std::slice::from_ref(region),
@@ -39,7 +41,12 @@ pub(super) fn take_all(
                 return Err(table.invalid("for_each_region", "true", "either this or region"));
             }
         };
-        for (region, booking) in regions.iter().zip(take(&mut table, regions, schools)?) {
+        let (class, percent) = (take_class(&mut table, &classes)?, take_percent(&mut table)?);
+        for (region, mut booking) in regions.iter().zip(take(&mut table, regions, schools)?) {
+            let of_nominal =
+                |percent: u64| (region.terms.nominal * percent / 100).clamp(1, MAX_SLOTS);
+            booking.slots = booking.slots.or(percent.map(of_nominal));
+            booking.class.clone_from(&class);
             let own = settings.entry(region.name.clone()).or_default();
             if let RegionSetting::Booking(twice) = own.set(RegionSetting::Booking(booking)) {
                 return Err(table.duplicate(&twice.name, "booking of a region"));
@@ -52,6 +59,28 @@ pub(super) fn take_all(
         table.finish()?;
     }
     Ok(())
+}
+
+fn take_class(table: &mut TomlTable<'_>, classes: &[&str]) -> Result<Option<BookedClass>, String> {
+    let class = table.one_of("class", "a class of this pool in the file", classes)?;
+    match (class, table.flag("on_top")?) {
+        (None, false) => Ok(None),
+        (None, true) => Err(table.missing("class", "a class, to go with on_top")),
+        (Some(_), _) if !table.has("slots") && !table.has("percent") => Err(table.missing(
+            "slots",
+            "the users of the class who enter at once, or percent",
+        )),
+        (Some(at), is_on_top) => Ok(Some(BookedClass::new(classes[at], is_on_top))),
+    }
+}
+
+fn take_percent(table: &mut TomlTable<'_>) -> Result<Option<u64>, String> {
+    match table.number("percent", 1..=MAX_PERCENT)? {
+        Some(percent) if table.has("slots") => {
+            Err(table.invalid("percent", &percent.to_string(), "either this or slots"))
+        }
+        percent => Ok(percent),
+    }
 }
 
 /// Reads a region's booking from the keys of a file's table, as flags give them. Returns it with
@@ -168,9 +197,22 @@ pub fn text(booking: &Booking, zone: &str) -> String {
     let slots = booking
         .slots
         .map_or("its nominal".into(), |it| counted(it, "slot"));
+    let class = booking.class.as_ref().map_or(String::new(), |it| {
+        let on_top = if it.is_on_top { " on top" } else { "" };
+        format!("{on_top} for class {:?}", it.name)
+    });
     format!(
-        "{slots}, {}, ends {}",
+        "{slots}{class}, {}, ends {}",
         begins_text(booking, zone),
         ends_text(booking, zone)
     )
+}
+
+/// Says how far a class is with its booked slots: `28 of 30 used by class "exams"`.
+pub fn use_text(it: &ClassSlots) -> String {
+    let (slots, used, class) = (thousands(it.slots), thousands(it.used), &it.class);
+    match it.has_begun {
+        true => format!("{used} of {slots} used by class {class:?}"),
+        false => format!("{slots} kept for class {class:?}"),
+    }
 }

@@ -119,6 +119,10 @@ impl File {
             for booking in settings.of(&pool.name, &region.name).bookings {
                 self.table("pool.booking", &booking.name);
                 self.set("region", &*region.name);
+                if let Some(class) = &booking.class {
+                    self.set("class", &*class.name);
+                    self.unless("on_top", class.is_on_top, false);
+                }
                 self.number("slots", booking.slots);
                 self.when(&booking.when.clone().into());
                 self.set(

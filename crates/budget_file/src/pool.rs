@@ -77,7 +77,7 @@ impl Pool {
             settings.extend((own != Default::default()).then(|| (region.name.clone(), own)));
             pool.regions.push(region);
         }
-        booking::take_all(table, &pool.regions, &schools, &mut settings)?;
+        booking::take_all(table, (&pool.regions, &pool.rules), &schools, &mut settings)?;
         let mut marks = Marks::default();
         pool.calendar = calendar::take(table, &pool, &schools, &mut marks)?;
         marks.is_lowered = table.flag("lowered")?;

@@ -149,6 +149,10 @@ pub(crate) fn values(setting: &RegionSetting) -> Values {
             format!("booking {:?}", it.name),
             Some(Value::Text(booking::text(it, ""))),
         ),
+        RegionSetting::ClassSlots(name, it) => (
+            format!("slots of booking {name:?}"),
+            it.as_ref().map(|it| Value::Text(booking::use_text(it))),
+        ),
         _ => return Vec::new(),
     }]
 }

@@ -75,7 +75,7 @@ fn the_budget_for_france_follows_the_population_figures() {
         .iter()
         .map(|class| class.name.as_str())
         .collect();
-    assert_eq!(classes, ["everyone", "teachers", "exams"]);
+    assert_eq!(classes, ["everyone", "teachers", "exams", "lessons"]);
 }
 
 #[test]

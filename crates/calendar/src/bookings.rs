@@ -1,9 +1,13 @@
 //! When bookings claim their slots.
 //!
 //! A booking claims its slots [`Timetable::return_s`] before it begins. By then every borrower's
-//! session has ended, or its slot has been reclaimed.
+//! session has ended, or its slot has been reclaimed. If no slot of the region can be lent then, a
+//! class needs to wait only for the region's own sessions: [`Timetable::session_s`].
 
-use quota::{Booking, EditRegion, RegionSetting, RegionTimetable, Timetable};
+use std::collections::BTreeSet;
+
+use quota::limits::MAX_SLOTS;
+use quota::{Booking, ClassSlots, EditRegion, RegionSetting, RegionTimetable, Timetable};
 
 pub use crate::fit::{Misfit, misfit, shortfalls};
 use crate::recurrence::Rule;
@@ -47,44 +51,139 @@ pub(crate) fn claims(region: &RegionTimetable, lead_s: u32) -> Vec<Claim<'_>> {
     }))
 }
 
-/// Of a region's bookings at one time, the largest counts.
-fn largest(claims: &[Claim<'_>], at_s: i64) -> u64 {
-    claims
-        .iter()
-        .filter(|it| it.holds_at(at_s))
-        .map(|it| it.slots)
-        .max()
-        .unwrap_or(0)
+/// Returns the slots that no other region may use. Of the bookings for all users, the largest
+/// counts. A booking on top adds to it, or to the nominal.
+fn booked(region: &RegionTimetable, claims: &[Claim<'_>], at_s: i64) -> u64 {
+    let (mut largest, mut on_top) = (0, 0);
+    for it in claims {
+        match &it.booking.class {
+            None if it.holds_at(at_s) => largest = it.slots.max(largest),
+            Some(class) if class.is_on_top && it.holds_at(at_s) => on_top += it.slots,
+            _ => {}
+        }
+    }
+    match on_top {
+        0 => largest,
+        _ => (largest.max(region.nominal) + on_top).min(MAX_SLOTS),
+    }
 }
 
 /// Returns the slots of a region's bookings that have begun, and are not over.
 pub fn begun(region: &RegionTimetable, at_s: i64) -> u64 {
-    largest(&claims(region, 0), at_s)
+    booked(region, &claims(region, 0), at_s)
+}
+
+/// The present or next occurrence of a booking for a class.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ClassOccurrence {
+    /// The booking's name.
+    pub booking: String,
+    /// From when on its slots are kept from the other classes.
+    pub kept_from_s: i64,
+    slots: ClassSlots,
+}
+
+impl ClassOccurrence {
+    /// Returns what it claims at a time.
+    pub fn at(&self, at_s: i64) -> Option<ClassSlots> {
+        let mut slots = self.slots.clone();
+        slots.has_begun = slots.begins_s <= at_s;
+        (self.kept_from_s..slots.ends_s)
+            .contains(&at_s)
+            .then_some(slots)
+    }
+}
+
+/// Returns the occurrences of a region's bookings for classes that are the next to end.
+pub fn of_classes(
+    timetable: &Timetable,
+    region: &RegionTimetable,
+    now_s: i64,
+) -> Vec<ClassOccurrence> {
+    if region.settings.bookings.iter().all(|it| it.class.is_none()) {
+        return Vec::new();
+    }
+    let claims = claims(region, 0);
+    let never_lent = region.settings.never_lent(region.nominal);
+    Vec::from_iter(claims.iter().filter_map(|it| {
+        let class = it.booking.class.as_ref()?;
+        let (begins_s, ends_s) = it.periods(now_s).next()?;
+        let unlent = booked(region, &claims, begins_s).max(never_lent);
+        let lead_s = match unlent < region.nominal && timetable.regions.len() > 1 {
+            true => timetable.session_s.max(timetable.return_s),
+            false => timetable.session_s,
+        };
+        Some(ClassOccurrence {
+            booking: it.booking.name.clone(),
+            kept_from_s: begins_s.saturating_sub(lead_s.into()),
+            slots: ClassSlots::new(&class.name, it.slots, begins_s, ends_s),
+        })
+    }))
 }
 
 /// Returns the edits that give each region the slots that its bookings claim now. They depend on
 /// no earlier edit, so a wrong clock or a missed time mends itself.
 pub fn due(timetable: &Timetable, now_s: i64) -> Vec<EditRegion> {
-    Vec::from_iter(timetable.regions.iter().filter_map(|region| {
-        let slots = largest(&claims(region, timetable.return_s), now_s);
-        let edit = || EditRegion::new(&timetable.pool, &region.name, RegionSetting::Booked(slots));
-        (slots != region.settings.booked).then(edit)
-    }))
+    let mut edits = Vec::new();
+    for region in &timetable.regions {
+        let slots = booked(region, &claims(region, timetable.return_s), now_s);
+        let of_classes = of_classes(timetable, region, now_s);
+        let names = BTreeSet::from_iter(of_classes.iter().map(|it| &it.booking));
+        let gone = region
+            .settings
+            .class_slots
+            .keys()
+            .filter(|it| !names.contains(it));
+        let claimed = of_classes.iter().map(|it| (&it.booking, it.at(now_s)));
+        let differing = gone
+            .map(|it| (it, None))
+            .chain(claimed)
+            .filter(|(name, to)| {
+                let mut known = region.settings.class_slots.get(*name).cloned();
+                known.iter_mut().for_each(|it| it.used = 0);
+                known != *to
+            });
+        let booked = (slots != region.settings.booked).then_some(RegionSetting::Booked(slots));
+        let settings = differing.map(|(name, to)| RegionSetting::ClassSlots(name.clone(), to));
+        let settings = booked.into_iter().chain(settings);
+        edits.extend(settings.map(|it| EditRegion::new(&timetable.pool, &region.name, it)));
+    }
+    edits
 }
 
 /// Returns the next start and end of each claim: the time, the region, and its slots from then on.
 pub fn next(timetable: &Timetable, now_s: i64) -> Vec<(i64, &str, u64)> {
     let mut next = Vec::new();
     for region in &timetable.regions {
-        let claims = claims(region, timetable.return_s);
+        let mut claims = claims(region, timetable.return_s);
+        claims.retain(|it| !it.booking.is_within_guarantee());
         let periods = claims.iter().filter_map(|it| it.periods(now_s).next());
         let times = periods
             .flat_map(<[i64; 2]>::from)
             .filter(|&at_s| at_s > now_s);
-        next.extend(times.map(|at_s| (at_s, &*region.name, largest(&claims, at_s))));
+        next.extend(times.map(|at_s| (at_s, &*region.name, booked(region, &claims, at_s))));
     }
     next.sort_unstable();
     next
+}
+
+/// Like [`next`], with the changes of the slots that classes have booked.
+pub fn next_settings(timetable: &Timetable, now_s: i64) -> Vec<(i64, &str, RegionSetting)> {
+    let booked = next(timetable, now_s).into_iter();
+    let mut all =
+        Vec::from_iter(booked.map(|(at_s, it, to)| (at_s, it, RegionSetting::Booked(to))));
+    for region in &timetable.regions {
+        for it in of_classes(timetable, region, now_s) {
+            let times = [it.kept_from_s, it.slots.begins_s, it.slots.ends_s].into_iter();
+            all.extend(times.filter(|&at_s| at_s > now_s).map(|at_s| {
+                let setting = RegionSetting::ClassSlots(it.booking.clone(), it.at(at_s));
+                (at_s, &*region.name, setting)
+            }));
+        }
+    }
+    all.sort_by_key(|it| it.0);
+    all
 }
 
 #[cfg(test)]

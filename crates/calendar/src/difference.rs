@@ -130,6 +130,7 @@ fn effects(timetable: &Timetable, now_s: i64) -> Vec<Effect> {
         .into_iter()
         .filter_map(|it| match it.setting {
             RegionSetting::Booked(slots) => Some(Effect::Booked(it.region, slots)),
+            RegionSetting::ClassSlots(name, to) => Some(Effect::ClassSlots(it.region, name, to)),
             _ => None,
         });
     let capacity = (slots != timetable.calendar_capacity).then_some(capacity);
@@ -144,7 +145,9 @@ pub fn next_change(timetable: &Timetable, now_s: i64) -> Option<i64> {
         .values()
         .flatten()
         .chain(&calendar.capacities);
-    let booked = bookings::next(timetable, now_s).first().map(|it| it.0);
+    let booked = bookings::next_settings(timetable, now_s)
+        .first()
+        .map(|it| it.0);
     entries
         .filter_map(|it| it.rule.next(now_s))
         .chain(booked)

@@ -63,7 +63,9 @@ pub fn misfit(
             }),
             _ => None,
         });
-    let pool = Pool::new(timetable, |claim, region| claim.slots > region.nominal);
+    let pool = Pool::new(timetable, |claim, region| {
+        claim.slots > region.nominal || claim.booking.class.is_some()
+    });
     let mut steps = Vec::from_iter(entries.chain([(i64::MIN, pool.own_capacity())]));
     steps.sort_unstable();
     let mut most = 0;
@@ -108,6 +110,51 @@ type Steps = Vec<(i64, u64)>;
 /// capacity while it lasts.
 type Occurrence = (usize, i64, u64);
 
+/// Slots above a nominal, the position of their claim, and its start.
+type Extra = (u64, usize, i64);
+
+/// The bookings that a region has at one time.
+#[derive(Clone, Default)]
+struct Held {
+    for_all: BTreeSet<Extra>,
+    /// Slots of the bookings for classes.
+    on_top: u64,
+    within: u64,
+    /// The latter, as far as they are judged, by their capacity.
+    judged_within: BTreeSet<(Reverse<u64>, Extra)>,
+}
+
+impl Held {
+    /// Slots above the nominal that its bookings for all users have.
+    fn largest(&self) -> u64 {
+        self.for_all.last().map_or(0, |it| it.0)
+    }
+
+    fn extra(&self) -> u64 {
+        self.largest() + self.on_top
+    }
+
+    fn set(&mut self, claim: &Claim<'_>, extra: Extra, begins: bool) {
+        let Some(class) = &claim.booking.class else {
+            match begins {
+                true => self.for_all.insert(extra),
+                false => self.for_all.remove(&extra),
+            };
+            return;
+        };
+        let sum = if class.is_on_top {
+            &mut self.on_top
+        } else {
+            &mut self.within
+        };
+        *sum = if begins {
+            *sum + claim.slots
+        } else {
+            *sum - claim.slots
+        };
+    }
+}
+
 struct Pool<'a> {
     timetable: &'a Timetable,
     nominals: u64,
@@ -119,8 +166,13 @@ impl<'a> Pool<'a> {
     fn new(timetable: &'a Timetable, counts: fn(&Claim<'_>, &RegionTimetable) -> bool) -> Self {
         let regions = timetable.regions.iter().enumerate();
         let claims = regions.flat_map(|(at, region)| {
-            let claims = claims(region, timetable.return_s).into_iter();
+            let mut claims = claims(region, timetable.return_s);
+            let within = claims
+                .iter_mut()
+                .filter(|it| it.booking.is_within_guarantee());
+            within.for_each(|it| it.lead_s = timetable.session_s.into());
             claims
+                .into_iter()
                 .filter(move |it| counts(it, region))
                 .map(move |it| (at, it))
         });
@@ -209,8 +261,7 @@ impl<'a> Pool<'a> {
         }));
         events.sort_unstable();
         let (mut held, mut judged, mut all) =
-            (vec![BTreeSet::new(); regions.len()], BTreeSet::new(), 0);
-        let largest = |held: &BTreeSet<(u64, usize, i64)>| held.last().map_or(0, |it| it.0);
+            (vec![Held::default(); regions.len()], BTreeSet::new(), 0);
         for (at_s, begins, (nth, start_s, capacity)) in events {
             let (at, claim) = &self.claims[nth];
             let extra = (
@@ -219,35 +270,82 @@ impl<'a> Pool<'a> {
                 start_s,
             );
             let key = (Reverse(capacity), extra);
-            all -= largest(&held[*at]);
-            if begins {
-                held[*at].insert(extra);
-                judged.extend(is_judged[nth].then_some(key));
-            } else {
-                held[*at].remove(&extra);
-                judged.remove(&key);
+            all -= held[*at].extra();
+            held[*at].set(claim, extra, begins);
+            all += held[*at].extra();
+            // Slots within a guarantee take nothing from other regions.
+            let judged_here = match claim.booking.is_within_guarantee() {
+                true => &mut held[*at].judged_within,
+                false => &mut judged,
+            };
+            match begins {
+                true => judged_here.extend(is_judged[nth].then_some(key)),
+                false => _ = judged_here.remove(&key),
             }
-            all += largest(&held[*at]);
-            for &(Reverse(capacity), (_, nth, _)) in
-                judged.get(&key).into_iter().chain(judged.last())
-            {
+            let keys = [
+                judged.get(&key),
+                judged.last(),
+                held[*at].judged_within.last(),
+            ];
+            for &(Reverse(capacity), (_, nth, _)) in keys.into_iter().flatten() {
                 let (at, claim) = &self.claims[nth];
-                let (region, others) = (&regions[*at], all - largest(&held[*at]));
-                let room = self.room(region, capacity, others);
-                if claim.slots > room.min(region.ceiling.unwrap_or(room)) {
-                    let when = Timestamp::from_second((week_s + at_s).max(now_s));
-                    let clash = (others > 0).then_some(when.unwrap_or(Timestamp::MAX));
-                    let by_calendar = Some(capacity).filter(|it| *it != self.own_capacity());
+                let when = Timestamp::from_second((week_s + at_s).max(now_s));
+                let beside = (all - held[*at].extra(), when.unwrap_or(Timestamp::MAX));
+                if let Some(expected) = self.refusal((*at, claim), &held[*at], capacity, beside) {
                     return Some(Misfit {
-                        region: region.name.clone(),
+                        region: regions[*at].name.clone(),
                         booking: claim.booking.name.clone(),
                         slots: claim.slots,
-                        expected: expected(region, room, by_calendar, clash),
+                        expected,
                     });
                 }
             }
         }
         None
+    }
+
+    /// Says what would fit, if a claim doesn't at a time when other regions book slots above their
+    /// nominals. `held` includes the claim.
+    fn refusal(
+        &self,
+        (at, claim): (usize, &Claim<'_>),
+        held: &Held,
+        capacity: u64,
+        (others, when): (u64, Timestamp),
+    ) -> Option<String> {
+        let region = &self.timetable.regions[at];
+        let room = self.room(region, capacity, others);
+        let most = room.min(region.ceiling.unwrap_or(room));
+        let guarantee = region.nominal + held.largest();
+        if claim.booking.is_within_guarantee() {
+            let (guarantee, taken) = (guarantee.min(most), held.within - claim.slots);
+            let beside = match taken {
+                0 => String::new(),
+                _ => format!(", of which its classes have {taken} at {when}"),
+            };
+            return (held.within > guarantee).then(|| {
+                format!(
+                    "at most {}: the region is guaranteed {guarantee}{beside}; \
+                     an operator of all regions can book more on top",
+                    guarantee.saturating_sub(taken)
+                )
+            });
+        }
+        let taken = match claim.booking.class {
+            None => held.on_top,
+            Some(_) => guarantee + held.on_top - claim.slots,
+        };
+        let by_calendar = Some(capacity).filter(|it| *it != self.own_capacity());
+        (taken + claim.slots > most).then(|| {
+            let why = expected(region, room, by_calendar, (others > 0).then_some(when));
+            match taken {
+                0 => why,
+                _ => format!(
+                    "at most {}: the region has {taken} other slots then, and can have {why}",
+                    most.saturating_sub(taken)
+                ),
+            }
+        })
     }
 
     /// Returns the most slots that a region can book, if others book these above their nominals.

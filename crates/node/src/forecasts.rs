@@ -5,6 +5,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use calendar::bookings::next_settings;
 use calendar::{next_capacities, next_modes};
 use quota::{Forecast, PastDays};
 use tokio::task::JoinSet;
@@ -104,15 +105,10 @@ async fn forecast(
         outlook.plan_entry(in_s, &entry);
     }
     blocking(move || {
-        for (at_s, region, slots) in timetable
-            .iter()
-            .flat_map(|it| calendar::bookings::next(it, now_s))
-        {
-            outlook.plan_booking(
-                u32::try_from(at_s - now_s).unwrap_or(u32::MAX),
-                region,
-                slots,
-            );
+        let booked = timetable.iter().flat_map(|it| next_settings(it, now_s));
+        for (at_s, region, setting) in booked {
+            let in_s = u32::try_from(at_s - now_s).unwrap_or(u32::MAX);
+            outlook.plan_booked(in_s, region, setting);
         }
         outlook.recall(&past, unix_s);
         Ok((past, Some(outlook.forecast())))

@@ -12,6 +12,7 @@
 mod bench;
 mod bookings;
 mod budget;
+mod class_bookings;
 mod config;
 mod console;
 mod doctor;

@@ -104,6 +104,7 @@ pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
 pub use messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND, When};
 pub use messages::settings::change::{Change, Configure, SetPool, SetRegion, Term};
+pub use messages::settings::class_booking::{BookedClass, ClassSlots};
 pub use messages::settings::dates::{Dates, Day};
 pub use messages::settings::edit::{Edit, EditBudget};
 pub use messages::settings::layers::{

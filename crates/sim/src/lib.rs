@@ -29,8 +29,8 @@ pub use report::report;
 pub use results::{Morning, PolicyKind, Results};
 pub use run::Estimates;
 pub use scenario::{
-    Arrivals, Bots, Class, Fault, FrontEnds, Lending, Overload, Pages, Patience, Region, Retry,
-    Rules, Scenario, ScenarioFile, Servers, Sessions, Shape,
+    Arrivals, Bots, Class, ClassBooking, Fault, FrontEnds, Lending, Overload, Pages, Patience,
+    Region, Retry, Rules, Scenario, ScenarioFile, Servers, Sessions, Shape,
 };
 pub use users::ScriptedUser;
 pub use visits::Visit;

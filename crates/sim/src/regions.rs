@@ -23,6 +23,10 @@ pub struct RegionFigures {
     /// Longest time in which users waited, none entered, and a dozen of its sessions had ended
     /// for longer than a hand-over.
     pub longest_standstill_s: u32,
+    /// Its users who read an estimate on arrival, and were admitted.
+    pub estimates: u64,
+    /// The part of these users who were in by the higher figure.
+    pub estimates_within_p90: u64,
 }
 
 /// How long the users of a region waited.
@@ -44,6 +48,8 @@ pub struct RegionMeter {
     pub waits: Vec<u32>,
     pub below_guarantee_s: u32,
     pub longest_standstill_s: u32,
+    pub estimates: u64,
+    pub estimates_within_p90: u64,
     /// Like a standstill, whether sessions end or not.
     pub longest_stall_s: u32,
     /// Seconds and ended sessions since users wait and none enters.

@@ -355,6 +355,8 @@ impl Results {
                         alone: alone[at],
                         below_guarantee_s: it.below_guarantee_s,
                         longest_standstill_s: it.longest_standstill_s,
+                        estimates: it.estimates,
+                        estimates_within_p90: it.estimates_within_p90,
                     }
                 })),
                 samples: meter.samples.clone(),

@@ -3,7 +3,8 @@
 //!
 //! Users of the class [`LAST`] are admitted only while no user of another class waits in their
 //! region. Among themselves, users of this class have no strict order: the slot of one can go to a
-//! later user of another class.
+//! later user of another class. Those on booked slots wait for no other class, and
+//! [`class_bookings`] judges that the users of any booked class enter at once.
 //!
 //! The cluster promises this only for front-ends that are in touch with it. A front-end that is cut off can't
 //! report its queue or hear who is next. A user who brings an older ticket to another front-end is unknown to
@@ -36,6 +37,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::class_bookings;
 use crate::history::{Record, Use, Waits};
 use crate::judged::{Judged, Subject};
 use crate::touch::{TOUCH_NS, answers, times_in_touch};
@@ -98,9 +100,11 @@ fn check_queues(history: &[Record], slack_ns: u64) -> Vec<QueueVerdict> {
     leads.sort_unstable();
     uses.values_mut()
         .for_each(|uses| uses.sort_by_key(|using| using.at_ns));
+    let (on_booked_slots, late) = class_bookings::check(history, &served);
     let of_each = || uses.iter().map(|(&holder, uses)| (holder, &uses[..]));
     let all = Queues {
         served,
+        on_booked_slots,
         touch: of_each()
             .map(|(h, uses)| (h, times_in_touch(uses, slack_ns)))
             .collect(),
@@ -113,7 +117,11 @@ fn check_queues(history: &[Record], slack_ns: u64) -> Vec<QueueVerdict> {
         let first = classes.into_iter().filter(|class| *class != LAST);
         first.map(|class| all.check(class, region))
     });
-    verdicts.collect()
+    let late = late.into_iter().map(|it| QueueVerdict {
+        admitted: 0,
+        violation: Some(it),
+    });
+    verdicts.chain(late).collect()
 }
 
 enum Event<'a> {
@@ -125,6 +133,7 @@ enum Event<'a> {
 
 struct Queues<'a> {
     served: BTreeMap<u64, (u64, bool)>,
+    on_booked_slots: BTreeSet<u64>,
     touch: BTreeMap<(&'a str, &'a str), Vec<(u64, u64)>>,
     answers: BTreeMap<(&'a str, &'a str), Vec<(u64, u64)>>,
     /// When each leader was elected.
@@ -208,7 +217,8 @@ impl Queues<'_> {
                 .filter(move |user| user.class == class)
         };
         let users: &[&Waits] = &of_class(class).collect::<Vec<_>>();
-        let last: &[&Waits] = &of_class(LAST).collect::<Vec<_>>();
+        let last = of_class(LAST).filter(|it| !self.on_booked_slots.contains(&it.user));
+        let last: &[&Waits] = &last.collect::<Vec<_>>();
         let mut verdict = QueueVerdict::default();
         let admitted = users.iter().filter_map(|user| {
             let (at, admitted) = *self.served.get(&user.user)?;

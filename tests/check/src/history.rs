@@ -32,6 +32,8 @@ pub enum Record {
     Waits(Waits),
     /// A user stopped waiting.
     Served(Served),
+    /// A class has booked slots, early enough for them to be free.
+    Booked(Booked),
     /// The users of a pool's portals, about once a second.
     Census(Census),
     /// A fault began or ended.
@@ -411,6 +413,25 @@ pub struct Waits {
     /// an older ticket, and earlier if the user has a place by lot. `None` means `second`.
     #[serde(default)]
     pub joined_s: Option<u32>,
+}
+
+/// A booking for a class. Each user of the class who enters meanwhile needs a [`Waits`] and a
+/// [`Served`], also one who walks in.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Booked {
+    /// When it begins.
+    pub at_ns: u64,
+    /// When it ends.
+    pub until_ns: u64,
+    /// The pool.
+    pub pool: String,
+    /// The region.
+    pub region: String,
+    /// The class.
+    pub class: String,
+    /// Users who may enter on it.
+    pub slots: u64,
 }
 
 /// A user stopped waiting.

@@ -4,6 +4,7 @@ pub mod admission_order;
 pub mod agreement;
 pub mod budget;
 mod budget_model;
+mod class_bookings;
 pub mod durability;
 pub mod exactly_once;
 pub mod history;

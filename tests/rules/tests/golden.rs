@@ -8,6 +8,7 @@
 mod access;
 mod allocator;
 mod allowances;
+mod classes;
 mod fences;
 mod gates;
 mod layers;
@@ -327,6 +328,7 @@ fn log_and_snapshot_of_version_4_keep_their_meaning() {
 #[test]
 fn log_and_snapshot_of_version_6_keep_their_meaning() {
     check_files("layers", layers::story(), layers::tail());
+    check_files("classes", classes::story(), classes::tail());
 }
 
 #[test]

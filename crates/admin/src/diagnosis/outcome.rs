@@ -11,6 +11,7 @@ use super::findings::{Finding, Severity, word};
 use super::observer::Observer;
 use super::problem::Problem;
 use super::releases::GateRelease;
+use super::roles::Needs;
 use super::waiting::find;
 use crate::cluster::{Cluster, maintenance};
 use crate::output::limits::RegionLimits;
@@ -40,6 +41,8 @@ pub struct Outcome {
     /// The releases of the gates that report.
     pub releases: Vec<GateRelease>,
     pub limits: Vec<RegionLimits>,
+    /// The reader's role; `None` for an admin.
+    pub caller: Option<v1::AccessEntry>,
 }
 
 /// A symptom of a region, or a problem of some of its gates.
@@ -92,6 +95,7 @@ impl From<v1::DiagnoseResponse> for Outcome {
             behind_balancer: Vec::new(),
             cut_off: Vec::new(),
             limits: Vec::new(),
+            caller: response.caller,
             releases: response
                 .releases
                 .into_iter()
@@ -179,14 +183,38 @@ impl Outcome {
 
     /// Returns the symptoms in words, and then all known causes.
     pub fn findings(&self, problems: Vec<Problem>) -> Vec<Finding> {
-        let mut findings = Vec::from_iter(self.reports.iter().map(Report::finding));
-        findings.extend(self.refine(problems).iter().filter_map(Problem::finding));
+        let problems = self.refine(problems);
+        let symptoms = self.reports.iter().map(|it| (it.finding(), it.needs()));
+        let causes = problems
+            .iter()
+            .filter_map(|it| Some((it.finding()?, it.needs())));
+        let mut findings = Vec::from_iter(symptoms.chain(causes).map(|(mut finding, needs)| {
+            finding.action = self.for_caller(&finding.action, needs);
+            finding
+        }));
         findings.sort_by_key(|it| it.severity);
         findings
+    }
+
+    /// Returns advice, with whom to ask if the reader may not follow it.
+    pub fn for_caller(&self, advice: &str, needs: Option<Needs>) -> String {
+        match needs.and_then(|it| it.unless_met_by(self.caller.as_ref())) {
+            Some(needs) => format!("{advice}\n  {}", needs.text()),
+            None => advice.into(),
+        }
     }
 }
 
 impl Report {
+    fn needs(&self) -> Option<Needs> {
+        match &*self.code {
+            BELOW_GUARANTEE => Some(Needs::operator(&self.pool, None)),
+            HOLDER_SILENT if self.text.ends_with(NAME_SHARED) => None,
+            HOLDER_SILENT | HOLDER_REVOKED => Some(Needs::operator(&self.pool, Some(&self.region))),
+            _ => None,
+        }
+    }
+
     fn guarantee_advice(&self) -> String {
         let (pool, region) = (word(&self.pool), word(&self.region));
         format!(

@@ -32,8 +32,11 @@ pub fn shortages(pools: &[Pool], limits: &[RegionLimits]) -> Vec<String> {
             ),
         };
         let why = why_limited(pool, region, None, limits);
+        let booked =
+            find(limits, &pool.name, &region.name).and_then(RegionLimits::class_slots_text);
+        let booked = booked.map_or(String::new(), |it| format!("; {it}"));
         Some(format!(
-            "{what} in {} ({}): {count}, because {why}.",
+            "{what} in {} ({}): {count}, because {why}{booked}.",
             region.name, pool.name
         ))
     }))
@@ -121,19 +124,21 @@ fn mode_text(pool: &Pool, region: &Region, class: Option<&str>) -> Option<String
 fn full_text(pool: &Pool, region: &Region, limits: &[RegionLimits]) -> String {
     let others = limits
         .iter()
-        .filter(|it| it.unlent > 0 && it.pool == pool.name && it.region != region.name);
+        .filter(|it| it.pool == pool.name && it.region != region.name);
     let unlent = others.filter_map(|other| {
         let at = pool
             .regions
             .binary_search_by_key(&&other.region, |it| &it.name)
             .ok()?;
-        other.unlent.checked_sub(pool.regions[at].held)
+        Some((other.unlent.saturating_sub(pool.regions[at].held)).max(other.for_classes))
     });
     let capacity = counted(pool.capacity, "slot");
     // Booked slots are not idle while borrowers still have them.
-    let idle = unlent
-        .sum::<u64>()
-        .min(pool.capacity.saturating_sub(pool.held));
+    let own = find(limits, &pool.name, &region.name).map_or(0, |it| it.for_classes);
+    let unheld = pool
+        .capacity
+        .saturating_sub(pool.held + pool.reserved + own);
+    let idle = unlent.sum::<u64>().min(unheld);
     match (idle, pool.regions.len()) {
         (0, 1) => format!("the portal is full, with a capacity of {capacity}"),
         (0, _) if region.held > region.target => format!(
@@ -141,7 +146,7 @@ fn full_text(pool: &Pool, region: &Region, limits: &[RegionLimits]) -> String {
             region.target
         ),
         (0, _) => format!(
-            "the pool is full, and the region has {} of its {capacity}",
+            "the pool is full, and the region's share is {} of the pool's {capacity}",
             region.target
         ),
         (unlent, _) => format!(

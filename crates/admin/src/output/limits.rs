@@ -1,5 +1,7 @@
 //! The lending limits, bookings and rates of regions. The field names are those of the JSON output.
 
+use std::collections::BTreeSet;
+
 use api::v1;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -24,6 +26,61 @@ pub struct RegionLimits {
     #[serde(skip)]
     pub bookings: Vec<quota::Booking>,
     pub shortage: Option<Shortage>,
+    /// The bookings for classes that claim slots now.
+    pub class_bookings: Vec<ClassBooking>,
+    /// Slots that are set aside for them.
+    pub for_classes: u64,
+}
+
+/// `ClassSlots` in `changes.proto` explains the fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ClassBooking {
+    pub booking: String,
+    pub class: String,
+    pub slots: u64,
+    pub used: u64,
+    pub begins_unix_s: i64,
+    pub ends_unix_s: i64,
+    pub has_begun: bool,
+}
+
+impl From<(String, quota::ClassSlots)> for ClassBooking {
+    fn from((booking, it): (String, quota::ClassSlots)) -> Self {
+        Self {
+            booking,
+            class: it.class,
+            slots: it.slots,
+            used: it.used,
+            begins_unix_s: it.begins_s,
+            ends_unix_s: it.ends_s,
+            has_begun: it.has_begun,
+        }
+    }
+}
+
+impl RegionLimits {
+    /// Says which slots its other users can't have, because classes have booked them.
+    pub fn class_slots_text(&self) -> Option<String> {
+        let unused = self.class_bookings.iter().filter(|it| it.used < it.slots);
+        let until = zoned_text(unused.clone().map(|it| it.ends_unix_s).max()?);
+        let coming = unused.clone().filter(|it| !it.has_begun);
+        let from = coming.map(|it| it.begins_unix_s).min();
+        let from = from.filter(|_| unused.clone().all(|it| !it.has_begun));
+        let from = from.map_or(String::new(), |it| format!("from {} ", zoned_text(it)));
+        let slots: u64 = unused.clone().map(|it| it.slots - it.used).sum();
+        let classes = BTreeSet::from_iter(unused.map(|it| format!("{:?}", it.class)));
+        let classes = Vec::from_iter(classes).join(" and ");
+        let idle = match slots {
+            _ if self.for_classes < slots => format!("{} free so far", thousands(self.for_classes)),
+            1 => "it stays free for that class".into(),
+            _ => "they stay free for its users".into(),
+        };
+        Some(format!(
+            "class {classes} has {} left {from}until {until}, and {idle}",
+            counted(slots, "booked slot")
+        ))
+    }
 }
 
 /// `Shortage` in `admin.proto` explains the fields.
@@ -84,6 +141,8 @@ impl From<v1::RegionDetails> for RegionLimits {
             desired: it.desired,
             bookings: settings.bookings,
             shortage: it.shortage.map(Into::into),
+            class_bookings: settings.class_slots.into_iter().map(Into::into).collect(),
+            for_classes: it.for_classes,
         }
     }
 }

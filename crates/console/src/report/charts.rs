@@ -38,6 +38,8 @@ struct Line {
     step_s: i64,
     /// A setting jumps from one value to the next.
     is_setting: bool,
+    /// Whether it is drawn even if it stays at 0, because that is the news.
+    shows_zero: bool,
 }
 
 /// The charts as HTML: a legend and SVG images. A chart with nothing to show is `None`.
@@ -61,6 +63,7 @@ impl Charts {
             points: minutes.iter().map(|it| (it.unix_s, value(it))).collect(),
             step_s: 60,
             is_setting: colour == BLACK,
+            shows_zero: colour == GREEN && minutes.iter().any(|it| it.waiting > 0),
         };
         let mut sessions = vec![line("sessions ouvertes", "open sessions", GREEN, |m| {
             Some(m.in_use as f64)
@@ -111,6 +114,7 @@ pub fn of_region(region: &Shared, language: Language) -> Drawn<Option<String>> {
             .collect(),
         step_s: 2 * region.point_s - 1,
         is_setting: colour == BLACK,
+        shows_zero: region.most_demand > 0,
     };
     let lines = vec![
         line(2, language.pick("garantie", "guarantee"), BLACK),
@@ -128,7 +132,7 @@ fn draw(
 ) -> Drawn<Option<String>> {
     lines.retain(|line| {
         let mut values = line.points.iter().filter_map(|it| it.1);
-        values.clone().count() > 1 && values.any(|value| value > 0.0)
+        values.clone().count() > 1 && values.any(|value| value > 0.0 || line.shows_zero)
     });
     if lines.is_empty() {
         return Ok(None);

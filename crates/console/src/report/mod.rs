@@ -3,6 +3,7 @@
 mod baseline;
 mod by_name;
 mod charts;
+mod class_bookings;
 mod counter;
 mod events;
 mod figures;
@@ -13,6 +14,7 @@ mod spreadsheet;
 mod tests;
 
 pub use baseline::baseline;
+pub use class_bookings::add_class_bookings;
 pub use counter::Counter;
 pub use events::{events, events_with_edits, local_events};
 pub use figures::Figures;

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use admin::output::limits::ClassBooking;
 use admin::output::time::zoned_text;
 use admin::output::{table, thousands};
 use api::v1;
@@ -34,6 +35,8 @@ pub struct Shared {
     pub minutes_by_reason: BTreeMap<String, u64>,
     /// By time.
     pub shortages: Vec<Period>,
+    /// The bookings for classes that had begun, by time.
+    pub class_bookings: Vec<ClassBooking>,
     /// Times with the demand, the use and the guarantee.
     #[serde(skip)]
     pub(super) points: Vec<(i64, [u64; 3])>,
@@ -188,12 +191,35 @@ impl Shared {
                 ]);
             }
         }
-        let (regions, periods) = (regions.trim_fmt(), periods.trim_fmt());
+        let (regions, periods) = (
+            regions.trim_fmt() + &bookings_table(all),
+            periods.trim_fmt(),
+        );
         match all.iter().map(|it| it.shortages.len()).max().unwrap_or(0) {
             0 => regions,
             1..=SHOWN => format!("{regions}\n\n{periods}"),
             _ => format!("{regions}\n\n{periods}\n(each region's {SHOWN} worst; --csv has all)"),
         }
+    }
+}
+
+fn bookings_table(all: &[Shared]) -> String {
+    let mut rows = table(&["REGION", "BOOKING", "CLASS", "BEGAN", ">SLOTS", ">USED"]);
+    for region in all {
+        for it in &region.class_bookings {
+            rows.add_row([
+                region_name(&region.name).to_owned(),
+                it.booking.clone(),
+                it.class.clone(),
+                zoned_text(it.begins_unix_s),
+                thousands(it.slots),
+                thousands(it.used),
+            ]);
+        }
+    }
+    match all.iter().all(|it| it.class_bookings.is_empty()) {
+        true => String::new(),
+        false => format!("\n\n{}", rows.trim_fmt()),
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use admin::cluster::Cluster;
 use admin::diagnosis::{
-    GateRelease, Holdback, Observer, Outcome, Problem, Report, Status, Survey, diagnose,
+    GateRelease, Holdback, Needs, Observer, Outcome, Problem, Report, Status, Survey, diagnose,
 };
 use admin::failure::Failure;
 use admin::output::json;
@@ -64,12 +64,18 @@ struct Mendable<'a> {
     #[serde(flatten)]
     problem: &'a Problem,
     command: Option<String>,
+    /// Whom to ask, if the console's own role may not give the command.
+    ask: Option<Needs>,
 }
 
-impl<'a> From<&'a Problem> for Mendable<'a> {
-    fn from(problem: &'a Problem) -> Self {
-        let command = problem.command();
-        Self { problem, command }
+impl<'a> Mendable<'a> {
+    fn new(problem: &'a Problem, outcome: &Outcome) -> Self {
+        let ask = |needs: Needs| needs.unless_met_by(outcome.caller.as_ref());
+        Self {
+            problem,
+            command: problem.command(),
+            ask: problem.needs().and_then(ask),
+        }
     }
 }
 
@@ -157,7 +163,10 @@ impl Feed {
             let picture = json(&Picture {
                 unix_ms: Timestamp::now().as_millisecond(),
                 fresh_unix_ms: polled.fresh_unix_ms,
-                problems: problems.iter().map(Mendable::from).collect(),
+                problems: problems
+                    .iter()
+                    .map(|it| Mendable::new(it, &polled.outcome))
+                    .collect(),
                 reports: &polled.outcome.reports,
                 is_checked: polled.outcome.unheard_gates.is_some(),
                 observers: &polled.outcome.observers,

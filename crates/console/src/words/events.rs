@@ -82,6 +82,18 @@ impl Description {
             RegionSetting::LendingLimit(most) => limit("prêt maximal", "lending limit", most),
             RegionSetting::Booked(0) => language.pick("fin de réservation", "booking ended").into(),
             RegionSetting::Booked(_) => language.pick("places réservées", "slots booked").into(),
+            RegionSetting::ClassSlots(name, after) => {
+                let had_begun = match edit.before.clone()?.known()? {
+                    RegionSetting::ClassSlots(_, Some(it)) => it.has_begun,
+                    _ => false,
+                };
+                let what = match (had_begun, after.is_some_and(|it| it.has_begun)) {
+                    (false, true) => language.pick("début de la réservation", "start of booking"),
+                    (true, false) => language.pick("fin de la réservation", "end of booking"),
+                    _ => return None,
+                };
+                format!("{what} {}", language.quoted(&name))
+            }
             _ => return None,
         };
         Some(Self {

@@ -54,6 +54,7 @@ impl Language {
             "everyone" => "tout le monde",
             "teachers" => "enseignants",
             "pupils" => "élèves",
+            "lessons" => "cours",
             "exam" | "exams" => "candidats aux examens",
             "candidates" => "candidats",
             "ecoles" => "écoles",

@@ -5,13 +5,16 @@ use std::sync::Arc;
 use quota::{RegionForecast, Wait};
 
 use super::arrival_rate::ArrivalRate;
-use super::slab::{BySecond, Entry};
+use super::slab::{BySecond, Entry, State};
 use super::{Place, Queue};
 
 /// A forecast doesn't know of the arrivals of its last seconds: their reports are on their way.
 const UNREPORTED_S: u32 = 1;
 /// The first figure that a user reads counts as their prediction if it comes this soon, in seconds.
 const ON_ARRIVAL_S: u32 = 15;
+
+/// The wait of a user who has a slot, and is called within moments.
+const ADMITTED: Wait = Wait { p50_s: 2, p90_s: 8 };
 
 /// The knowledge from which a queue predicts waits.
 #[derive(Debug, Default)]
@@ -33,6 +36,10 @@ impl Waits {
 
     fn expected_wait(&self, user: &Entry, waiting: &BySecond<0>, now_s: u32) -> Option<Wait> {
         let Entry { class, second, .. } = *user;
+        if user.state == State::Admitted {
+            // The forecast is about those who still lack a slot, and may say an hour.
+            return Some(ADMITTED);
+        }
         if !self.foresees(second) {
             return None;
         }

@@ -236,15 +236,18 @@ fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
         let regions = Vec::from_iter(regions.zip(state.region_details(&pool.name)));
         let unlent = regions
             .iter()
-            .map(|(region, it)| it.unlent.saturating_sub(region.held));
+            .map(|(region, it)| it.unlent.saturating_sub(region.held).max(it.for_classes));
         let taken = pool.held + pool.reserved + unlent.sum::<u64>();
         for ((region, details), queue) in regions.into_iter().zip(queues) {
             // Without any slot, the queue isn't stuck: its symptom is the missing guarantee.
             let shortage = details.shortage.as_ref();
-            let is_lent_out = region.held == 0
-                && shortage.is_some_and(|it| it.guaranteed > 0 && taken >= pool.capacity);
-            if queue.mode == Mode::Open && queue.waiting > 0 && !is_lent_out {
-                let own = details.unlent.saturating_sub(region.held);
+            let is_lent_out =
+                shortage.is_some_and(|it| it.guaranteed > 0 && taken >= pool.capacity);
+            let has_no_slot = region.held == 0 && (is_lent_out || details.for_classes > 0);
+            if queue.mode == Mode::Open && queue.waiting > 0 && !has_no_slot {
+                let own = details
+                    .unlent
+                    .saturating_sub(region.held + details.for_classes);
                 // Slots that the rate doesn't let the region fill are not idle by a fault.
                 let free = pool
                     .capacity
@@ -253,7 +256,8 @@ fn samples(state: &State) -> BTreeMap<Place, (Sample, u32)> {
                 let sample = Sample {
                     waiting: queue.waiting,
                     admitted: queue.totals.iter().map(|it| it.admitted).sum(),
-                    slots: region.target.clamp(region.held, region.held + free),
+                    slots: (region.target.saturating_sub(details.for_classes))
+                        .clamp(region.held, region.held + free),
                     used: queue.in_use,
                     silent: 0,
                 };

@@ -229,8 +229,13 @@ impl Budget {
             |region| region.details.unlent,
         );
         add(
+            "region_class_slots",
+            "Free slots that are set aside for the users of classes that have booked them",
+            |region| region.details.for_classes,
+        );
+        add(
             "region_demand_slots",
-            "Sessions, waiting users of open classes, and the wishes of block holders",
+            "Sessions, waiting users of open classes, block holders' wishes and classes' bookings",
             |region| region.details.demand,
         );
         add(

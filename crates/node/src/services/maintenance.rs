@@ -57,6 +57,7 @@ impl MaintenanceService for Maintenance {
             let (replica, holders) = (&context.replica, &context.diagnosis.holders);
             response.findings = context.diagnosis.findings();
             replica.with_state(|state| {
+                response.caller = context.limited_role(state, &caller).map(Into::into);
                 for pool in state.pools() {
                     let regions = state.region_details(&pool.name);
                     let below = regions

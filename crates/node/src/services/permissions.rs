@@ -70,6 +70,14 @@ impl Context {
         }
     }
 
+    /// Returns the caller's entry of the access list, unless they are an admin.
+    pub fn limited_role<'a>(&self, state: &'a State, caller: &Caller) -> Option<&'a AccessEntry> {
+        match self.permissions.standing(state, caller) {
+            Ok(Standing::Listed(_, entry)) if entry.role != Role::Admin => Some(entry),
+            _ => None,
+        }
+    }
+
     /// Returns the entry of the access list that limits an operator to some regions, if any.
     ///
     /// # Errors

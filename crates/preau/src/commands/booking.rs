@@ -4,13 +4,17 @@ use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, note, table, thousands, warn};
+use api::status::Reason;
+use api::v1;
 use budget_file::settings::Settings;
 use budget_file::{Budget, Pool, Region, booking};
-use calendar::Rule;
+use calendar::{DEFAULT_ZONE, Rule};
 use clap::Subcommand;
-use jiff::Timestamp;
-use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
-use quota::{Booking, EditRegion, RegionSetting};
+use input::time::{duration_s, of_day};
+use input::{date, name, near_day};
+use jiff::{SignedDuration, Timestamp};
+use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_BOOKINGS, MAX_SLOTS};
+use quota::{BookedClass, Booking, EditRegion, RegionSetting, RegionSettings, When};
 use serde::Serialize;
 
 /// List, set and remove bookings: times at which a region's slots are free for it at once.
@@ -32,7 +36,7 @@ enum Command {
 #[command(after_help = "\
 States:
   coming    its slots are still lent
-  clearing  they are no longer lent, so that they are free when it begins
+  clearing  they are no longer lent or given to other classes, so that they are free when it begins
   begun     its time has come
   over      it won't begin again
 
@@ -55,7 +59,11 @@ struct Name {
     name: String,
 }
 
-/// Book slots for a region, or replace its booking of that name.
+/// Book slots for a region or for one of its classes, or replace its booking of that name.
+///
+/// With --class, up to --slots users of that class enter at once between the two times. Each uses
+/// up one slot, and the unused ones idle until --ends. A region's own operator may book them,
+/// within the region's guarantee. `preau pass add` gives a group that class.
 ///
 /// Times are in the region's time zone. A later `preau apply` removes a booking that its file
 /// lacks. Only a file can limit one to school days.
@@ -63,11 +71,12 @@ struct Name {
 #[command(after_help = "\
 Examples:
   preau booking set ent corse morning --days mon-fri --time 08:00 --ends 09:30
-  preau booking set ent normandie bac --at \"2027-06-15 08:00\" --ends 12:00 --slots 200000")]
+  preau booking set ent normandie bac --at \"2027-06-15 08:00\" --ends 12:00 --slots 200000
+  preau booking set ent corse latin --class lessons --slots 30 --at \"mardi 8h\" --ends 8h15")]
 struct Set {
     #[command(flatten)]
     of: Name,
-    /// Date and time at which it begins, if it is for one date.
+    /// Start for one date, such as "2027-06-15 08:00", "tomorrow 8:00", "mardi 8h" or now.
     #[arg(long, value_name = "TIME", required_unless_present = "days")]
     #[arg(conflicts_with_all = ["days", "time"])]
     at: Option<String>,
@@ -77,12 +86,20 @@ struct Set {
     /// Time at which it begins on those days.
     #[arg(long, value_name = "HH:MM")]
     time: Option<String>,
-    /// Time of day at which it ends; with --at, also a date and time.
+    /// Time of day at which it ends; with --at, also a day and time, or a duration such as 15m.
     #[arg(long, value_name = "TIME")]
     ends: String,
-    /// Slots that the region needs then, its nominal included [default: its nominal].
+    /// Slots that the region needs then, its nominal included [default: its nominal]. With --class,
+    /// the users of that class.
     #[arg(long, value_name = "SLOTS", value_parser = whole::<u64>(1..=MAX_SLOTS))]
     slots: Option<u64>,
+    /// Keep the slots for the users of this class.
+    #[arg(long, value_name = "CLASS", requires = "slots")]
+    class: Option<String>,
+    /// Add the class's slots to the region's nominal and its other bookings [default: they are a
+    /// part of those].
+    #[arg(long, requires = "class")]
+    on_top: bool,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -116,6 +133,11 @@ struct Listed {
     begins_unix_s: Option<i64>,
     duration_s: u32,
     state: State,
+    /// Null if it is for all users.
+    class: Option<String>,
+    on_top: bool,
+    /// Users of the class who have entered on it, while it lasts.
+    used: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -156,6 +178,23 @@ impl Listed {
                 Some(at_s) if at_s.abs_diff(now_s) <= return_s(pool) => State::Clearing,
                 Some(_) => State::Coming,
             },
+            class: it.class.as_ref().map(|it| it.name.clone()),
+            on_top: it.class.as_ref().is_some_and(|it| it.is_on_top),
+            used: None,
+        }
+    }
+
+    /// Adds what the cluster says of a booking for a class.
+    fn with_use(self, settings: &RegionSettings) -> Self {
+        let claimed = settings.class_slots.get(&self.name);
+        let is_early = self.class.is_some() && !self.on_top && claimed.is_none();
+        Self {
+            used: claimed.filter(|it| it.has_begun).map(|it| it.used),
+            state: match self.state {
+                State::Clearing if is_early => State::Coming,
+                state => state,
+            },
+            ..self
         }
     }
 }
@@ -188,26 +227,34 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
     for found in cluster.pools(&name, false).await?.pools {
         let pool = Pool::from(&found);
         for region in found.regions.iter().map(Region::from) {
-            let own = settings.of(&pool.name, &region.name).bookings;
-            bookings.extend(own.iter().map(|it| Listed::new(&pool, &region, it)));
+            let own = settings.of(&pool.name, &region.name);
+            let listed = own
+                .bookings
+                .iter()
+                .map(|it| Listed::new(&pool, &region, it));
+            bookings.extend(listed.map(|it| it.with_use(&own)));
         }
     }
     warn_of_misfit(&cluster, &name).await;
     output.show(&Bookings { bookings }, |all| {
-        let mut rows = table(&[
-            "POOL", "REGION", "NAME", ">SLOTS", "BEGINS", "ENDS", "STATE",
-        ]);
+        let headings = [
+            "POOL", "REGION", "NAME", ">SLOTS", "BEGINS", "ENDS", "STATE", "CLASS", ">USED",
+        ];
+        let has_classes = all.bookings.iter().any(|it| it.class.is_some());
+        let columns = headings.len() - if has_classes { 0 } else { 2 };
+        let mut rows = table(&headings[..columns]);
         for it in &all.bookings {
             let (slots, state) = (
                 thousands(it.slots),
                 format!("{:?}", it.state).to_lowercase(),
             );
-            rows.add_row(
-                [
-                    &it.pool, &it.region, &it.name, &slots, &it.begins, &it.ends, &state,
-                ]
-                .map(String::clone),
-            );
+            let on_top = if it.on_top { ", on top" } else { "" };
+            let class = format!("{}{on_top}", it.class.as_deref().unwrap_or("-"));
+            let used = it.used.map_or("-".into(), thousands);
+            let row = [
+                &it.pool, &it.region, &it.name, &slots, &it.begins, &it.ends, &state, &class, &used,
+            ];
+            rows.add_row(row.into_iter().take(columns).cloned());
         }
         rows.trim_fmt()
     })
@@ -234,26 +281,71 @@ impl Name {
                     .hint("List the regions with: preau region list")
             })?;
         let own = Settings::of_cluster(&cluster.regions(&pool, false).await?).of(&pool, &name);
-        let known = input::name::find(&self.name, own.bookings.iter().map(|it| &*it.name));
+        let known = name::find(&self.name, own.bookings.iter().map(|it| &*it.name));
         Ok((Pool::from(&found), region.into(), known.map(Into::into)))
+    }
+}
+
+impl Set {
+    /// Returns --at and --ends as a file would have them: without a word that depends on today.
+    fn dated(&self, region: &Region) -> (Option<String>, String) {
+        let zone = Some(&*region.zone).filter(|it| !it.is_empty());
+        let zone = calendar::zone(zone.unwrap_or(DEFAULT_ZONE));
+        let Some((at, zone)) = self.at.as_deref().zip(zone) else {
+            return (self.at.clone(), self.ends.clone());
+        };
+        let now = Timestamp::now();
+        let today = || near_day::next(&format!("today {at}"), now, &zone);
+        let near = near_day::next(at, now, &zone).or_else(|| of_day(at).and_then(|_| today()));
+        let begins = near.or_else(|| date::moment(at, &zone).ok());
+        let ends = begins
+            .filter(|_| of_day(&self.ends).is_none())
+            .and_then(|begins| {
+                let after =
+                    |from| near_day::next(&self.ends, from, &zone).filter(|it| *it > begins);
+                match duration_s(&self.ends) {
+                    Some(seconds) => begins.checked_add(SignedDuration::from_secs(seconds)).ok(),
+                    None => after(now).or_else(|| after(begins)),
+                }
+            });
+        let text = |at: Timestamp| at.strftime("%FT%TZ").to_string();
+        (
+            near.map(text).or(self.at.clone()),
+            ends.map_or(self.ends.clone(), text),
+        )
+    }
+
+    fn class(&self, pool: &Pool) -> Result<Option<BookedClass>, Failure> {
+        let Some(given) = &self.class else {
+            return Ok(None);
+        };
+        let names = Vec::from_iter(pool.rules.classes.iter().map(|it| it.name.as_str()));
+        let found = name::find(given, names.iter().copied()).ok_or_else(|| {
+            Failure::usage(format!(
+                "--class: {given:?} given, expected one of {names:?}"
+            ))
+            .hint("An operator of all regions adds a class with [[pool.class]] in the budget file.")
+        })?;
+        Ok(Some(BookedClass::new(found, self.on_top)))
     }
 }
 
 async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let (pool, region, known) = args.of.find(&cluster).await?;
+    let (at, ends) = args.dated(&region);
     let mut fields = vec![
         ("name", known.as_deref().unwrap_or(&args.of.name)),
-        ("ends", &args.ends),
+        ("ends", &ends),
     ];
-    let times = [("at", &args.at), ("days", &args.days), ("time", &args.time)];
+    let times = [("at", &at), ("days", &args.days), ("time", &args.time)];
     fields.extend(
         times
             .into_iter()
             .filter_map(|(key, it)| Some((key, it.as_deref()?))),
     );
     let (mut booking, notes) = booking::of_fields(&fields, &region).map_err(Failure::usage)?;
-    booking.slots = args.slots;
+    (booking.slots, booking.class) = (args.slots, args.class(&pool)?);
     notes.iter().for_each(|it| note(it));
     let listed = Listed::new(&pool, &region, &booking);
     if listed.state == State::Over {
@@ -267,18 +359,101 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         region.name,
         booking::text(&booking, &region.zone)
     );
-    let edit = EditRegion::new(&pool.name, &region.name, RegionSetting::Booking(booking));
-    let changed = cluster
-        .edit_pool(&pool.name, |_, _| Ok((Vec::new(), vec![edit.clone()])))
-        .await?;
-    if changed.changed && listed.state != State::Coming {
-        let minutes = return_s(&pool).div_ceil(60);
+    let (mut removed, mut replaced) = (None, None);
+    let decide = |_: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
+        let own = Settings::of_cluster(regions).of(&pool.name, &region.name);
+        replaced = own
+            .booking(&booking.name)
+            .filter(|it| **it != booking)
+            .cloned();
+        replaced.take_if(|it| Listed::new(&pool, &region, it).state == State::Over);
+        if let Some(other) = replaced.as_ref().filter(|it| is_unrelated(it, &booking)) {
+            return Err(Failure::operation(format!(
+                "booking {:?} exists already: {}",
+                other.name,
+                booking::text(other, &region.zone)
+            ))
+            .hint("Choose another name. `preau booking list` shows those that are taken."));
+        }
+        removed = makes_room(&pool, &region, &own).filter(|_| known.is_none());
+        let removal = removed.clone().map(RegionSetting::NoBooking);
+        let settings = removal
+            .into_iter()
+            .chain([RegionSetting::Booking(booking.clone())]);
+        let edits = settings.map(|it| EditRegion::new(&pool.name, &region.name, it));
+        Ok((Vec::new(), edits.collect()))
+    };
+    let changed = cluster.edit_pool(&pool.name, decide).await;
+    let changed = changed.map_err(say_what_operators_may)?;
+    if let Some(it) = replaced {
+        let before = booking::text(&it, &region.zone);
         warn(&format!(
-            "this is short notice: lent slots can take {minutes} min to come back"
+            "this replaces booking {:?}: {before}. To have both, set that one again under another \
+             name",
+            it.name
         ));
+    }
+    if let Some(name) = removed {
+        note(&format!(
+            "booking {name:?} is over, and was removed: a region has at most {MAX_BOOKINGS}"
+        ));
+    }
+    if changed.changed && listed.state != State::Coming {
+        warn_of_short_notice(&cluster, &pool, &listed).await;
     }
     warn_of_misfit(&cluster, &pool.name).await;
     output.show(&changed, |it| it.text(&done))
+}
+
+/// Whether a new booking has only its name in common with a known one for a class.
+fn is_unrelated(known: &Booking, new: &Booking) -> bool {
+    let is_once = |it: &Booking| matches!(it.when, When::At { .. });
+    known.class.as_ref().is_some_and(|class| {
+        new.class.as_ref().is_none_or(|it| it.name != class.name) || is_once(known) != is_once(new)
+    })
+}
+
+fn say_what_operators_may(failure: Failure) -> Failure {
+    match failure.is(Reason::NotAllowed) {
+        true => failure.hint(
+            "The operator of a region may set and remove its bookings that have --class, and no \
+             --on-top. She can't take the name of another booking.",
+        ),
+        false => failure,
+    }
+}
+
+/// Returns a past booking for a class if the region has no room for another. Lessons add up.
+fn makes_room(pool: &Pool, region: &Region, own: &RegionSettings) -> Option<String> {
+    let is_over = |it: &&Booking| Listed::new(pool, region, it).state == State::Over;
+    let mut over = own.bookings.iter().filter(is_over);
+    let found = over.find(|it| it.is_within_guarantee());
+    found
+        .filter(|_| own.bookings.len() >= MAX_BOOKINGS)
+        .map(|it| it.name.clone())
+}
+
+async fn warn_of_short_notice(cluster: &Cluster, pool: &Pool, it: &Listed) {
+    if it.class.is_none() || it.on_top {
+        let minutes = return_s(pool).div_ceil(60);
+        return warn(&format!(
+            "this is short notice: lent slots can take {minutes} min to come back"
+        ));
+    }
+    let regions = cluster.regions(&pool.name, false).await.unwrap_or_default();
+    if let Some(own) = regions.iter().find(|own| own.name == it.region) {
+        let settings = own.known_settings();
+        let lacking = settings
+            .unused_class_slots()
+            .saturating_sub(own.for_classes);
+        if lacking > 0 && settings.class_slots.contains_key(&it.name) {
+            note(&format!(
+                "the region's classes still lack {} of their booked slots, and get them as \
+                 sessions end; `preau status` shows how far that is",
+                thousands(lacking)
+            ));
+        }
+    }
 }
 
 async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
@@ -293,7 +468,8 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
     })?;
     let done = format!("booking {name:?} of region {:?} removed", region.name);
     let edit = EditRegion::new(&pool.name, &region.name, RegionSetting::NoBooking(name));
-    output.show(&cluster.edit(Vec::new(), &[edit], 0).await?, |it| {
+    let changed = cluster.edit(Vec::new(), &[edit], 0).await;
+    output.show(&changed.map_err(say_what_operators_may)?, |it| {
         it.text(&done)
     })
 }

@@ -1,15 +1,19 @@
 //! `preau pass`: codes that give a group its class without a login.
 
-use admin::cluster::{self, Names};
+use admin::cluster::{self, Cluster, Names};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end, whole};
 use admin::output::calendar::local_time;
 use admin::output::{Output, table, thousands};
+use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
+use budget_file::settings::Settings;
+use calendar::DEFAULT_ZONE;
 use clap::Subcommand;
 use client::tokens::PassCode;
 use quota::limits::MAX_PASS_USERS;
+use quota::{EditPool, PoolEdit};
 use serde::Serialize;
 
 /// Give a group of users a class without a login.
@@ -39,13 +43,14 @@ Examples:
   preau pass add exam --class teachers --until \"2027-04-09 18:00\" --most 400
   preau pass add exam --class teachers --until 3d --most 400 --portal https://ent.example")]
 struct Add {
-    /// Name of the pass, unique in the pool.
+    /// Name of the pass, unique among those that are valid in its region.
     name: String,
     /// Class that its users get, as in the pool's rules.
     #[arg(long, value_name = "CLASS")]
     class: String,
-    /// End of the pass: a time such as 18:00 or "2027-04-09 18:00", or a duration from now such as 2h or 3d.
-    /// 18h is a duration, and 18h00 a time.
+    /// End of the pass: a time such as 18:00, "mardi 12h" or "2027-04-09 18:00", or a duration from
+    /// now such as 2h or 3d. 18h is a duration, and 18h00 a time. If --region has a booking for the
+    /// class, the time is in that region's zone.
     #[arg(long, value_name = "TIME", value_parser = parse_end)]
     until: TypedTime,
     /// Most users. Several gates can exceed this by the users of the last 2 seconds.
@@ -92,6 +97,9 @@ Example:
 struct Remove {
     /// Name of the pass.
     name: String,
+    /// Its region. Needed only if you operate several that have a pass of that name.
+    #[arg(long, value_name = "NAME")]
+    region: Option<String>,
     #[command(flatten)]
     pool: PoolArg,
     #[command(flatten)]
@@ -147,8 +155,14 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let pool = args.pool.name(&names)?;
             let name = names.pass(&pool, &args.name);
             let done = format!("pass {name:?} removed");
+            let region = args.region.as_deref().map(|it| names.region(&pool, it));
+            let of_region = region.map(|it| EditPool::new(&pool, PoolEdit::PassesOf(Some(it))));
             let change = Change::RemovePass(v1::RemovePass { pool, name });
-            let changed = cluster.configure(vec![change], 0).await?;
+            let edits = of_region
+                .map(v1::Edit::from)
+                .into_iter()
+                .chain([change.into()]);
+            let changed = cluster.send(edits.collect(), 0).await?;
             output.show(&changed, |changed| changed.text(&done))
         }
     }
@@ -159,30 +173,47 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let names = cluster.names(false).await?;
     let pool = args.pool.name(&names)?;
+    let region = names.region(&pool, args.region.as_deref().unwrap_or_default());
+    let class = names.class(&pool, &args.class);
+    let until = beside_booking(&cluster, (&pool, &region, &class), &args.until).await?;
     let pass = v1::Pass {
         name: args.name.clone(),
         code_hash: code.hash(),
-        region: names.region(&pool, args.region.as_deref().unwrap_or_default()),
-        class: names.class(&pool, &args.class),
-        until_unix_s: args.until.unix_s(),
+        region,
+        class,
+        until_unix_s: until.unix_s(),
         max_users: args.most,
     };
+    let has_names_by_region = cluster.live(&pool).await?.layered().is_some();
     let decide = |known: Option<&v1::Pool>| {
-        let mut passes = known.into_iter().flat_map(|pool| &pool.passes);
-        let name = |status: &v1::PassStatus| status.pass.as_ref().map(|pass| pass.name.clone());
-        if passes.any(|status| name(status).as_ref() == Some(&args.name)) {
-            return Err(Failure::operation(format!(
-                "pass {:?} exists already; choose another name, or remove it: preau pass remove {}",
-                args.name, args.name
-            )));
+        let passes = known.into_iter().flat_map(|pool| &pool.passes);
+        let named = passes.filter_map(|it| it.pass.as_ref().filter(|it| it.name == args.name));
+        match named.min_by_key(|it| (it.region != pass.region, !it.region.is_empty())) {
+            Some(same) if same.region == pass.region => return Err(exists(same)),
+            // It would replace that one.
+            Some(other)
+                if !has_names_by_region || other.region.is_empty() || pass.region.is_empty() =>
+            {
+                return Err(Failure::operation(format!(
+                    "pass {:?} exists already for other users; choose another name",
+                    other.name
+                )));
+            }
+            _ => {}
         }
         Ok(vec![Change::SetPass(v1::SetPass {
             pool: pool.clone(),
             pass: Some(pass.clone()),
         })])
     };
-    cluster.change_pool(&pool, decide).await?;
-    args.until.print_reading("--until");
+    let outcome = cluster.change_pool(&pool, decide).await;
+    outcome.map_err(
+        |it| match it.is(Reason::NotAllowed) && args.region.is_none() {
+            true => it.hint("The operator of a region adds --region with its name."),
+            false => it,
+        },
+    )?;
+    until.print_reading("--until");
     let portal = args.portal.trim_end_matches('/');
     let added = Added {
         link: format!("{portal}/preau/pass?code={code}"),
@@ -196,6 +227,41 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
         };
         format!("code: {}\nlink: {before}{}", added.code, added.link)
     })
+}
+
+/// Returns the end of a pass. A booking for its class goes by the region's clock, so it does too.
+async fn beside_booking(
+    cluster: &Cluster,
+    (pool, region, class): (&str, &str, &str),
+    until: &TypedTime,
+) -> Result<TypedTime, Failure> {
+    // Older nodes know neither this call nor such bookings.
+    let regions = cluster.regions(pool, false).await.unwrap_or_default();
+    let bookings = Settings::of_cluster(&regions).of(pool, region).bookings;
+    let mut classes = bookings.iter().filter_map(|it| it.class.as_ref());
+    if !classes.any(|it| it.name == class) {
+        return Ok(until.clone());
+    }
+    let pools = cluster.pools(pool, false).await?.pools;
+    let mut regions = pools.iter().flat_map(|it| &it.regions);
+    let own = regions.find(|it| it.name == region && !it.zone.is_empty());
+    match calendar::zone(own.map_or(DEFAULT_ZONE, |it| &it.zone)) {
+        Some(zone) => {
+            (until.end_in(&zone)).map_err(|why| Failure::usage(format!("--until: {why}")))
+        }
+        None => Ok(until.clone()),
+    }
+}
+
+fn exists(pass: &v1::Pass) -> Failure {
+    let region = match &*pass.region {
+        "" => String::new(),
+        region => format!(" --region {region}"),
+    };
+    Failure::operation(format!(
+        "pass {:?} exists already; choose another name, or remove it: preau pass remove {}{region}",
+        pass.name, pass.name
+    ))
 }
 
 impl PoolArg {

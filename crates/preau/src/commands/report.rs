@@ -11,8 +11,10 @@ use admin::output::Output;
 use api::v1;
 use preau_console::Language;
 use preau_console::report::{
-    Counter, Figures, Shared, Sharing, Spreadsheet, baseline, events_with_edits, html_with_sharing,
+    Counter, Figures, Shared, Sharing, Spreadsheet, add_class_bookings, baseline,
+    events_with_edits, html_with_sharing,
 };
+use quota::limits::BOOKING_S;
 use serde::Serialize;
 
 /// Write a report on a morning: who got in, who waited, and why a region was short.
@@ -103,16 +105,17 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let trail = cluster.edits(v1::ListAuditRequest {
         // The figures cover the whole of the first minute.
         since_unix_ms: args.from.unix_ms() / 60_000 * 60_000,
-        until_unix_ms: args.to.unix_ms(),
+        // The end of a booking says how much of it was used.
+        until_unix_ms: args.to.unix_ms() + u64::from(*BOOKING_S.end()) * 1_000,
         ..v1::ListAuditRequest::default()
     });
-    let trail = match trail.await {
-        Ok(trail) => Some(trail.into_iter().unzip::<_, _, Vec<_>, Vec<_>>()),
-        Err(error) => {
-            eprintln!("The report lacks what was changed and by whom: {error}");
-            None
-        }
-    };
+    let whole_trail = trail.await.inspect_err(|error| {
+        eprintln!("The report lacks what was changed and by whom, and past bookings: {error}");
+    });
+    let trail = whole_trail.as_ref().ok().map(|all| {
+        let in_time = all.iter().filter(|it| it.0.unix_ms < args.to.unix_ms());
+        in_time.cloned().unzip::<_, _, Vec<_>, Vec<_>>()
+    });
     let history = async |from_s, until_s| cluster.history(&pool, from_s, until_s).await;
     let records = trail.as_ref().map_or(&[][..], |it| &it.0);
     let before = baseline(&first.0, period.0, records, history).await?;
@@ -152,7 +155,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         .take_if(|_| region.is_some() && !has_one_region);
     let events =
         trail.map(|it| events_with_edits(&it.0, &it.1, (&pool, has_one_region), args.language));
-    let sharing = sharing.finish();
+    let mut sharing = sharing.finish();
+    let regions = cluster.regions(&pool, true).await.unwrap_or_default();
+    let ended = whole_trail.unwrap_or_default();
+    add_class_bookings(&mut sharing, (&pool, period.0, period.1), &ended, &regions);
     if let Some(path) = &args.file {
         let page = html_with_sharing(&figures, &sharing, events.as_deref(), args.language);
         std::fs::write(path, page.map_err(Failure::operation)?)

@@ -16,7 +16,8 @@ use std::time::Duration;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, print_line};
+use admin::output::{Output, note, print_line};
+use budget_file::Budget;
 use client::Options;
 use preau_console::{Began, Console};
 
@@ -94,6 +95,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let scale = args.scale.unwrap_or(if args.no_load { 1 } else { SCALE });
     let mut budget = budget::read(args.file.as_deref())?;
     budget::scale_down(&mut budget, scale);
+    let left_out = budget::left_out(&budget).filter(|_| !args.no_load);
     let load = if args.no_load {
         None
     } else {
@@ -113,9 +115,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             return Err(Failure::operation(format!("stopped by {signal} before the cluster was ready")));
         }
     };
-    let end = end(args.seconds, &mut signals);
+    let (end, budget) = (end(args.seconds, &mut signals), (&budget, left_out));
     let outcome = tokio::select! {
-        outcome = play(nodes.addresses(), budget.changes(), load, args.crowd, output, end) => outcome,
+        outcome = play(nodes.addresses(), budget, load, args.crowd, output, end) => outcome,
         stopped = nodes.stopped() => Err(stopped),
     };
     nodes.shutdown().await;
@@ -125,7 +127,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 /// Loads the budget, then runs the load, if any, until `end`.
 async fn play(
     addresses: Vec<String>,
-    budget: Vec<api::v1::change::Change>,
+    (budget, left_out): (&Budget, Option<&str>),
     load: Option<Load>,
     crowd: usize,
     output: Output,
@@ -133,7 +135,9 @@ async fn play(
 ) -> Result<(), Failure> {
     let cluster = Cluster::new(&addresses, Options::default(), CONFIGURE_TIMEOUT)
         .map_err(|e| Failure::operation(e.to_string()))?;
-    cluster.configure(budget, 0).await?;
+    cluster
+        .edit(budget.changes(), &budget::settings(budget), 0)
+        .await?;
     let began = Began::default();
     let demo = load.as_ref().map(|load| load.demo(began.clone()));
     let console = Console::start(cluster.clone(), None, demo).await?;
@@ -154,6 +158,7 @@ async fn play(
     eprintln!("The same through its other gates: {}", gates.join(" "));
     let (api, secret) = (portal.api_addresses().join(" "), portal::API_SECRET);
     eprintln!("Their session API, with the secret {secret}:\n  {api}");
+    left_out.into_iter().for_each(note);
     let pages = Pages {
         console: console.address().to_owned(),
         portal: first_gate,
@@ -176,7 +181,9 @@ pub async fn simulate(
     let load = Load::new(&budget, SCALE, SPEED, 1)?;
     let cluster = Cluster::new(&addresses, Options::default(), CONFIGURE_TIMEOUT)
         .map_err(|e| Failure::operation(e.to_string()))?;
-    cluster.configure(budget.changes(), 0).await?;
+    cluster
+        .edit(budget.changes(), &budget::settings(&budget), 0)
+        .await?;
     let figures = load
         .run(addresses, Pages::default(), Output::Json, end)
         .await?;

@@ -88,7 +88,8 @@ pub struct Args {
     /// Slots that a region asks for. REGION/CLASS says how many of them are for one class: they don't count while it is closed.
     #[arg(long, value_name = "REGION[/CLASS]=SLOTS", value_parser = parse_demands)]
     demand: Vec<DemandList>,
-    /// Show each region's calendar and bookings instead, for seven days from today or from --at.
+    /// Show each region's calendar, its bookings and the hours in which it has its guarantee at
+    /// once instead, for seven days from today or from --at.
     #[arg(long, conflicts_with = "demand")]
     week: bool,
     /// Take the demands that the cluster has recorded since this time, such as 7d or "hier 7h".
@@ -197,7 +198,7 @@ async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(),
         .iter()
         .find(|it| args.week && it.name == pool.name)
     {
-        Some(pool) => show_week(budget, pool, at_s, output),
+        Some(pool) => show_week(budget, pool, &state, at_s, output),
         None => output.show(&plan, Plan::table),
     }
 }
@@ -277,16 +278,22 @@ fn note_ties(state: &State, pool: &str, at_s: Option<i64>) {
 fn show_week(
     budget: &Budget,
     pool: &Pool,
+    state: &State,
     at_s: Option<i64>,
     output: Output,
 ) -> Result<(), Failure> {
-    let regions = pool
-        .regions
-        .iter()
-        .map(|it| (it.name.as_str(), it.zone.as_str()));
+    let views = state.regions(&pool.name);
+    let unbooked = state.at_once(&pool.name, &vec![0; views.len()]);
+    let unbooked = BTreeMap::from_iter(views.iter().map(|it| &it.name).zip(unbooked));
+    let regions = pool.regions.iter().map(|it| {
+        let is_lent = unbooked.get(&it.name) < Some(&it.terms.nominal);
+        let to_book = if is_lent { it.terms.nominal } else { 0 };
+        // A lone region lends to no other.
+        (&*it.name, &*it.zone, (views.len() > 1).then_some(to_book))
+    });
     let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
     output.show(
-        &Week::with_bookings(
+        &Week::with_guarantees(
             &pool.name,
             regions,
             budget.entries_that_count(pool),

@@ -20,6 +20,8 @@ const MINUTES: usize = 4;
 const STEADY: f64 = 0.07;
 /// Steady arrivals are expected to last this long, in seconds.
 const LASTING_S: f64 = 600.0;
+/// For the higher estimate, the newest arrivals are expected to last this long, in seconds.
+const UNABATED_S: f64 = 200.0;
 /// Seconds that show a burst, or the end of a rush. A burst is expected to last as long again.
 const NEWEST_S: u32 = 3;
 
@@ -38,6 +40,8 @@ pub(crate) struct ExpectedArrivals {
     rush: Rush,
     steady: Flow,
     burst: Flow,
+    /// The newest arrivals, if they go on for a while.
+    unabated: Flow,
 }
 
 /// Arrivals that fade exponentially.
@@ -85,6 +89,7 @@ impl RecentArrivals {
         let mut expected = ExpectedArrivals {
             rush: self.rush(now_s),
             burst: Flow::default(),
+            unabated: Flow::default(),
             steady: Flow {
                 per_s: if is_steady { per_s } else { 0.0 },
                 lasts_s: LASTING_S,
@@ -94,6 +99,10 @@ impl RecentArrivals {
         let windows = if now_s % WINDOW_S < NEWEST_S { 2 } else { 1 };
         let newest_s = f64::from(now_s % WINDOW_S + (windows - 1) * WINDOW_S);
         let newest = self.in_windows(now_s, 0, windows as usize);
+        expected.unabated = Flow {
+            per_s: newest / newest_s,
+            lasts_s: UNABATED_S,
+        };
         let most = 2.0 * (newest + 3.0 * (newest + 1.0).sqrt());
         expected.rush.all *= (most / expected.rush.between(-newest_s, 0.0)).min(1.0);
         expected.steady.per_s = expected.steady.per_s.min(most / newest_s);
@@ -186,6 +195,11 @@ impl RecentArrivals {
 }
 
 impl ExpectedArrivals {
+    /// Users who arrive between two times if a rush has a flat top, which no curve foresees.
+    pub fn unabated(self, from_s: f64, until_s: f64) -> f64 {
+        self.unabated.between(from_s, until_s)
+    }
+
     /// Users who arrive between two times, in seconds from now.
     pub fn between(self, from_s: f64, until_s: f64) -> f64 {
         let rush = self.rush.between(from_s, until_s);

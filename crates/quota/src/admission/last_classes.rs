@@ -4,7 +4,7 @@
 //! doesn't let them enter first: their front-ends have yet to report, or their second is not
 //! complete.
 
-use crate::admission::priority::{Priority, UsersByClass};
+use crate::admission::priority::{Next, Priority, UsersByClass};
 use crate::admission::queue::{ClassQueue, ClassTerms, RegionQueue};
 use crate::limits::LOTTERY_S;
 use crate::messages::reply::Admission;
@@ -72,15 +72,18 @@ fn has_any(class: &ClassQueue, from_s: u32, until_s: u32) -> bool {
 }
 
 /// If a decision admits users who go last, schedules all other users of complete seconds, and lets
-/// the former enter no earlier than the latter.
+/// the former enter no earlier than the latter. Users on booked slots wait for no other class.
 pub(crate) fn enter_after_others(
     classes: &mut [ClassQueue],
     priority: &Priority,
-    now: ClusterTime,
-    settle: bool,
+    next: &Next,
+    (now, settle): (ClusterTime, bool),
     admissions: &mut [Admission],
 ) {
-    let goes_last = |it: &Admission| priority.terms[usize::from(it.class)].goes_last();
+    let goes_last = |it: &Admission| {
+        let class = usize::from(it.class);
+        priority.terms[class].goes_last() && next.booked[class] == 0
+    };
     if !admissions.iter().any(goes_last) {
         return;
     }

@@ -1,5 +1,7 @@
 //! Class priority: which users of a region are admitted next.
 //!
+//! Users who have booked slots take those, whatever their class. The other slots go to:
+//!
 //! 1. Overtaken users: a later user of their class was admitted already. The slots that an earlier
 //!    decision found for a class stay with that class.
 //! 2. Users who have waited longer than the pool's `priority_after_s`, oldest first, whatever their class.
@@ -28,6 +30,14 @@ const _: () = assert!(FEW >= MAX_CLASSES as u64);
 
 /// A number of users of each class.
 pub(crate) type UsersByClass = [u64; MAX_CLASSES];
+pub(crate) const NO_USERS: UsersByClass = [0; MAX_CLASSES];
+
+/// The users who are next. They are the oldest of their class, and the booked ones come first.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Next {
+    pub booked: UsersByClass,
+    pub others: UsersByClass,
+}
 
 /// The rules and times that decide who is next.
 #[derive(Debug, Clone, Copy)]
@@ -69,10 +79,18 @@ impl Priority {
     }
 }
 
-/// Returns how many users of each class are next, if `free` slots are free. They are the oldest of their class.
-pub(crate) fn next_users(classes: &[ClassQueue], priority: &Priority, free: u64) -> UsersByClass {
-    let mut next = [0; MAX_CLASSES];
-    let mut left = free;
+/// Returns the users who are next, if each class has `booked` slots and `free` others are free.
+pub(crate) fn next_users(
+    classes: &[ClassQueue],
+    priority: &Priority,
+    booked: &UsersByClass,
+    free: u64,
+) -> Next {
+    let mut next = NO_USERS;
+    for (at, class) in open_classes(classes, priority).filter(|it| booked[it.0] > 0) {
+        next[at] = users_before(class, priority.complete_before_s, booked[at]);
+    }
+    let (booked, mut left) = (next, free);
     add_overtaken(classes, priority, &mut left, &mut next);
     add_overdue(classes, priority, &mut left, &mut next);
     add_by_position(
@@ -89,7 +107,8 @@ pub(crate) fn next_users(classes: &[ClassQueue], priority: &Priority, free: u64)
         .map(|(at, class)| class.users - next[at]);
     left = left.saturating_sub(others.fold(0, u64::saturating_add));
     add_by_position(classes, priority, ClassPriority::Last, &mut left, &mut next);
-    next
+    let others = std::array::from_fn(|at| next[at] - booked[at]);
+    Next { booked, others }
 }
 
 /// The classes that are not shut, with their positions in the rules.
@@ -125,8 +144,9 @@ fn add_overtaken(
     next: &mut UsersByClass,
 ) {
     for (at, class) in open_classes(classes, priority) {
-        next[at] = class.assured.min(*left);
-        *left -= next[at];
+        let users = class.assured.saturating_sub(next[at]).min(*left);
+        next[at] += users;
+        *left -= users;
     }
     let classes = open_classes(classes, priority);
     for (at, class) in classes.filter(|&(at, _)| !priority.terms[at].goes_last()) {
@@ -283,11 +303,11 @@ fn add_by_weight(
 /// Admits those of a front-end's users who are among the `next` users of the region.
 ///
 /// The front-end's buckets are sorted by class and second. Users who still wait are written to `rest`. Users admitted
-/// by weight are charged to the pass of their class.
+/// by weight, and not on booked slots, are charged to the pass of their class.
 pub(crate) fn admit(
     classes: &mut [ClassQueue],
     priority: &Priority,
-    next: &UsersByClass,
+    next: &Next,
     buckets: &[Bucket],
     rest: &mut Vec<Bucket>,
 ) -> Vec<Admission> {
@@ -295,10 +315,11 @@ pub(crate) fn admit(
     rest.clear();
     for own in buckets.chunk_by(|a, b| a.class == b.class) {
         let at = usize::from(own[0].class);
-        let (Some(class), Some(&next)) = (classes.get_mut(at), next.get(at)) else {
+        let (Some(class), Some(&others)) = (classes.get_mut(at), next.others.get(at)) else {
             rest.extend_from_slice(own);
             continue;
         };
+        let (next, mut booked) = (next.booked[at] + others, next.booked[at]);
         let mut earlier = 0_u64;
         let mut seconds = class.seconds.iter().peekable();
         for (i, bucket) in own.iter().enumerate() {
@@ -314,7 +335,9 @@ pub(crate) fn admit(
             let users = left.min(bucket.users);
             if users > 0 {
                 admitted.push(admission(bucket, users));
-                priority.charge(at, &mut class.pass, bucket.second, users.into());
+                let charged = u64::from(users).saturating_sub(booked);
+                booked = booked.saturating_sub(users.into());
+                priority.charge(at, &mut class.pass, bucket.second, charged);
             }
             if users < bucket.users {
                 rest.push(Bucket {
@@ -328,10 +351,10 @@ pub(crate) fn admit(
 }
 
 /// Notes the slots that a decision has found for the `next` users of other front-ends.
-pub(crate) fn assure(classes: &mut [ClassQueue], next: &UsersByClass, admitted: &[Admission]) {
-    for (at, (class, next)) in (0..).zip(classes.iter_mut().zip(next)) {
-        let own = admitted.iter().filter(|admission| admission.class == at);
-        class.assured = next - own.map(|it| u64::from(it.users)).sum::<u64>();
+pub(crate) fn assure(classes: &mut [ClassQueue], next: &Next, admitted: &[Admission]) {
+    let next = next.booked.iter().zip(&next.others);
+    for (at, (class, (&booked, others))) in (0..).zip(classes.iter_mut().zip(next)) {
+        class.assured = others - Admission::users_of(admitted, at).saturating_sub(booked);
     }
 }
 
@@ -339,12 +362,12 @@ pub(crate) fn assure(classes: &mut [ClassQueue], next: &UsersByClass, admitted: 
 pub(crate) fn admit_ignoring_others(
     classes: &mut [ClassQueue],
     priority: &Priority,
-    free: u64,
+    (booked, free): (&UsersByClass, u64),
     buckets: &[Bucket],
     rest: &mut Vec<Bucket>,
 ) -> Vec<Admission> {
     let mut own = own_queues(buckets, classes);
-    let next = next_users(&own, priority, free);
+    let next = next_users(&own, priority, booked, free);
     let admitted = admit(&mut own, priority, &next, buckets, rest);
     for (class, own) in classes.iter_mut().zip(own) {
         class.pass = own.pass;

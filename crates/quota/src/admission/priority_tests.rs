@@ -98,7 +98,8 @@ proptest! {
     ) {
         let priority = &Priority { terms, complete_before_s, overdue_s };
         let classes = &classes[..classes.len().min(4)];
-        prop_assert_eq!(next_users(classes, priority, free), slow(classes, priority, free));
+        let next = next_users(classes, priority, &NO_USERS, free);
+        prop_assert_eq!(next.others, slow(classes, priority, free));
     }
 
     /// Whichever front-end reports first, all of them together admit the users who are next, and charge the same
@@ -118,7 +119,7 @@ proptest! {
             class.users += u64::from(users);
         }
         let priority = &Priority { terms, complete_before_s: 10, overdue_s: Some(2) };
-        let expected = next_users(&classes, priority, free);
+        let expected = next_users(&classes, priority, &NO_USERS, free).others;
         let mut free = free;
         let mut sum = [0; MAX_CLASSES];
         for front_end in front_ends {
@@ -126,7 +127,7 @@ proptest! {
                 .into_iter()
                 .map(|((class, second), users)| Bucket { class, second, users })
                 .collect();
-            let next = next_users(&classes, priority, free);
+            let next = next_users(&classes, priority, &NO_USERS, free);
             let mut rest = Vec::new();
             let admitted = admit(&mut classes, priority, &next, &buckets, &mut rest);
             let users = |buckets: &[Bucket]| buckets.iter().map(|b| u64::from(b.users)).sum::<u64>();

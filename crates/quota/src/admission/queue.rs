@@ -288,15 +288,16 @@ impl RegionQueue {
         users.fold(0, u64::saturating_add)
     }
 
-    /// When a new window begins, adds what the last one has taught to the `lifetimes`. The region has `slots`, and
+    /// When a new window begins, returns what the last one has taught. The region has `slots`, and
     /// `in_use` of them have a session.
-    pub fn begin_window(&mut self, now_s: u32, slots: u64, in_use: u64, lifetimes: &mut Lifetimes) {
+    pub fn begin_window(&mut self, now_s: u32, slots: u64, in_use: u64) -> Option<Lifetimes> {
         let window = now_s / WINDOW_S;
         if window <= self.window {
-            return;
+            return None;
         }
         let passed = (window - self.window) as usize;
         self.window = window;
+        let mut lifetimes = Lifetimes::default();
         lifetimes.begin_window(window, self.classes.len());
         for (class, lifetimes) in self.classes.iter_mut().zip(&mut lifetimes.classes) {
             class.sessions.end_window(passed - 1, slots, lifetimes);
@@ -317,6 +318,7 @@ impl RegionQueue {
                 .sessions
                 .forget(u64::try_from(surplus).unwrap_or(u64::MAX));
         }
+        Some(lifetimes)
     }
 
     /// Counts the users who still wait although a later user of their class was admitted, and those

@@ -77,3 +77,48 @@ impl Rate {
 fn burst(pause_ms: u64) -> Duration {
     Duration::from_millis(pause_ms).clamp(BURST, MINUTE)
 }
+
+/// Tokens that a region saves for its block holders. A queue reports each second, and would
+/// otherwise leave none for a holder that renews seldom.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BlockTokens {
+    /// The time of the rate that they stand for.
+    saved: Duration,
+    /// When a queue last added to them.
+    at: ClusterTime,
+}
+
+impl BlockTokens {
+    pub fn is_sound(self, now: ClusterTime) -> bool {
+        self.saved <= MINUTE && self.at <= now
+    }
+
+    /// Takes the part of `blocks` among `all` holders out of the bucket, up to `most`.
+    pub fn save(
+        &mut self,
+        rate: &mut Rate,
+        (blocks, all): (u32, u32),
+        most: Duration,
+        now: ClusterTime,
+    ) {
+        let most = most.min(MINUTE);
+        let passed = Duration::from_millis(now.0 - self.at.0).min(BURST);
+        let more = (passed * blocks / all).min(most.saturating_sub(self.saved));
+        rate.bucket.next = rate.bucket.next.saturating_add(more);
+        *self = match (self.saved + more).min(most) {
+            Duration::ZERO if most.is_zero() => Self::default(),
+            saved => Self { saved, at: now },
+        };
+    }
+
+    /// Returns the tokens for a holder whose equal part of the rate is this long.
+    pub fn tokens(self, part: Duration, interval: Duration) -> u64 {
+        let interval = interval.as_nanos().max(1);
+        (self.saved.as_nanos() / interval).min(part.as_nanos().div_ceil(interval)) as u64
+    }
+
+    pub fn take(&mut self, tokens: u64, interval: Duration) {
+        let cost = interval.saturating_mul(u32::try_from(tokens).unwrap_or(u32::MAX));
+        self.saved = self.saved.saturating_sub(cost);
+    }
+}

@@ -28,7 +28,7 @@ pub(crate) struct OpenSessions {
     open: Vec<u64>,
 }
 
-/// How long the sessions and the waits of a pool's users last, by class.
+/// How long the sessions and the waits of a pool's or a region's users last, by class.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lifetimes {
     /// The last window that taught something.
@@ -190,6 +190,25 @@ impl Lifetimes {
                 class.sessions.iter_mut().for_each(Part::fade);
             }
         }
+    }
+
+    /// Adds what one window of one region has taught.
+    pub fn learn(&mut self, taught: &Self) {
+        self.begin_window(taught.window, taught.classes.len());
+        for (class, taught) in self.classes.iter_mut().zip(&taught.classes) {
+            class.add(taught);
+        }
+    }
+
+    /// Lets no more users give up in a window than stay. One wrong report would otherwise outweigh
+    /// an hour of right ones.
+    pub fn without_floods(mut self) -> Self {
+        for Part { all, ended } in self.classes.iter_mut().map(|it| &mut it.waits) {
+            let stay = *all - *ended;
+            *ended = stay.max(SCALE).min(*ended);
+            *all = stay + *ended;
+        }
+        self
     }
 
     /// The sessions that ended lately.

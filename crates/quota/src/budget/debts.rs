@@ -67,7 +67,8 @@ impl Pool {
     /// then needn't make way for those who wait for lent slots.
     pub fn has_room_alone(&self, region: &Region) -> bool {
         let leases = &region.leases;
-        let users = leases.demand - leases.stock + (leases.held - leases.own());
+        let reclaimed = leases.held - leases.own();
+        let users = leases.demand - leases.stock + reclaimed + region.lacking_class_slots();
         let most = region.usable().unwrap_or(u64::MAX);
         region.admits && users <= self.guarantee(region).min(most)
     }

@@ -74,8 +74,8 @@ impl Kept {
         }
     }
 
-    /// Adds slots that have come back from a borrower.
-    pub fn repay(&mut self, slots: u64) {
+    /// Adds slots that have come back from a borrower, or were set aside for a class.
+    pub fn add(&mut self, slots: u64) {
         self.slots += slots;
     }
 

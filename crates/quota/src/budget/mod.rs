@@ -3,6 +3,7 @@
 pub(crate) mod allocator;
 pub(crate) mod allowances;
 pub(crate) mod calendar;
+pub(crate) mod class_slots;
 pub(crate) mod debts;
 pub(crate) mod demand;
 pub(crate) mod kept;

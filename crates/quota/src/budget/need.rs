@@ -1,9 +1,9 @@
 //! Derives a region's [`Demand`] in three steps: what it asks for, which free slots are kept for
 //! it, and what it still lacks.
 //!
-//! Its *need* is its real demand: sessions, waiting users, the wishes of block holders, and the
-//! spare slots that its recent arrivals justify. Modes, ceilings and the portal's limits only cap
-//! the need.
+//! Its *need* is its real demand: sessions, waiting users, the wishes of block holders, the
+//! unused slots that its classes have booked, and the spare slots that its recent arrivals justify.
+//! Modes, ceilings and the portal's limits only cap the need.
 
 use crate::budget::demand::{Asked, Demand, Lacks};
 use crate::budget::kept::Reasons;
@@ -66,19 +66,19 @@ impl Region {
 
     /// Slots for its users and all spare slots, without any limit.
     fn wish(&self) -> u64 {
-        self.leases.demand + self.deferred
+        self.leases.demand + self.deferred + self.lacking_class_slots()
     }
 
     /// The need before the ceiling and the portal's limit. While the mode admits no users, it is
-    /// what the region has.
+    /// what the region has, and what its classes have booked.
     pub fn need(&self) -> u64 {
         match self.admits {
             true => self.wish() - self.unjustified_stock(),
-            false => self.leases.own(),
+            false => self.leases.own() + self.lacking_class_slots(),
         }
     }
 
-    /// Sessions, waiting users and the wishes of block holders, without any limit.
+    /// The need without spare slots, whatever the mode and the limits.
     pub fn users(&self) -> u64 {
         self.wish() - self.leases.stock
     }

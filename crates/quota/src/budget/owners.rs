@@ -51,7 +51,7 @@ impl Pool {
         {
             self.change_region(index, |region| {
                 let lacks = slots.saturating_sub(region.covered());
-                region.kept.repay(lacks.min(free));
+                region.kept.add(lacks.min(free));
                 if lacks <= free {
                     region.requests.serve_oldest();
                 }

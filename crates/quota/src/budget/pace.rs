@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::admission::rate::{BURST, MINUTE, TokenBucket};
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
+use crate::index::RegionIndex;
 use crate::limits::STALE_MS;
 use crate::messages::time::ClusterTime;
 
@@ -61,6 +62,30 @@ impl Region {
         }
     }
 
+    /// Saved tokens for a block holder whose last request was `pause_ms` ago.
+    fn saved_tokens(&self, pause_ms: u64) -> u64 {
+        let part = Duration::from_millis(pause_ms) / self.sharers().1;
+        (self.shared_interval()).map_or(0, |it| self.block_tokens.tokens(part, it))
+    }
+
+    /// The block holders, and all holders that share the bucket.
+    fn sharers(&self) -> (u32, u32) {
+        let blocks = self.leases.without_queue;
+        (
+            blocks as u32,
+            ((blocks + self.queue.reporting()) as u32).max(1),
+        )
+    }
+
+    /// Pays for the slots that a block lease gains.
+    pub fn take_block_tokens(&mut self, tokens: u64, now: ClusterTime, pause_ms: u64) {
+        if let Some(interval) = self.shared_interval() {
+            let saved = self.saved_tokens(pause_ms).min(tokens);
+            self.block_tokens.take(saved, interval);
+            self.take_tokens(tokens - saved, now, pause_ms);
+        }
+    }
+
     /// Pays for the cluster's admissions.
     pub fn count_admitted(&mut self, users: u64, now: ClusterTime) {
         if self.settings.new_users_per_minute.is_some() {
@@ -88,6 +113,26 @@ impl Region {
 }
 
 impl Pool {
+    /// Saves the block holders' equal part of the rate, before a queue takes the rest.
+    pub fn save_block_tokens(&mut self, index: RegionIndex, now: ClusterTime) {
+        let region = &self.regions[index];
+        let Some(interval) = region
+            .shared_interval()
+            .filter(|_| self.accounts.version() >= 6)
+        else {
+            return;
+        };
+        let due = region.parts(self.target(region)).without_queue;
+        let lacks = due
+            .min(region.demands.sum())
+            .saturating_sub(region.leases.plain_held);
+        let most = interval.saturating_mul(u32::try_from(lacks).unwrap_or(u32::MAX));
+        let (sharers, region) = (region.sharers(), &mut self.regions[index]);
+        region
+            .block_tokens
+            .save(&mut region.rate, sharers, most, now);
+    }
+
     /// Tokens for a block lease that is `lacks` slots below its target.
     ///
     /// It gets its part of the rate, by what the region's leases lack, and what the bucket needn't
@@ -110,7 +155,10 @@ impl Pool {
         let part = |of: u128| (of * u128::from(lacks)).div_ceil(all.max(lacks).into()) as u64;
         let pause = Duration::from_millis(pause_ms).min(MINUTE);
         let own = part(pause.as_nanos() / interval.as_nanos().max(1));
-        own.min(tokens)
-            .max(tokens.saturating_sub(burst - part(burst.into())))
+        let of_bucket = own
+            .min(tokens)
+            .max(tokens.saturating_sub(burst - part(burst.into())));
+        let of_pause = (pause.as_nanos() / interval.as_nanos().max(1)) as u64 + 1;
+        (of_bucket + region.saved_tokens(pause_ms)).min(of_pause.max(of_bucket))
     }
 }

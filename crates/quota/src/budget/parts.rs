@@ -20,15 +20,19 @@ impl Region {
         let without_queue = self.split(slots, self.leases.queue_users()).without_queue;
         Parts {
             without_queue,
-            with_queue: slots.saturating_sub(self.leases.closing + without_queue),
+            with_queue: slots.saturating_sub(self.comes_first() + without_queue),
         }
+    }
+
+    /// Slots that live leases can't have: those of closing leases, and those booked for classes.
+    fn comes_first(&self) -> u64 {
+        self.leases.closing + self.leases.for_classes + self.lacking_class_slots()
     }
 
     /// Lets both kinds of leases share like two regions whose weights are the numbers of leases.
     pub fn split(&self, slots: u64, queue_demand: u64) -> Parts {
         let leases = &self.leases;
-        // Closing leases keep what they have.
-        let amount = slots.saturating_sub(leases.closing);
+        let amount = slots.saturating_sub(self.comes_first());
         let (without_queue, with_queue) = match (leases.without_queue, leases.with_queue) {
             (_, 0) => (amount, 0),
             (0, _) => (0, amount),
@@ -67,7 +71,7 @@ impl Pool {
         } else {
             self.part_of_region(index, lease, self.frozen_target(region))
         };
-        let target = match self.recalled(region) {
+        let target = match self.recalled(region).max(region.lacking_class_slots()) {
             0 => share,
             recalled => share.min(lease.slots.saturating_sub(recalled)),
         };
@@ -96,7 +100,7 @@ impl Pool {
             }
             Mode::Paused | Mode::Closed | Mode::Frozen => (
                 leases.queue_held + leases.plain_held,
-                lasting.saturating_sub(leases.closing),
+                lasting.saturating_sub(region.comes_first()),
                 leases.with_queue + leases.without_queue,
             ),
         };

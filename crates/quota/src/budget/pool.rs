@@ -57,6 +57,8 @@ pub(crate) struct Pool {
 
     /// Slots counted against the capacity.
     pub held: u64,
+    /// The part of them that is [set aside](super::class_slots) for classes.
+    pub for_classes: u64,
     /// Leases that are live or closing.
     pub leases: u64,
     /// Leases with a queue.
@@ -129,6 +131,7 @@ impl Pool {
             lifetimes: Lifetimes::default(),
             lapsed: LapsedWishes::default(),
             held: 0,
+            for_classes: 0,
             with_queue: 0,
             demand: Demand::default(),
             guarantees: Guarantees::default(),
@@ -187,6 +190,14 @@ impl Pool {
     pub fn set_lapsed(&mut self, lease: LeaseIndex, slots: u64) {
         if self.accounts.version() >= 6 {
             self.lapsed.set(lease, slots);
+        }
+    }
+
+    /// How long a region's sessions and waits last. Before version 6, only the pool counts them.
+    pub fn lifetimes_of<'a>(&'a self, region: &'a Region) -> &'a Lifetimes {
+        match self.accounts.version() {
+            ..6 => &self.lifetimes,
+            _ => &region.lifetimes,
         }
     }
 
@@ -261,7 +272,7 @@ impl Pool {
         self.count_demand(index, freed);
     }
 
-    fn count_demand(&mut self, index: RegionIndex, freed: u64) {
+    pub(super) fn count_demand(&mut self, index: RegionIndex, freed: u64) {
         let guarantee = self.guarantee(&self.regions[index]);
         let region = &mut self.regions[index];
         let now = self.accounts.count_demand(region, guarantee, freed);

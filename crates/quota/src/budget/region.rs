@@ -7,9 +7,11 @@ use smol_str::SmolStr;
 
 use crate::admission::claims::Claims;
 use crate::admission::portal_health::{PortalHealth, RegionLoad};
+use crate::admission::priority::UsersByClass;
 use crate::admission::queue::RegionQueue;
-use crate::admission::rate::Rate;
+use crate::admission::rate::{BlockTokens, Rate};
 use crate::admission::recovery::Recovery;
+use crate::admission::sessions::Lifetimes;
 use crate::admission::walk_in::WalkIn;
 use crate::budget::allowances::Allowances;
 use crate::budget::demand::Demand;
@@ -51,6 +53,8 @@ pub(crate) struct Region {
     pub requests: Requests,
     pub trickle: Trickle,
     pub rate: Rate,
+    /// Always empty before version 6.
+    pub block_tokens: BlockTokens,
     /// Start of the region's reclaim time, while it [owes](super::debts) slots.
     pub owes_since: Option<ClusterTime>,
     pub allowances: Allowances,
@@ -70,6 +74,10 @@ pub(crate) struct Region {
     pub overtaken: u64,
     /// Overtaken users who are [assured](crate::admission::queue::ClassQueue::assured) of a slot.
     pub assured: u64,
+    /// Users who were admitted on booked slots, and whose sessions are yet to be reported.
+    pub booked_admissions: UsersByClass,
+    /// How long its own sessions and waits last. Always empty before version 6.
+    pub lifetimes: Lifetimes,
     pub walk_in: WalkIn,
     pub portal: PortalSettings,
     pub health: PortalHealth,
@@ -106,6 +114,7 @@ impl Region {
             settings: RegionSettings::default(),
             trickle: Trickle::default(),
             rate: Rate::default(),
+            block_tokens: BlockTokens::default(),
             recovery: Recovery::default(),
             admits: true,
             share: 0,
@@ -122,6 +131,8 @@ impl Region {
             turns: BTreeMap::new(),
             overtaken: 0,
             assured: 0,
+            lifetimes: Lifetimes::default(),
+            booked_admissions: UsersByClass::default(),
             walk_in: WalkIn::default(),
             portal: PortalSettings::default(),
             health: PortalHealth::default(),
@@ -193,7 +204,7 @@ impl Region {
         RegionLoad {
             held: leases.held,
             free,
-            in_use: leases.held - leases.queue_held + leases.in_use,
+            in_use: leases.leased() - leases.queue_held + leases.in_use,
             demand: self.demand(),
             min: self.min_slots(),
             max: self.ceiling.map_or(slots, |ceiling| ceiling.min(slots)),

@@ -43,6 +43,10 @@ impl State {
         let (mut draft, mut events, mut edited) = (Draft::default(), Vec::new(), Vec::new());
         let mut is_overridden = false;
         for effect in effects {
+            let mut edit = |region: &str, setting| {
+                let edit = EditRegion::new(name, region, setting);
+                (draft.edit(self, &edit)).map(|before| edited.push((before, edit)))
+            };
             let (key, entry) = match effect {
                 Effect::Mode(at, .., entry)
                 | Effect::EndPlain(at, _, entry)
@@ -50,8 +54,14 @@ impl State {
                 | Effect::EndPause(at, entry) => (Key::Mode(at.clone()), entry),
                 Effect::Capacity(_, entry) => (Key::Capacity, entry),
                 Effect::Booked(region, slots) => {
-                    let edit = EditRegion::new(name, region, RegionSetting::Booked(*slots));
-                    edited.push((draft.edit(self, &edit)?, edit));
+                    edit(region, RegionSetting::Booked(*slots))?;
+                    continue;
+                }
+                Effect::ClassSlots(region, booking, it) => {
+                    edit(
+                        region,
+                        RegionSetting::ClassSlots(booking.clone(), it.clone()),
+                    )?;
                     continue;
                 }
                 Effect::Adopt(capacity, places) => {
@@ -106,7 +116,7 @@ fn take_effect(stack: &mut Stack, effect: &Effect) {
         Effect::EndPlain(_, at_s, _) => stack.ended = stack.plain.take().map(|it| (it, *at_s)),
         Effect::RestorePlain(..) => stack.plain = stack.ended.take().map(|it| it.0),
         Effect::EndPause(..) => stack.overridden = None,
-        Effect::Booked(..) | Effect::Adopt(..) => {}
+        Effect::Booked(..) | Effect::ClassSlots(..) | Effect::Adopt(..) => {}
     }
 }
 

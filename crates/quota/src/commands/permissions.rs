@@ -15,6 +15,7 @@
 
 use std::fmt;
 
+use crate::budget::passes;
 use crate::index::{CallerId, LeaseId};
 use crate::leases::lease::{Lease, Phase};
 use crate::messages::command::{Command, RemoveHolder, Renew, Return, Take};
@@ -25,7 +26,8 @@ use crate::messages::settings::calendar::{Action, CalendarEntry};
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::layers::{EditPool, Overridable, PoolEdit};
-use crate::messages::settings::region::{EditRegion, RegionSetting};
+use crate::messages::settings::pass::PassStatus;
+use crate::messages::settings::region::{Booking, EditRegion, RegionSetting};
 use crate::state::State;
 
 /// Who may do something.
@@ -107,28 +109,49 @@ impl State {
 
     fn allows_edits(&self, caller: &AccessEntry, edit: &EditBudget) -> Result<(), Refusal> {
         Who::AnyOperator.check(caller, "change the budget")?;
-        edit.changes.iter().try_for_each(|edit| match edit {
+        edit.changes.iter().try_for_each(|one| match one {
             Edit::Change(change) => self.allows_change(caller, change),
             Edit::Pool(it) => allows_pool_edit(caller, it),
-            Edit::Region(EditRegion {
-                pool,
-                region,
-                setting,
-            }) => {
-                let operator = |region| Who::Operator { pool, region };
-                let (who, action) = match setting {
-                    RegionSetting::NewUsersPerMinute(_) => {
-                        (operator(Some(region)), "set this rate")
-                    }
-                    RegionSetting::LendingLimit(_) => (operator(None), "set lending limits"),
-                    RegionSetting::Booking(_) | RegionSetting::NoBooking(_) => {
-                        (operator(None), "book slots")
-                    }
-                    RegionSetting::Booked(_) => (Who::Cluster, "run bookings"),
-                };
-                who.check(caller, action)
-            }
+            Edit::Region(it) => self.allows_region_edit(caller, it, edit),
         })
+    }
+
+    fn allows_region_edit(
+        &self,
+        caller: &AccessEntry,
+        edit: &EditRegion,
+        request: &EditBudget,
+    ) -> Result<(), Refusal> {
+        let (pool, own) = (&*edit.pool, Some(&*edit.region));
+        let operator = |region| Who::Operator { pool, region };
+        let region = self.find_named_region(pool, &edit.region);
+        let known = |name: &str| region.and_then(|it| it.settings.booking(name));
+        let is_own = |name: &str| known(name).is_none_or(Booking::is_within_guarantee);
+        let has_removed_it = || {
+            let records = self.audit.records().into_iter();
+            let mut own = records.filter(|it| it.record.caller == caller.name);
+            own.any(|it| it.values.as_ref().is_some_and(|it| it[1] == edit.setting))
+        };
+        // The leader doesn't check whether the bookings of such a request fit.
+        let lowers = |it: &Edit| matches!(it, Edit::Pool(it) if it.edit == PoolEdit::Lowered);
+        let (who, action) = match &edit.setting {
+            RegionSetting::NewUsersPerMinute(_) => (operator(own), "set this rate"),
+            RegionSetting::LendingLimit(_) => (operator(None), "set lending limits"),
+            _ if edit.setting.is_derived() => (Who::Cluster, "run bookings"),
+            _ if operator(None).includes(caller) => return Ok(()),
+            RegionSetting::Booking(it) if it.is_within_guarantee() && is_own(&it.name) => {
+                let is_checked = !request.changes.iter().any(lowers);
+                (operator(own.filter(|_| is_checked)), "book for a class")
+            }
+            // The retry of a removal no longer finds its booking.
+            RegionSetting::NoBooking(name)
+                if known(name).map_or_else(has_removed_it, Booking::is_within_guarantee) =>
+            {
+                (operator(own), "remove this booking")
+            }
+            _ => (operator(None), "book slots"),
+        };
+        who.check(caller, action)
     }
 
     fn allows_renewal(
@@ -176,13 +199,22 @@ impl State {
             Change::SetTerm { .. } => (Who::AnyOperator, "set a term"),
             Change::SetPass { pool, pass } => {
                 let (region, action) = (pass.region.as_deref(), "set this pass");
-                // The pass that has this name now can be that of another region.
-                self.operator_of_pass(pool, &pass.name)
-                    .check(caller, action)?;
+                // The pass that it replaces can be that of another region.
+                let known = self.known_passes(pool);
+                if let Some(at) = passes::replaced(known, pass, self.version()) {
+                    operator_of(pool, &known[at]).check(caller, action)?;
+                }
                 (Who::Operator { pool, region }, action)
             }
             Change::RemovePass { pool, name } => {
-                (self.operator_of_pass(pool, name), "remove this pass")
+                // The draft takes only a pass that the caller may remove.
+                let named = self
+                    .known_passes(pool)
+                    .iter()
+                    .filter(|it| it.pass.name == *name);
+                let operators = named.map(|it| operator_of(pool, it));
+                let who = operators.min_by_key(|it| !it.includes(caller));
+                (who.unwrap_or(Who::AnyOperator), "remove this pass")
             }
             Change::SetCalendar { pool, entries, .. }
                 if self.changes_only_own_modes(caller, pool, entries) =>
@@ -197,14 +229,8 @@ impl State {
         who.check(caller, action)
     }
 
-    /// Who may change a pass: an operator of the region in which it is valid.
-    fn operator_of_pass<'a>(&'a self, pool: &'a str, name: &str) -> Who<'a> {
-        let passes = self.find_pool(pool).map(|pool| pool.passes.iter());
-        let known = passes.into_iter().flatten().find(|p| p.pass.name == name);
-        known.map_or(Who::AnyOperator, |known| Who::Operator {
-            pool,
-            region: known.pass.region.as_deref(),
-        })
+    fn known_passes(&self, pool: &str) -> &[PassStatus] {
+        self.find_pool(pool).map_or(&[], |pool| &pool.passes)
     }
 
     /// Whether a new calendar only differs in entries that set the mode of a region of this operator.
@@ -240,13 +266,19 @@ impl State {
     }
 }
 
+/// Who may change a pass: an operator of the region in which it is valid.
+fn operator_of<'a>(pool: &'a str, known: &'a PassStatus) -> Who<'a> {
+    let region = known.pass.region.as_deref();
+    Who::Operator { pool, region }
+}
+
 fn allows_pool_edit(
     caller: &AccessEntry,
     EditPool { pool, edit }: &EditPool,
 ) -> Result<(), Refusal> {
     let (region, action) = match edit {
         // Each of the later changes has its own rule.
-        PoolEdit::Own | PoolEdit::Lowered => return Ok(()),
+        PoolEdit::Own | PoolEdit::Lowered | PoolEdit::PassesOf(_) => return Ok(()),
         PoolEdit::Since(_) => (None, "date calendar entries"),
         PoolEdit::EndOverride(it) => {
             let region = match it {

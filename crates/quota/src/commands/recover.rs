@@ -73,7 +73,7 @@ impl State {
             let regions = self.pools[at].regions_by_name();
             InUse {
                 pool: name.clone(),
-                held: self.pools[at].held,
+                held: self.pools[at].leased(),
                 until: until.max().unwrap_or(self.now),
                 reserves: regions
                     .map(|r| (r.name.clone(), r.reserves.clone()))

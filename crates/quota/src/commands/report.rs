@@ -44,10 +44,14 @@ impl State {
             pool.rules_revision += 1;
         }
         let (slots, in_use) = (region.leases.held, region.leases.in_use);
-        region
-            .queue
-            .begin_window(now.second(), slots, in_use, &mut pool.lifetimes);
+        if let Some(taught) = region.queue.begin_window(now.second(), slots, in_use) {
+            pool.lifetimes.learn(&taught);
+            if pool.accounts.version() >= 6 {
+                region.lifetimes.learn(&taught.without_floods());
+            }
+        }
         region.queue.count_users(now.second(), &queue.counts);
+        region.count_walk_ins(&pool.rules, &queue.counts);
         let known = lease.expect_queue_mut();
         let complete_before_s = Some(queue.complete_before_s);
         region.queue.replace(&known.waiting, &queue.waiting);

@@ -72,6 +72,7 @@ impl Draft {
         match &edit.edit {
             PoolEdit::Own => (pool.term, pool.sets_own) = (None, true),
             PoolEdit::Lowered => pool.is_lowered = true,
+            PoolEdit::PassesOf(region) => pool.passes_of = Some(region.clone()),
             PoolEdit::Since(all) => {
                 let all = std::collections::BTreeMap::from_iter(all.iter().cloned());
                 for it in &mut pool.calendar {

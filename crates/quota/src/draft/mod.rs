@@ -19,6 +19,7 @@ use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
 use crate::draft::access::AccessDraft;
+use crate::index::CallerId;
 use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_BOOKINGS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
@@ -49,6 +50,8 @@ pub(crate) struct PoolDraft {
     /// Whether the nominals may exceed the capacity.
     pub is_lowered: bool,
     pub passes: Vec<PassStatus>,
+    /// The region whose passes the changes that follow remove, if the request has named it.
+    pub passes_of: Option<Option<String>>,
     pub regions: BTreeMap<String, RegionDraft>,
     /// Whether this is another pool than the one that has the name now, if any.
     pub is_new: bool,
@@ -85,6 +88,8 @@ pub(crate) struct Draft {
     pub has_signals: bool,
     /// Whether the last change has at most set a signal or a term.
     pub was_signal: bool,
+    /// The caller, who removes only the passes of their own regions. `None` before version 6.
+    pub author: Option<CallerId>,
 }
 
 impl Draft {
@@ -226,14 +231,8 @@ impl Draft {
                 passes::set(&mut draft.passes, pass, state.version())?;
             }
             Change::RemovePass { pool, name } => {
-                let passes = &mut self.pool(state, pool)?.passes;
-                let Some(at) = passes.iter().position(|known| known.pass.name == *name) else {
-                    return Err(Refusal::NoSuchPass {
-                        pool: pool.clone(),
-                        pass: name.clone(),
-                    });
-                };
-                passes.remove(at);
+                let at = self.removed_pass(state, pool, name)?;
+                self.pool(state, pool)?.passes.remove(at);
             }
         }
         Ok(())
@@ -258,13 +257,31 @@ impl Draft {
             return Ok(edit.setting.clone());
         }
         let before = region.settings.set(setting);
-        if region.settings.bookings.len() > MAX_BOOKINGS {
+        if !region.settings.is_within_limits() {
             return Err(Refusal::TooMany {
                 what: format!("bookings of region {:?}", edit.region),
                 most: MAX_BOOKINGS as u64,
             });
         }
         Ok(before)
+    }
+
+    /// Returns the position of the pass that a removal means.
+    pub(super) fn removed_pass(
+        &mut self,
+        state: &State,
+        pool: &str,
+        name: &str,
+    ) -> Result<usize, Refusal> {
+        let author = self.author.and_then(|it| state.access.get(it));
+        let draft = self.pool(state, pool)?;
+        passes::removed(&draft.passes, (pool, name), |region| {
+            draft
+                .passes_of
+                .as_ref()
+                .is_none_or(|it| it.as_deref() == region)
+                && author.is_none_or(|it| it.has(pool, region))
+        })
     }
 
     /// The draft of a pool, which must exist.
@@ -291,6 +308,7 @@ impl PoolDraft {
             sets_own: false,
             is_lowered: false,
             passes: Vec::new(),
+            passes_of: None,
             regions: BTreeMap::new(),
             is_new: true,
             recovers: false,
@@ -323,6 +341,23 @@ impl PoolDraft {
             reserves,
             capacity,
         })
+    }
+
+    /// Refuses a booking for a class that the rules don't have, or would no longer have.
+    pub fn check_booked_classes(&self) -> Result<(), Refusal> {
+        for (name, region) in &self.regions {
+            for booking in &region.settings.bookings {
+                let lacking = booking
+                    .class
+                    .as_ref()
+                    .filter(|it| !self.rules.has_class(&it.name));
+                if let Some(class) = lacking {
+                    let field = format!("class of booking {:?} in region {name:?}", booking.name);
+                    return self.check_class(&field, &class.name);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the sum of all nominals and reserves.
@@ -398,6 +433,7 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         sets_own: false,
         is_lowered: false,
         passes: pool.passes.clone(),
+        passes_of: None,
         regions: regions.collect(),
         is_new: false,
         recovers: false,

@@ -2,6 +2,7 @@
 
 use crate::budget::overrides::Key;
 use crate::draft::Draft;
+use crate::index::CallerId;
 use crate::limits::{MAX_CHANGES, MAX_EDITS};
 use crate::messages::audit::AuditEvent;
 use crate::messages::check::invalid;
@@ -23,7 +24,12 @@ pub(crate) struct Drafted {
 }
 
 impl Drafted {
-    pub fn of(state: &State, request: &EditBudget, now_s: i64) -> Result<Self, Refusal> {
+    pub fn of(
+        state: &State,
+        request: &EditBudget,
+        by: CallerId,
+        now_s: i64,
+    ) -> Result<Self, Refusal> {
         let most = if state.version() < 6 {
             MAX_CHANGES
         } else {
@@ -39,6 +45,7 @@ impl Drafted {
         }
         let mut this = Self::default();
         this.draft.now_s = now_s;
+        this.draft.author = (state.version() >= 6).then_some(by);
         this.draft.has_signals = request.changes.iter().all(Edit::is_local);
         for (i, edit) in request.changes.iter().enumerate() {
             this.draft.was_signal = false;

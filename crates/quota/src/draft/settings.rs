@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::budget::mode::Modes;
+use crate::budget::passes;
 use crate::draft::{Draft, PoolDraft, RegionDraft};
 use crate::messages::audit::AuditEvent;
 use crate::messages::refusal::Refusal;
@@ -10,7 +11,7 @@ use crate::messages::settings::access::AccessEntry;
 use crate::messages::settings::calendar::CalendarEntry;
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::option::RegionOption;
-use crate::messages::settings::pass::{Pass, PassStatus};
+use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::rules::Mode;
 use crate::state::State;
 
@@ -98,14 +99,13 @@ impl Draft {
                 set_option(pool, region, draft.options.get(*option))
             }
             Change::SetCalendar { pool, .. } => self.pool(state, pool).ok()?.calendar(pool),
-            Change::SetPass {
-                pool,
-                pass: Pass { name, .. },
+            Change::SetPass { pool, pass } => {
+                let all = &self.pool(state, pool).ok()?.passes;
+                set_pass(pool, &all[passes::replaced(all, pass, state.version())?])
             }
-            | Change::RemovePass { pool, name } => {
-                let passes = &self.pool(state, pool).ok()?.passes;
-                let known = passes.iter().find(|known| known.pass.name == *name)?;
-                set_pass(pool, known)
+            Change::RemovePass { pool, name } => {
+                let at = self.removed_pass(state, pool, name).ok()?;
+                set_pass(pool, &self.pool(state, pool).ok()?.passes[at])
             }
             Change::SetAccess(AccessEntry { name, .. }) | Change::RemoveAccess { name } => {
                 Change::SetAccess(self.access.find(&state.access, name)?.clone())

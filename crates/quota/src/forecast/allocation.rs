@@ -6,8 +6,11 @@ use crate::budget::trickle::TRICKLE_ONE_IN;
 use crate::forecast::region::RegionOutlook;
 use crate::forecast::step::{PARTS, Step, parts};
 
+/// The first of the [lines](Standing::lines) for slots above both the guarantee and the trickle.
+const BORROWING: usize = 2;
+
 /// Returns the slots that each region can fill, in [`PARTS`], if they share `usable` whole ones.
-/// In a busy pool, the crowds of all bookings come, and borrow too.
+/// In a busy pool, the crowds of all bookings come, and borrow as much as they may.
 pub(super) fn allocate(
     regions: &[RegionOutlook],
     usable: u64,
@@ -24,7 +27,7 @@ pub(super) fn allocate(
         }));
     let claims = Vec::from_iter(regions.iter().zip(&needs).map(|(it, &need)| {
         let guarantee = guarantees.of(it.ownership.nominal, it.ownership.extra());
-        let need = match is_busy && it.is_awaited {
+        let need = match is_busy && it.ownership.booked > 0 {
             true => in_parts(it.ceiling.unwrap_or(usable)),
             false => need,
         };
@@ -53,12 +56,13 @@ pub(super) fn allocate(
     let all = regions
         .iter()
         .zip(needs)
-        .zip(serve(regions, &lines, unheld));
+        .zip(serve(regions, &lines, unheld, is_busy));
     Vec::from_iter(all.map(|((it, need), got)| got.slots.min(need.saturating_sub(parts(it.held)))))
 }
 
 /// Serves one line after the other. Within a line, each front-end takes what is free as it reports.
-fn serve(regions: &[RegionOutlook], lines: &[[u64; 4]], unheld: u64) -> Vec<Part> {
+/// Some may always report just before others, so in a busy pool each borrower counts as the last.
+fn serve(regions: &[RegionOutlook], lines: &[[u64; 4]], unheld: u64, is_busy: bool) -> Vec<Part> {
     let mut takers = Vec::from_iter(regions.iter().map(|it| Part {
         slots: 0,
         wants: 0,
@@ -69,6 +73,17 @@ fn serve(regions: &[RegionOutlook], lines: &[[u64; 4]], unheld: u64) -> Vec<Part
         for (taker, lines) in takers.iter_mut().zip(lines) {
             taker.wants = lines[line].saturating_sub(taker.slots);
             free -= taker.slots;
+        }
+        let lacking = takers
+            .iter()
+            .map(|it| it.wants)
+            .sum::<u64>()
+            .saturating_sub(free);
+        if is_busy && line >= BORROWING && lacking > 0 {
+            for (taker, region) in takers.iter_mut().zip(regions) {
+                let refilled = parts(region.freed).saturating_sub(taker.slots);
+                taker.wants = (taker.wants.saturating_sub(lacking)).max(refilled.min(taker.wants));
+            }
         }
         fill(free, &mut takers);
     }

@@ -1,8 +1,8 @@
-//! Estimates at which age sessions end, from the pool's [counts](crate::admission::sessions).
+//! Estimates at which age sessions end, from a region's [counts](crate::admission::sessions).
 //!
 //! In a rush, most sessions are about to reach ages that few have reached before. For such ages the
-//! counts say little, so each estimate starts from a prior: the pool's mean rate for the pool, and
-//! the pool's estimate for a class.
+//! counts say little, so each estimate starts from a prior: the mean rate for all classes
+//! together, and their estimate for a single class.
 
 use std::array::from_fn;
 
@@ -10,10 +10,10 @@ use crate::admission::sessions::{ClassLifetimes, WINDOW_S, WINDOWS, age_of};
 use crate::limits::{SESSION_AGES, SESSION_AGES_S};
 use crate::messages::settings::rules::SessionRules;
 
-/// A prior counts as much as this many ended sessions of one age: of the pool, and of a class.
-const POOL_PRIOR: f64 = 8.0;
+/// A prior counts as much as this many ended sessions of one age: for all classes, and for one.
+const OVERALL_PRIOR: f64 = 8.0;
 const CLASS_PRIOR: f64 = 30.0;
-/// A class learns nothing from its pool if their sessions differ by this factor, as in a flood of
+/// A class learns nothing from the others if their sessions differ by this factor, as in a flood of
 /// bots.
 const UNLIKE: f64 = 1.5;
 /// An earlier day counts as this many ended sessions at most, and as this many for their pace.
@@ -21,7 +21,11 @@ const EARLIER_MOST: f64 = 2_000.0;
 const PACE_PRIOR: f64 = 100.0;
 /// Standard deviation of that pace between like days.
 const PACE_SD: f64 = 0.2;
-/// An age counts half for the pool's mean rate if this many sessions have passed through it.
+/// For the higher estimate, it counts as this many.
+const CAUTIOUS_PRIOR: f64 = 0.2;
+/// A region's sessions show their own pace once this number has ended, or should have.
+const FEW_ENDS: f64 = 5.0;
+/// An age counts half for the mean rate if this many sessions have passed through it.
 const FEW_SESSIONS: f64 = 10.0;
 /// Until the counts say otherwise, sessions have at most an hour left on average.
 const LOWEST_PRIOR: f64 = 1.0 / WINDOWS as f64;
@@ -33,6 +37,10 @@ pub(super) const HANDOVER_S: f64 = 1.0;
 
 /// A number for each of the [ages](SESSION_AGES_S).
 type ByAge = [f64; SESSION_AGES];
+
+/// The rates at which the sessions of all classes end, per window.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rates(ByAge);
 
 /// The counts of the sessions of a class, or of all classes.
 #[derive(Debug, Clone, Default)]
@@ -64,7 +72,7 @@ impl Evidence {
     }
 
     /// Returns the counts of all classes together.
-    pub fn of_pool(classes: &[ClassLifetimes]) -> Self {
+    pub fn of_all(classes: &[ClassLifetimes]) -> Self {
         let classes = classes.iter().map(|it| Self::new(Some(it)));
         Self::sum(&Vec::from_iter(classes))
     }
@@ -100,6 +108,31 @@ impl Evidence {
         }
     }
 
+    /// Returns the sessions of all classes that have ended.
+    pub fn ended(classes: &[Self]) -> f64 {
+        classes.iter().flat_map(|it| it.ended).sum()
+    }
+
+    /// Returns the likely and the cautious rates of a region with these counts.
+    ///
+    /// The likely ones start from the rates of its pool, at the region's own pace, unless its
+    /// sessions have shown to be unlike the pool's. The cautious ones are never higher, and expect
+    /// hardly any end at an age that its own sessions have survived.
+    pub fn rates_in(&self, pool: &Self) -> (Rates, Rates) {
+        let (ended, expected) = self.against(pool);
+        let pace = (ended + FEW_ENDS) / (expected + FEW_ENDS);
+        let likely = match pace.max(1.0 / pace) < UNLIKE {
+            true => self.rates(&pool.rates_alone().map(|it| it * pace), OVERALL_PRIOR),
+            false => self.rates_alone(),
+        };
+        let prior = if ended < FEW_ENDS { pool } else { self }.mean_rate();
+        let own = self.rates(&[prior; SESSION_AGES], CAUTIOUS_PRIOR);
+        (
+            Rates(likely),
+            Rates(from_fn(|age| likely[age].min(own[age]))),
+        )
+    }
+
     /// Adds open sessions, by their age in windows.
     pub fn add_open(&mut self, sessions: &[f64]) {
         for (windows, sessions) in sessions.iter().enumerate().take(WINDOWS - 1) {
@@ -108,7 +141,7 @@ impl Evidence {
         }
     }
 
-    fn sum(classes: &[Self]) -> Self {
+    pub fn sum(classes: &[Self]) -> Self {
         let sum = |of: fn(&Self) -> &ByAge| from_fn(|age| classes.iter().map(|c| of(c)[age]).sum());
         Self {
             ended: sum(|class| &class.ended),
@@ -135,7 +168,7 @@ impl Evidence {
     }
 
     fn rates_alone(&self) -> ByAge {
-        self.rates(&[self.mean_rate(); SESSION_AGES], POOL_PRIOR)
+        self.rates(&[self.mean_rate(); SESSION_AGES], OVERALL_PRIOR)
     }
 
     /// The rate to expect at ages that few sessions have reached: the mean over a session's life,
@@ -198,21 +231,24 @@ pub(super) struct LifeTable {
 }
 
 impl LifeTable {
-    /// Returns the table of each class, for steps of one window. Some session must have ended.
-    pub fn of_classes(classes: &[Evidence], limit: Option<usize>) -> Vec<Self> {
+    /// Returns the table of each class, for steps of one window.
+    pub fn of_classes(
+        classes: &[Evidence],
+        Rates(overall): Rates,
+        limit: Option<usize>,
+    ) -> Vec<Self> {
         let all = Evidence::sum(classes);
-        let pool = all.rates_alone();
         let expected = |of: &Evidence| -> f64 {
-            let ages = of.exposure.iter().zip(&pool);
+            let ages = of.exposure.iter().zip(&overall);
             ages.map(|(exposure, rate)| exposure * rate).sum()
         };
         let ended = |of: &Evidence| of.ended.iter().sum::<f64>();
         let of_class = |class: &Evidence| {
-            // The sessions of a class end this many times as fast as those of the pool.
-            let expected = ended(&all) * expected(class) / expected(&all);
+            // The sessions of a class end this many times as fast as those of all classes.
+            let expected = ended(&all) * expected(class) / expected(&all).max(f64::EPSILON);
             let times = (ended(class) + CLASS_PRIOR) / (expected + CLASS_PRIOR);
             let rates = match times.max(1.0 / times) < UNLIKE {
-                true => class.rates(&pool.map(|rate| rate * times), CLASS_PRIOR),
+                true => class.rates(&overall.map(|rate| rate * times), CLASS_PRIOR),
                 false => class.rates_alone(),
             };
             Self::new(rates, limit)

@@ -10,6 +10,7 @@
 //! point numbers. Any node can make one from its own [`State`].
 
 mod allocation;
+mod chances;
 mod life_table;
 mod modes;
 mod outlook;

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use crate::admission::sessions::{ClassLifetimes, WINDOW_S};
+use crate::budget::region::Region;
 use crate::forecast::Forecast;
 use crate::forecast::allocation::allocate;
-use crate::forecast::life_table::{self, Evidence, HANDOVER_S, LifeTable};
+use crate::forecast::chances::{FEW_SESSIONS, PoolCounts};
+use crate::forecast::life_table::{Evidence, HANDOVER_S};
 use crate::forecast::modes::PlannedModes;
 use crate::forecast::past_days::PastDays;
 use crate::forecast::region::{ClassOutlook, RegionOutlook, is_paced};
@@ -14,6 +16,7 @@ use crate::forecast::step::{Chances, RATE_S, Step};
 use crate::limits::MAX_SLOTS;
 use crate::messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
+use crate::messages::settings::region::RegionSetting;
 use crate::messages::settings::rules::Rules;
 use crate::state::State;
 
@@ -25,19 +28,12 @@ const DOUBLINGS: u32 = 4;
 /// Time until front-ends have the next forecast, in seconds.
 const SOON_S: u32 = 30;
 
-/// Fewer ended sessions than three say nothing about how long others last. Counts fade a little.
-const FEW_SESSIONS: f64 = 2.5;
+/// The usual and the longer wait of a user on a booked slot, in seconds.
+const BOOKED_S: (u32, u32) = (3, 10);
 
-/// Before a pool has seen users give up, this many windows of waiting and departures stand in for
-/// them: a patience of about 40 minutes. A class starts from the pool's rate, with the same weight.
-const PATIENCE_PRIOR: (f64, f64) = (1_000.0, 4.0);
-/// An earlier day counts as this many windows of waiting at most.
-const EARLIER_WAITS: f64 = 50_000.0;
-
-/// Users of the busy forecast, as a multiple of those who are expected. Nine times in ten, no more arrive.
-const BUSY: f64 = 1.5;
-/// Even then, users can enter later by `LATE_S` seconds and 1 / `LATE_PART` of the wait.
-const LATE_S: f64 = 2.0;
+/// Even in the busy forecast, users can enter later by `LATE_S` and 1 / `LATE_PART` of the wait.
+/// The first figure is for a half empty region. In a fuller one, chance decides who finds a slot.
+const LATE_S: (f64, f64) = (2.0, 12.0);
 const LATE_PART: f64 = 33.0;
 /// A step spreads its admissions evenly. Behind a `CROWD` of users, that can be off by `STEP_S`.
 const STEP_S: f64 = 3.0;
@@ -56,25 +52,22 @@ pub struct Outlook {
     reserved: u64,
     /// Slots that the regions can share, and from when on, in seconds from now.
     usable: Vec<(u32, u64)>,
-    /// Changes of bookings: the time, the region's position, and its booked slots.
-    bookings: Vec<(u32, usize, u64)>,
+    /// Changes of bookings: the time, the region's position, and what it has booked from then on.
+    bookings: Vec<(u32, usize, RegionSetting)>,
     rules: Arc<Rules>,
     modes: PlannedModes,
     lifetimes: Vec<ClassLifetimes>,
-    /// The lifetimes of a similar day, and how far they count.
-    earlier: (Vec<ClassLifetimes>, f64),
-    /// Sessions that have ended lately.
-    ended: f64,
     regions: Vec<RegionOutlook>,
 }
 
 impl State {
     /// Copies what a forecast of a pool's waits needs. `None` if there is no such pool, or if hardly any session has ended there
-    /// yet, and no rate decides the waits instead.
+    /// yet, and no rate or booking decides the waits instead.
     pub fn outlook(&self, pool: &str) -> Option<Outlook> {
         let pool = self.find_pool(pool)?;
         let ended = pool.lifetimes.ended();
-        if ended < FEW_SESSIONS && !pool.regions_by_name().any(|it| is_paced(pool, it)) {
+        let is_known = |it: &Region| is_paced(pool, it) || it.leases.for_classes > 0;
+        if ended < FEW_SESSIONS && !pool.regions_by_name().any(is_known) {
             return None;
         }
         let now_s = self.now.second();
@@ -92,8 +85,6 @@ impl State {
                 entries: Vec::new(),
             },
             lifetimes: pool.lifetimes.classes.clone(),
-            earlier: (Vec::new(), 0.0),
-            ended,
             regions,
         })
     }
@@ -109,12 +100,20 @@ impl Outlook {
     /// Expects a region to have booked these slots `in_s` seconds from now. Its changes are
     /// given in their order.
     pub fn plan_booking(&mut self, in_s: u32, region: &str, slots: u64) {
-        if let Ok(at) = self
-            .regions
-            .binary_search_by(|it| it.name.as_str().cmp(region))
-        {
-            self.bookings.push((in_s, at, slots.min(MAX_SLOTS)));
+        self.plan_booked(in_s, region, RegionSetting::Booked(slots.min(MAX_SLOTS)));
+    }
+
+    /// Like [`Outlook::plan_booking`], for any setting that [follows](RegionSetting::is_derived)
+    /// from the bookings.
+    pub fn plan_booked(&mut self, in_s: u32, region: &str, booked: RegionSetting) {
+        let found = (self.regions).binary_search_by(|it| it.name.as_str().cmp(region));
+        let (Ok(at), Ok(())) = (found, booked.check(str::to_owned)) else {
+            return;
+        };
+        if let (RegionSetting::ClassSlots(_, Some(it)), ..=SOON_S) = (&booked, in_s) {
+            self.regions[at].expect_booked(&self.rules, it, in_s);
         }
+        self.bookings.push((in_s, at, booked));
     }
 
     /// Expects a calendar entry to take effect `in_s` seconds from now. Entries are given in their
@@ -130,44 +129,59 @@ impl Outlook {
     /// `past` must have just [recorded](PastDays::record) the state of this outlook, at `unix_s`.
     pub fn recall(&mut self, past: &PastDays, unix_s: u64) {
         let newest_s = f64::from(self.now_s % WINDOW_S);
-        let regions = self.regions.iter();
-        let regions = Vec::from_iter(regions.map(|it| (&*it.name, (newest_s, it.newest_arrivals))));
-        let sessions = Evidence::of_pool(&self.lifetimes);
-        let Some(day) = SimilarDay::find(past, unix_s, &sessions, &regions) else {
-            return;
-        };
-        for (region, repeats) in self.regions.iter_mut().zip(day.arrivals) {
-            for (class, repeat) in region.classes.iter_mut().zip(repeats) {
+        for region in &mut self.regions {
+            let (sessions, newest) = (Evidence::of_all(&region.lifetimes), region.newest_arrivals);
+            let Some(day) =
+                SimilarDay::find(past, unix_s, &region.name, &sessions, (newest_s, newest))
+            else {
+                continue;
+            };
+            for (class, repeat) in region.classes.iter_mut().zip(day.arrivals) {
                 class.repeat = (repeat, day.trust);
             }
+            region.earlier = (day.lifetimes, day.trust);
         }
-        self.earlier = (day.lifetimes, day.trust);
     }
 
-    /// Plays the next hours twice: with as many users as are expected, and with more.
+    /// Plays the next hours twice: as expected, and with more users and only each region's own
+    /// counts.
     pub fn forecast(self) -> Forecast {
-        let (made_s, ended) = (self.now_s, self.ended);
-        let chances = self.chances();
-        let likely = self.clone().play(chances.clone(), 1.0);
-        let busy = self.play(chances, BUSY);
-        let waits = likely.iter().zip(&busy).map(|(likely, busy)| {
-            let ended = if likely.is_paced {
-                f64::INFINITY
-            } else {
-                ended
-            };
-            let classes = (0..).zip(likely.classes.iter().zip(&busy.classes));
-            // Users who can't enter now read when they can, instead of a wait.
-            let classes =
-                classes.filter(|(_, (likely, _))| likely.is_open_now && ended >= FEW_SESSIONS);
-            let classes = classes.map(|(class, (likely, busy))| ClassForecast {
-                class,
-                entries: simplified(&entries(likely, busy, made_s, ended), made_s),
+        let (made_s, counts) = (
+            self.now_s,
+            PoolCounts::new(&self.rules, &self.lifetimes, &self.regions),
+        );
+        let learned = self.regions.iter().map(|it| counts.learned(it));
+        let (likely, cautious, ended): (Vec<_>, Vec<_>, Vec<_>) = learned
+            .map(|it| (it.likely, it.cautious, it.ended))
+            .collect();
+        let likely = self.clone().play(likely, false);
+        let busy = self.play(cautious, true);
+        let waits = likely
+            .iter()
+            .zip(&busy)
+            .zip(ended)
+            .map(|((likely, busy), ended)| {
+                let ended = if likely.is_paced {
+                    f64::INFINITY
+                } else {
+                    ended
+                };
+                let known = (ended, likely.is_half_empty);
+                let classes = (0..).zip(likely.classes.iter().zip(&busy.classes));
+                // Users who can't enter now read when they can, instead of a wait.
+                let classes = classes.filter(|(_, (likely, _))| likely.is_open_now);
+                let classes = classes.map(|(class, (likely, busy))| ClassForecast {
+                    class,
+                    entries: match likely.booked_in_s {
+                        Some(in_s) => vec![on_booked_slots(made_s.saturating_add(in_s))],
+                        None if ended < FEW_SESSIONS => Vec::new(),
+                        None => simplified(&entries(likely, busy, made_s, known), made_s),
+                    },
+                });
+                let classes = classes.filter(|class| !class.entries.is_empty()).collect();
+                let forecast = RegionForecast { made_s, classes };
+                (likely.name.to_string(), Arc::new(forecast))
             });
-            let classes = classes.filter(|class| !class.entries.is_empty()).collect();
-            let forecast = RegionForecast { made_s, classes };
-            (likely.name.to_string(), Arc::new(forecast))
-        });
         let rates = likely.iter().map(|region| {
             let classes = region.classes.iter();
             let rates = classes.map(|class| (class.soon * 1_000.0 / f64::from(RATE_S)) as u64);
@@ -180,13 +194,13 @@ impl Outlook {
         }
     }
 
-    /// Plays the next hours. `arrivals` times as many users arrive as are expected.
-    fn play(mut self, mut chances: Chances, arrivals: f64) -> Vec<RegionOutlook> {
+    /// Plays the next hours. In a busy pool, more users arrive than are expected.
+    fn play(mut self, mut chances: Vec<Chances>, is_busy: bool) -> Vec<RegionOutlook> {
         let (mut until_s, mut width_s) = (0, WINDOW_S);
         for doubling in 0..=DOUBLINGS {
             if doubling > 0 {
                 width_s *= 2;
-                chances.double();
+                chances.iter_mut().for_each(Chances::double);
                 self.regions.iter_mut().for_each(RegionOutlook::double);
             }
             for _ in 0..STEPS {
@@ -197,7 +211,7 @@ impl Outlook {
                     from_s,
                     until_s,
                 };
-                if !self.step(step, &chances, arrivals) {
+                if !self.step(step, &chances, is_busy) {
                     return self.regions;
                 }
             }
@@ -206,80 +220,38 @@ impl Outlook {
     }
 
     /// Returns whether to go on: users still wait for a figure, or may do so soon.
-    fn step(&mut self, step: Step, chances: &Chances, arrivals: f64) -> bool {
+    fn step(&mut self, step: Step, chances: &[Chances], is_busy: bool) -> bool {
         // A change takes effect at the nearer end of its step.
         let middle_s = step.from_s.midpoint(step.until_s);
         let regions = &mut self.regions;
         self.modes.apply(self.now_s, middle_s, &self.rules, regions);
-        for region in &mut self.regions {
-            region.pass_time(step, chances, arrivals);
+        for (region, chances) in self.regions.iter_mut().zip(chances) {
+            region.pass_time(step, chances, is_busy);
         }
-        for (_, at, slots) in self.bookings.extract_if(.., |it| it.0 < middle_s) {
-            self.regions[at].ownership.booked = slots;
+        for (_, at, booked) in self.bookings.extract_if(.., |it| it.0 < middle_s) {
+            match booked {
+                RegionSetting::Booked(slots) => self.regions[at].ownership.booked = slots,
+                RegionSetting::ClassSlots(name, it) => self.regions[at].set_class_slots(&name, it),
+                _ => {}
+            }
         }
         let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
-        let free = allocate(
-            &self.regions,
-            usable.map_or(0, |it| it.1),
-            step,
-            arrivals > 1.0,
-        );
-        for (region, free) in self.regions.iter_mut().zip(free) {
+        let free = allocate(&self.regions, usable.map_or(0, |it| it.1), step, is_busy);
+        for ((region, chances), free) in self.regions.iter_mut().zip(chances).zip(free) {
             region.admit(&self.rules, step, chances, free);
         }
         let is_planned = !self.modes.entries.is_empty();
         let soon_s = self.now_s.saturating_add(SOON_S);
         step.until_s < RATE_S || self.regions.iter().any(|it| it.goes_on(soon_s, is_planned))
     }
-
-    fn chances(&self) -> Chances {
-        let (known, rules, regions) = (&self.lifetimes, &self.rules, &self.regions);
-        let (earlier, trust) = (&self.earlier.0, self.earlier.1);
-        let classes = rules.classes.len().max(known.len());
-        let evidence = |class: usize| {
-            let mut evidence = Evidence::new(known.get(class));
-            evidence.add_earlier(&Evidence::new(earlier.get(class)), trust);
-            for class in regions.iter().filter_map(|it| it.classes.get(class)) {
-                evidence.add_open(&class.sessions);
-            }
-            evidence
-        };
-        let evidence: Vec<Evidence> = (0..classes).map(evidence).collect();
-        let add = |sum: (f64, f64), more: (f64, f64)| (sum.0 + more.0, sum.1 + more.1);
-        let waits = |class: usize| {
-            let newest = regions.iter().filter_map(|it| it.classes.get(class));
-            let counted = known.get(class).map(|class| class.waits.numbers());
-            let earlier = earlier.get(class).map(|class| {
-                let (all, gave_up) = class.waits.numbers();
-                let weight = trust * (EARLIER_WAITS / all).min(1.0);
-                (weight * all, weight * gave_up)
-            });
-            newest
-                .map(|it| it.newest_waits)
-                .chain(counted)
-                .chain(earlier)
-                .fold((0.0, 0.0), add)
-        };
-        let (all, gave_up) = (0..classes).map(waits).fold(PATIENCE_PRIOR, add);
-        let of_pool = gave_up / all;
-        let gives_up = |class: usize| {
-            let (all, gave_up) = waits(class);
-            (gave_up + PATIENCE_PRIOR.0 * of_pool) / (all + PATIENCE_PRIOR.0)
-        };
-        Chances {
-            sessions: LifeTable::of_classes(&evidence, life_table::limit(&rules.session)),
-            gives_up: (0..classes).map(gives_up).collect(),
-        }
-    }
 }
 
-impl Chances {
-    /// Doubles the width of steps.
-    fn double(&mut self) {
-        self.sessions.iter_mut().for_each(LifeTable::double);
-        for gives_up in &mut self.gives_up {
-            *gives_up = 1.0 - (1.0 - *gives_up).powi(2);
-        }
+/// When users enter who have booked slots from a second on.
+fn on_booked_slots(from_s: u32) -> ExpectedEntry {
+    ExpectedEntry {
+        arrived_s: from_s,
+        p50_s: from_s.saturating_add(BOOKED_S.0),
+        p90_s: from_s.saturating_add(BOOKED_S.1),
     }
 }
 
@@ -288,8 +260,9 @@ fn entries(
     likely: &ClassOutlook,
     busy: &ClassOutlook,
     made_s: u32,
-    ended: f64,
+    (ended, is_half_empty): (f64, bool),
 ) -> Vec<ExpectedEntry> {
+    let fixed_s = if is_half_empty { LATE_S.0 } else { LATE_S.1 };
     let entries = likely.enters.iter().map(|turn| {
         let (arrived_s, enters_s) = (turn.arrived_s, turn.enters_s);
         let next = busy.enters.partition_point(|it| it.arrived_s < arrived_s);
@@ -299,7 +272,7 @@ fn entries(
         let chance = (1.0 / ended + 1.0 / (turn.after + 1.0)).sqrt();
         let part = 1.0 / LATE_PART + NINE_IN_TEN * chance;
         let step_s = if turn.after < CROWD { 0.0 } else { STEP_S };
-        let margin_s = LATE_S + step_s + (late_s - f64::from(made_s) - HANDOVER_S) * part;
+        let margin_s = fixed_s + step_s + (late_s - f64::from(made_s) - HANDOVER_S) * part;
         ExpectedEntry {
             arrived_s,
             p50_s: enters_s as u32,

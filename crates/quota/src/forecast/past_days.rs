@@ -17,6 +17,9 @@ const NOTE_EVERY_S: u64 = 1_800;
 /// Sessions that begin now have mostly ended by then, and have taught the pool their length.
 const AHEAD_S: u64 = 4 * NOTE_EVERY_S;
 
+/// A region's notes take about 300 kB a week. In a pool with more regions, all share one set.
+const MAX_NOTED_REGIONS: usize = 64;
+
 /// The counts of a pool's last week, for [`Outlook::recall`](crate::Outlook::recall).
 ///
 /// Like a forecast, it is advice, and no part of the state. Its times are seconds since 1970.
@@ -27,8 +30,14 @@ pub struct PastDays {
     /// The first window of cluster time that has yet to be recorded.
     next_window: u32,
     pub(super) arrivals: BTreeMap<SmolStr, Vec<Arrivals>>,
-    lifetimes: BTreeMap<u64, Vec<ClassLifetimes>>,
+    /// The notes of the whole pool, for a region that has none of its own.
+    lifetimes: Notes,
+    #[serde(default)]
+    lifetimes_by_region: BTreeMap<SmolStr, Notes>,
 }
+
+/// The counts of each class, by the time at which they were noted.
+type Notes = BTreeMap<u64, Vec<ClassLifetimes>>;
 
 /// The users of a class who had arrived by some seconds. Between those, they came evenly.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -49,6 +58,9 @@ impl PastDays {
         let (window, oldest_s) = (now_s / WINDOW_S, unix_s.saturating_sub((DAYS + 1) * DAY_S));
         let new = window.saturating_sub(std::mem::replace(&mut self.next_window, window));
         let mut before = std::mem::take(&mut self.arrivals);
+        let mut notes = std::mem::take(&mut self.lifetimes_by_region);
+        let has_own_notes = (2..=MAX_NOTED_REGIONS).contains(&pool.region_names.len());
+        let noted_s = unix_s - unix_s % NOTE_EVERY_S;
         for region in pool.regions_by_name() {
             let mut curves = before.remove(&region.name).unwrap_or_default();
             curves.resize_with(self.classes.len(), Arrivals::default);
@@ -58,20 +70,35 @@ impl PastDays {
                 }
             }
             self.arrivals.insert(region.name.clone(), curves);
+            if has_own_notes {
+                let mut own = notes
+                    .remove(&region.name)
+                    .unwrap_or_default()
+                    .split_off(&oldest_s);
+                if new > 0 && region.leases.in_use > 0 {
+                    own.insert(noted_s, pool.lifetimes_of(region).classes.clone());
+                }
+                self.lifetimes_by_region.insert(region.name.clone(), own);
+            }
         }
         self.lifetimes = self.lifetimes.split_off(&oldest_s);
         if new > 0 {
-            let noted_s = unix_s - unix_s % NOTE_EVERY_S;
             let lifetimes = pool.lifetimes.classes.clone();
             self.lifetimes.insert(noted_s, lifetimes);
         }
     }
 
-    /// Returns what the pool learned of sessions and waits in the hours from a time on.
-    pub(super) fn lifetimes_from(&self, unix_s: u64) -> Vec<ClassLifetimes> {
+    /// Returns what a region learned of sessions and waits in the hours from a time on.
+    pub(super) fn lifetimes_from(&self, region: &str, unix_s: u64) -> Vec<ClassLifetimes> {
         let mut sum: Vec<ClassLifetimes> = Vec::new();
         let noted = unix_s.saturating_sub(NOTE_EVERY_S)..unix_s.saturating_add(AHEAD_S);
-        for (_, classes) in self.lifetimes.range(noted) {
+        // The notes of a pool from before its regions had their own are better than none.
+        let own = self.lifetimes_by_region.get(region);
+        let own = own.filter(|it| {
+            it.first_key_value()
+                .is_some_and(|(&at_s, _)| at_s < noted.end)
+        });
+        for (_, classes) in own.unwrap_or(&self.lifetimes).range(noted) {
             let count = classes.len().min(MAX_CLASSES).max(sum.len());
             sum.resize_with(count, ClassLifetimes::default);
             for (sum, class) in sum.iter_mut().zip(classes) {

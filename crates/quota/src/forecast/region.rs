@@ -1,13 +1,14 @@
 //! A region in the forecast: its sessions and its queue.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
 use crate::admission::arrivals::{ExpectedArrivals, RecentArrivals};
-use crate::admission::priority::{self, Priority};
+use crate::admission::priority::{self, NO_USERS, Next, Priority, UsersByClass};
 use crate::admission::queue::{ClassQueue, NOTICED_S, TermsByClass};
-use crate::admission::sessions::WINDOW_S;
+use crate::admission::sessions::{ClassLifetimes, WINDOW_S};
 use crate::budget::lending::Ownership;
 use crate::budget::mode::Modes;
 use crate::budget::pool::Pool;
@@ -16,6 +17,8 @@ use crate::forecast::life_table::{self, HANDOVER_S, LifeTable};
 use crate::forecast::similar_day::Repeat;
 use crate::forecast::step::{Chances, PARTS, RATE_S, Step, parts, whole};
 use crate::messages::queue_report::Bucket;
+use crate::messages::settings::class_booking::ClassSlots;
+use crate::messages::settings::region::{RegionSetting, RegionSettings};
 use crate::messages::settings::rules::{ClassPriority, Rules};
 use crate::messages::time::ClusterTime;
 
@@ -23,6 +26,8 @@ use crate::messages::time::ClusterTime;
 const SECONDS: u64 = 100;
 /// Most users of one arrival second, so that no sum overflows.
 const MOST_USERS: u64 = 1 << 40;
+/// Users of the busy forecast, as a multiple of those who are expected.
+const BUSY: f64 = 1.5;
 /// For this time, arrivals are on their way in reports, in seconds.
 const UNREPORTED_S: f64 = 1.0;
 
@@ -34,12 +39,16 @@ pub(super) struct RegionOutlook {
     pub ceiling: Option<u64>,
     pub weight: u32,
     pub front_ends: u32,
-    /// Whether it has booked slots for a crowd that has yet to come.
-    pub is_awaited: bool,
+    /// The bookings of its classes, in [`PARTS`].
+    booked: RegionSettings,
+    /// Slots that are set aside for them now, as far as the rate lets users take them at once.
+    set_aside: u64,
     /// Most new users in a second.
     rate: f64,
     /// Whether the rate alone decides when the waiting users enter.
     pub is_paced: bool,
+    /// Whether its users need under half of the slots that it has or finds free, at the start.
+    pub is_half_empty: bool,
     /// Slots that have come free in the last step.
     pub freed: f64,
     /// Slots that are not expected to come free: those of leases without a queue, and of front-ends that don't report.
@@ -59,6 +68,10 @@ pub(super) struct RegionOutlook {
     /// Waiting users by class, in [`PARTS`].
     queues: Vec<ClassQueue>,
     pub classes: Vec<ClassOutlook>,
+    /// How long its sessions and waits last, by class.
+    pub lifetimes: Vec<ClassLifetimes>,
+    /// The same on a similar day, and how far that counts.
+    pub earlier: (Vec<ClassLifetimes>, f64),
     /// Users who have arrived in the window that is not over.
     pub newest_arrivals: f64,
 }
@@ -77,6 +90,8 @@ pub(super) struct ClassOutlook {
     /// Users who enter in the next minute.
     pub soon: f64,
     pub enters: Vec<Turn>,
+    /// Set if slots are set aside for all its waiting users: from when on, in seconds from now.
+    pub booked_in_s: Option<u32>,
 }
 
 /// When the first user of an arrival second enters.
@@ -93,13 +108,20 @@ impl RegionOutlook {
         let rules = &*pool.rules;
         let now_s = now.second();
         let leases = &region.leases;
+        let waiting: u64 = region.queue.classes.iter().map(|it| it.users).sum();
+        let users = leases.plain_held + leases.in_use + waiting;
+        let at_hand = leases.own() + region.kept.slots() + pool.free();
         let reports = region.queue.complete_before_s().is_some();
         let kept = if reports {
-            leases.held - leases.queue_held
+            leases.leased() - leases.queue_held
         } else {
-            leases.held
+            leases.leased()
         };
-        let known = &region.queue.classes;
+        let mut known = Cow::Borrowed(&region.queue.classes);
+        if !region.settings.class_slots.is_empty() && known.len() < rules.classes.len() {
+            // The first user of a booked class needs a figure too.
+            (known.to_mut()).resize_with(rules.classes.len(), ClassQueue::default);
+        }
         let is_steady = RecentArrivals::are_steady(known.iter().map(|it| &it.arrived), now_s);
         let mut classes: Vec<ClassOutlook> = known
             .iter()
@@ -130,17 +152,19 @@ impl RegionOutlook {
         {
             *sessions = in_use;
         }
-        Self {
+        let mut this = Self {
             name: region.name.clone(),
+            booked: RegionSettings::default(),
+            set_aside: leases.for_classes.min(region.burst().unwrap_or(u64::MAX)),
             ownership: region.ownership(),
             ceiling: region.usable(),
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
-            is_awaited: region.need() < region.settings.booked,
             rate: region
                 .shared_interval()
                 .map_or(f64::INFINITY, |it| it.as_secs_f64().recip()),
             is_paced: is_paced(pool, region),
+            is_half_empty: 2 * users < at_hand.min(region.usable().unwrap_or(u64::MAX)),
             freed: 0.0,
             kept: kept as f64,
             held: 0.0,
@@ -155,20 +179,80 @@ impl RegionOutlook {
                 .map(|class| queue(class, known.len(), now_s))
                 .collect(),
             classes,
+            lifetimes: pool.lifetimes_of(region).classes.clone(),
+            earlier: (Vec::new(), 0.0),
             newest_arrivals: known.iter().map(|it| it.arrived.newest(now_s)).sum(),
+        };
+        for (name, it) in &region.settings.class_slots {
+            this.set_class_slots(name, Some(it.clone()));
+            this.expect_booked(rules, it, 0);
+        }
+        this
+    }
+
+    /// Follows a change of a booking for a class.
+    pub fn set_class_slots(&mut self, booking: &str, mut to: Option<ClassSlots>) {
+        if let Some(it) = &mut to {
+            (it.slots, it.used) = (parts(it.slots as f64), parts(it.used as f64));
+        }
+        (self.booked).set(RegionSetting::ClassSlots(booking.into(), to));
+    }
+
+    /// Notes a class whose users enter at once in `in_s` seconds, because its booking has begun by
+    /// then. The steps can't tell: they spread admissions, and expect a rush where 30 pupils come.
+    pub fn expect_booked(&mut self, rules: &Rules, it: &ClassSlots, in_s: u32) {
+        let names = rules.classes.iter();
+        let mut classes = names.zip(self.classes.iter_mut().zip(&self.queues));
+        if let Some((_, (class, queue))) = classes.find(|(class, _)| class.name == it.class) {
+            let others = self.booked.begun_class_slots(&it.class);
+            let slots = whole(others)
+                .max(it.unused() as f64)
+                .min(self.set_aside as f64);
+            if it.has_begun && slots >= whole(queue.users).max(1.0) {
+                class.booked_in_s.get_or_insert(in_s);
+            }
         }
     }
 
-    /// Slots that the waiting users need, in [`PARTS`].
+    /// Slots that the waiting users and the bookings of classes need, in [`PARTS`].
     pub fn wanted(&self, step: Step) -> u64 {
+        let booked = self.booked.unused_class_slots();
         if !self.admits {
-            return 0;
+            return booked;
         }
         let queues = self.queues.iter().zip(&self.terms);
         let open = queues.filter(|(_, terms)| !terms.is_shut);
         let users: f64 = open.map(|(queue, _)| whole(queue.users)).sum();
-        let users = users.min(self.rate * f64::from(step.until_s - step.from_s));
-        parts(users * self.slots_per_user) + u64::from(users > 0.0)
+        let users = users.min(self.most_users(step));
+        booked + parts(users * self.slots_per_user) + u64::from(users > 0.0)
+    }
+
+    /// Users whom the rate admits in a step.
+    fn most_users(&self, step: Step) -> f64 {
+        self.rate * f64::from(step.until_s - step.from_s)
+    }
+
+    /// Returns the next users, if the region can fill `free` slots. Those on booked slots use them.
+    fn next_users(&mut self, rules: &Rules, priority: &Priority, step: Step, free: u64) -> Next {
+        let set_aside = free.min(self.booked.unused_class_slots());
+        let (mut booked, mut left) = (NO_USERS, set_aside.min(parts(self.most_users(step))));
+        for (at, (class, queue)) in rules.classes.iter().zip(&self.queues).enumerate() {
+            let begun = self.booked.begun_class_slots(&class.name);
+            booked[at] = begun.min(queue.users).min(left);
+            left -= booked[at];
+        }
+        let free = free - set_aside;
+        // Rounding must not hold back the last part of a user.
+        let users = parts(whole(free) / self.slots_per_user).saturating_add(free.min(2));
+        let users = match booked.iter().sum() {
+            0 => users,
+            booked => users.min(parts(self.most_users(step)).saturating_sub(booked)),
+        };
+        let next = priority::next_users(&self.queues, priority, &booked, users);
+        for (class, users) in rules.classes.iter().zip(next.booked) {
+            self.booked.use_class_slots(&class.name, users);
+        }
+        next
     }
 
     /// Whether users who arrive until `soon_s` still wait for a figure. While they can't enter,
@@ -198,7 +282,7 @@ impl RegionOutlook {
     }
 
     /// Ends sessions, and lets users arrive and give up.
-    pub fn pass_time(&mut self, step: Step, chances: &Chances, arrivals: f64) {
+    pub fn pass_time(&mut self, step: Step, chances: &Chances, is_busy: bool) {
         let (from_s, until_s) = (f64::from(step.from_s), f64::from(step.until_s));
         let arrive_s = step.now_s.saturating_add(step.from_s);
         let (mut users, mut slots) = (0.0, 0.0);
@@ -218,11 +302,11 @@ impl RegionOutlook {
             }
             // Even if no user is expected, one may come and ask.
             if step.from_s == 0 {
-                let unreported = parts(arrivals * class.arriving(0.0, UNREPORTED_S));
+                let unreported = parts(class.arriving(0.0, UNREPORTED_S, is_busy));
                 *queue.seconds.entry(arrive_s.saturating_sub(1)).or_default() += unreported;
                 queue.users += unreported;
             }
-            let arrive = parts(arrivals * class.arriving(from_s, until_s)).max(1);
+            let arrive = parts(class.arriving(from_s, until_s, is_busy)).max(1);
             *queue.seconds.entry(arrive_s).or_default() += arrive;
             queue.users += arrive;
             if !self.terms[at].is_shut {
@@ -245,9 +329,8 @@ impl RegionOutlook {
             complete_before_s: u32::MAX,
             overdue_s: at_s.checked_sub(rules.priority_after_s),
         };
-        // Rounding must not hold back the last part of a user.
-        let users = parts(whole(free) / self.slots_per_user).saturating_add(free.min(2));
-        let next = priority::next_users(&self.queues, &priority, users);
+        let Next { booked, others } = self.next_users(rules, &priority, step, free);
+        let next: UsersByClass = std::array::from_fn(|at| booked[at] + others[at]);
         let (before, all) = (self.admitted, whole(next.iter().sum()));
         self.admitted += all;
         let classes = self
@@ -271,7 +354,8 @@ impl RegionOutlook {
                         after: before + part * all,
                     });
                 }
-                priority.charge(at, &mut queue.pass, second, here);
+                let charged = (users - left + here).saturating_sub(booked[at]);
+                priority.charge(at, &mut queue.pass, second, here.min(charged));
                 *first.get_mut() -= here;
                 left -= here;
                 if *first.get() == 0 {
@@ -317,10 +401,14 @@ pub(super) fn is_paced(pool: &Pool, region: &Region) -> bool {
 
 impl ClassOutlook {
     /// Users who arrive between two times, in seconds from now.
-    fn arriving(&self, from_s: f64, until_s: f64) -> f64 {
+    fn arriving(&self, from_s: f64, until_s: f64, is_busy: bool) -> f64 {
         let (repeat, trust) = &self.repeat;
         let by_today = self.arrivals.between(from_s, until_s);
-        trust * repeat.between(from_s, until_s) + (1.0 - trust) * by_today
+        let likely = trust * repeat.between(from_s, until_s) + (1.0 - trust) * by_today;
+        match is_busy {
+            true => (BUSY * likely).max(self.arrivals.unabated(from_s, until_s)),
+            false => likely,
+        }
     }
 }
 
@@ -335,7 +423,10 @@ fn newest_waits(class: &ClassQueue, now_s: u32) -> (f64, f64) {
     let users = (older(NOTICED_S) + older(2 * NOTICED_S)) / 2.0;
     let users = users.max(class.users as f64 * 0.1);
     let passed = f64::from(now_s % WINDOW_S) / f64::from(WINDOW_S);
-    (users * passed, (class.gave_up as f64).min(users * passed))
+    (
+        users * passed,
+        (class.gave_up as f64).min(users * passed / 2.0),
+    )
 }
 
 /// Open sessions by their age in windows, from their numbers by the window in which they began.

@@ -1,4 +1,4 @@
-//! Finds the earlier day that is most like today so far, and how far to trust it.
+//! Finds the earlier day that is most like a region's today so far, and how far to trust it.
 //!
 //! A *misfit* is a sum of squared standard deviations: near 0 for a like day, and large otherwise.
 
@@ -31,8 +31,8 @@ pub(super) struct SimilarDay {
     pub trust: f64,
     /// The counts of its next hours, by class.
     pub lifetimes: Vec<ClassLifetimes>,
-    /// The arrivals that it lets expect, by region and class.
-    pub arrivals: Vec<Vec<Repeat>>,
+    /// The arrivals that it lets expect, by class.
+    pub arrivals: Vec<Repeat>,
 }
 
 /// The arrivals of a class if an earlier day repeats itself.
@@ -43,36 +43,28 @@ pub(super) struct Repeat {
     starts: Arc<[(f64, f64)]>,
 }
 
-/// A region's name, and its arrivals in the window that is not over: seconds and users.
-pub(super) type Newest<'a> = (&'a str, (f64, f64));
-
 impl SimilarDay {
-    /// `sessions` has today's counts of all classes together.
+    /// `sessions` has the region's counts of all classes together. `newest` has the seconds and the
+    /// arrivals of the window that is not over.
     pub fn find(
         past: &PastDays,
         unix_s: u64,
+        region: &str,
         sessions: &Evidence,
-        regions: &[Newest<'_>],
+        newest: (f64, f64),
     ) -> Option<Self> {
-        let curves = |name: &str| past.arrivals.get(name).map_or(&[][..], Vec::as_slice);
+        let curves = past.arrivals.get(region).map_or(&[][..], Vec::as_slice);
         let days = (1..=DAYS).filter_map(|days| {
             let then_s = unix_s.checked_sub(days * DAY_S)?;
-            let lifetimes = past.lifetimes_from(then_s);
-            let mut misfit = sessions.misfit(&Evidence::of_pool(&lifetimes))?;
-            let mut starts = Vec::new();
-            for &(name, newest) in regions {
-                let aligned = align(curves(name), unix_s as f64, then_s as f64, newest);
-                misfit += aligned.0 / regions.len() as f64;
-                starts.push(aligned.1);
-            }
-            Some((misfit, lifetimes, starts))
+            let lifetimes = past.lifetimes_from(region, then_s);
+            let misfit = sessions.misfit(&Evidence::of_all(&lifetimes))?;
+            let (of_arrivals, starts) = align(curves, unix_s as f64, then_s as f64, newest);
+            Some((misfit + of_arrivals, lifetimes, starts))
         });
         let (misfit, lifetimes, starts) = days.min_by(|a, b| a.0.total_cmp(&b.0))?;
-        let arrivals = regions.iter().zip(starts).map(|(&(name, _), starts)| {
-            Vec::from_iter(curves(name).iter().map(|curve| Repeat {
-                curve: Arc::new(curve.clone()),
-                starts: Arc::clone(&starts),
-            }))
+        let arrivals = curves.iter().map(|curve| Repeat {
+            curve: Arc::new(curve.clone()),
+            starts: Arc::clone(&starts),
         });
         Some(Self {
             trust: 1.0 / (1.0 + ((misfit - HALF_TRUST) / 2.0).exp()),

@@ -5,7 +5,7 @@
 //! [`Schedule`](crate::Schedule) says.
 
 use crate::admission::last_classes;
-use crate::admission::priority::{self, Priority};
+use crate::admission::priority::{self, NO_USERS, Priority, UsersByClass};
 use crate::admission::queue::{ClassQueue, RegionQueue};
 use crate::index::LeaseIndex;
 use crate::messages::queue_report::Bucket;
@@ -14,31 +14,50 @@ use crate::messages::time::ClusterTime;
 use crate::state::State;
 
 impl State {
-    /// Admits the front-end's users who are among the next `free` ones of the region.
-    pub(super) fn admit_next(&mut self, index: LeaseIndex, free: u64) -> Vec<Admission> {
-        if free == 0 || self.leases[index].expect_queue().waiting.is_empty() {
+    /// Admits the front-end's users who are among the next ones of the region: the `booked` users
+    /// of each class, and `free` others.
+    pub(super) fn admit_next(
+        &mut self,
+        index: LeaseIndex,
+        booked: &UsersByClass,
+        free: u64,
+    ) -> Vec<Admission> {
+        let has_slots = free > 0 || *booked != NO_USERS;
+        if !has_slots || self.leases[index].expect_queue().waiting.is_empty() {
             return Vec::new();
         }
         if mutation::on("seat-own-first") {
-            return self.admit_own(index, free);
+            return self.admit_own(index, booked, free);
         }
         let (now, settle) = (self.now, self.region_of(index).leases.with_queue > 1);
         self.admit_with(index, |priority, queue, buckets, rest| {
-            let mut next = priority::next_users(&queue.classes, priority, free);
-            last_classes::hold_back(queue, priority, now, &mut next);
+            let mut next = priority::next_users(&queue.classes, priority, booked, free);
+            last_classes::hold_back(queue, priority, now, &mut next.others);
             let classes = &mut queue.classes;
             let mut admissions = priority::admit(classes, priority, &next, buckets, rest);
             schedule(classes, &mut admissions, now, settle);
-            last_classes::enter_after_others(classes, priority, now, settle, &mut admissions);
+            last_classes::enter_after_others(
+                classes,
+                priority,
+                &next,
+                (now, settle),
+                &mut admissions,
+            );
             priority::assure(classes, &next, &admissions);
             admissions
         })
     }
 
     /// Admits the front-end's next users, without regard to other front-ends.
-    pub(super) fn admit_own(&mut self, index: LeaseIndex, free: u64) -> Vec<Admission> {
+    pub(super) fn admit_own(
+        &mut self,
+        index: LeaseIndex,
+        booked: &UsersByClass,
+        free: u64,
+    ) -> Vec<Admission> {
         self.admit_with(index, |priority, queue, buckets, rest| {
-            priority::admit_ignoring_others(&mut queue.classes, priority, free, buckets, rest)
+            let classes = &mut queue.classes;
+            priority::admit_ignoring_others(classes, priority, (booked, free), buckets, rest)
         })
     }
 

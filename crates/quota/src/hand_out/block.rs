@@ -20,6 +20,7 @@ impl State {
         let wanted = self.record_wish(index, kept, wished);
         let (lease, pool) = self.lease_and_pool(index);
         pool.rebalance_if_due(now);
+        pool.fill_class_slots(lease.region);
         let (region, mut target) = (&pool.regions[lease.region], pool.block_target(index, lease));
         // A new lease has had no pause.
         let pause_ms = match lease.granted.ttl_ms {
@@ -56,7 +57,7 @@ impl State {
         }
         if more > 0 {
             let (lease, pool) = self.lease_and_pool(index);
-            pool.regions[lease.region].take_tokens(more, now, pause_ms);
+            pool.regions[lease.region].take_block_tokens(more, now, pause_ms);
             self.set_lease(index, Phase::Live, granted.slots, wanted);
         }
         let granted = self.reclaim(index, granted, may_hoard);

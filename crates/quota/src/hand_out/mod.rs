@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | How much does a region ask for? | `budget/need.rs`, `budget/lending.rs` |
 //! | How much does it get? | `budget/allocator.rs`, `budget/kept.rs`, `budget/owners.rs` |
+//! | Which slots are for booked classes? | `budget/class_slots.rs` |
 //! | Which of its leases get that? | `budget/parts.rs`, then `block.rs` and `queue.rs` |
 //! | Who enters on those slots? | `admit.rs` |
 //! | How fast? | `budget/pace.rs` |
@@ -132,6 +133,9 @@ impl Accounts for Current {
         if pool.has_expiry || pool.demand.lacks.unlent > 0 {
             pool.serve_owners(now);
         }
+        if self.0 >= 6 && (pool.has_new_shares || pool.has_expiry) {
+            pool.fill_all_class_slots();
+        }
         // Sessions above a portal's limit can fill a pool that needs no rebalance.
         let is_full = !pool.is_contended() && pool.demand.lacks.guaranteed > pool.free();
         if pool.has_new_shares || is_full || is_overdrawn {
@@ -153,7 +157,8 @@ impl Accounts for Current {
     }
 
     fn others_wait(&self, pool: &Pool, region: &Region) -> bool {
-        region.queue.others_wait()
+        // Slots that a class lacks come free in time only if sessions end as they do for a queue.
+        (region.queue.others_wait() || region.lacking_class_slots() > 0)
             && !pool.has_room_alone(region)
             && !pool.has_slots_for_rate(region)
             || mutation::on("debt-shortens-all") && pool.debt(region) > 0

@@ -3,6 +3,7 @@
 //! While a region has slots for all its users and a stock for the next ones, it is *open*: its
 //! front-ends let arrivals in at once. Otherwise it *queues*, and each slot comes with a user.
 
+use crate::admission::priority::UsersByClass;
 use crate::admission::queue::users_who_count;
 use crate::admission::walk_in::Supply;
 use crate::budget::parts::Parts;
@@ -30,12 +31,18 @@ struct Decision {
     admissions: Vec<Admission>,
     /// Slots for its sessions, for these users, and for those who will walk in.
     slots: u64,
+    /// Whether the front-end lets its users in by itself. They then take no booked slots.
+    is_walk_in: bool,
 }
 
 impl Decision {
     fn of(admissions: Vec<Admission>, in_use: u64) -> Self {
         let slots = in_use + users_of(&admissions);
-        Self { admissions, slots }
+        Self {
+            admissions,
+            slots,
+            is_walk_in: false,
+        }
     }
 }
 
@@ -59,16 +66,23 @@ impl State {
             renew.kept
         };
         self.record_demand(index, counted, renew.wanted - queue.needed(), queue);
+        let (lease, pool) = (&self.leases[index], &self.pools[self.leases[index].pool]);
+        let region = &pool.regions[lease.region];
+        let booked = region.booked_users(&pool.rules, region.tokens(self.now, 0));
         let decision = match mode {
-            Mode::Open => self.decide(index),
-            _ => self.decide_without_growth(index, mode),
+            Mode::Open => self.decide(index, &booked),
+            _ => self.decide_without_growth(index, mode, &booked),
         };
         let (now, admitted) = (self.now, users_of(&decision.admissions));
         let (lease, pool) = self.lease_and_pool(index);
+        let on_booked = match decision.is_walk_in {
+            true => 0,
+            false => pool.use_class_slots(lease.region, &booked, &decision.admissions),
+        };
         let region = &mut pool.regions[lease.region];
         region.count_admitted(admitted, now);
         region.queue.rebase_passes();
-        region.trickle.spend(admitted);
+        region.trickle.spend(admitted - on_booked);
         let slots = decision.slots.max(renew.kept);
         self.change_lease(index, |lease| lease.slots = slots);
 
@@ -130,10 +144,12 @@ impl State {
         }
         pool.rebalance_if_due(now);
         pool.earn_trickle(lease.region, returned);
+        pool.fill_class_slots(lease.region);
+        pool.save_block_tokens(lease.region, now);
     }
 
     /// Decides in a region whose mode admits users. The caller then sets the lease's slots.
-    fn decide(&mut self, index: LeaseIndex) -> Decision {
+    fn decide(&mut self, index: LeaseIndex, booked: &UsersByClass) -> Decision {
         let now = self.now;
         let (lease, pool) = self.lease_and_pool(index);
         let (region, known) = (&pool.regions[lease.region], lease.expect_queue());
@@ -150,8 +166,10 @@ impl State {
         let reachable = left_for_queues(region, parts, pool.may_take(region, held)).min(room(held));
         let available = allowed.min(room(0)).max(announced);
         let free = match kept - in_use {
-            // Until an idle slot is given back, it helps no owner.
-            idle @ 1.. if pool.recalled(region) == 0 => may_take(idle).max(announced),
+            // Until an idle slot is given back, it helps no owner and no booked class.
+            idle @ 1.. if pool.recalled(region) + region.lacking_class_slots() == 0 => {
+                may_take(idle).max(announced)
+            }
             _ => available,
         };
         let tokens = region.tokens(now, 0);
@@ -171,7 +189,8 @@ impl State {
         switch(region, supply, now);
         let is_open = region.walk_in.is_open(now);
         if !is_open && !region.walk_in.ends_open() {
-            return Decision::of(self.admit_next(index, free.min(tokens)), in_use);
+            let free = free.min(tokens - booked.iter().sum::<u64>());
+            return Decision::of(self.admit_next(index, booked, free), in_use);
         }
         // Arrivals walk in now or soon, and the front-end lets its waiting users in by itself.
         let spare = spare_slots(region, known.spare, reachable, for_arrivals);
@@ -180,11 +199,20 @@ impl State {
             true => self.admit_all(index),
             false => self.admit_overtaken(index, slots - in_use),
         };
-        Decision { admissions, slots }
+        Decision {
+            admissions,
+            slots,
+            is_walk_in: true,
+        }
     }
 
     /// Decides in any other mode. A frozen front-end fills again the slots that it doesn't owe.
-    fn decide_without_growth(&mut self, index: LeaseIndex, mode: Mode) -> Decision {
+    fn decide_without_growth(
+        &mut self,
+        index: LeaseIndex,
+        mode: Mode,
+        booked: &UsersByClass,
+    ) -> Decision {
         let now = self.now;
         let (lease, pool) = self.lease_and_pool(index);
         let region = &mut pool.regions[lease.region];
@@ -199,12 +227,13 @@ impl State {
             // Until an idle slot is given back, it helps no owner.
             _ => excess(pool, region).max(region.leases.own() - pool.guarantee(region)),
         };
+        let all_booked: u64 = booked.iter().sum();
         let free = lease
             .slots
             .saturating_sub(in_use + owed)
-            .min(region.tokens(now, 0));
-        let admissions = match (mode, free) {
-            (Mode::Frozen, free @ 1..) => self.admit_own(index, free),
+            .min(region.tokens(now, 0).saturating_sub(all_booked));
+        let admissions = match (mode, free + all_booked) {
+            (Mode::Frozen, 1..) => self.admit_own(index, booked, free),
             _ => Vec::new(),
         };
         Decision::of(admissions, in_use)
@@ -234,10 +263,9 @@ impl State {
 
 /// Slots that a region which isn't open gives back as its sessions end.
 fn excess(pool: &Pool, region: &Region) -> u64 {
-    region
-        .leases
-        .own()
-        .saturating_sub(pool.frozen_target(region))
+    let own = region.leases.own();
+    let needed = own + region.lacking_class_slots();
+    needed.saturating_sub(pool.frozen_target(region)).min(own)
 }
 
 /// Returns what the queues may have of `slots`, which the region can get beside those of its block

@@ -11,6 +11,9 @@ pub(crate) struct LeaseTotals {
     pub held: u64,
     /// The part of `held` that closing leases have.
     pub closing: u64,
+    /// The part of `held` that no lease has: it is [set aside](crate::budget::class_slots) for
+    /// classes.
+    pub for_classes: u64,
     /// Slots wanted by live leases.
     pub wanted: u64,
     /// Slots wanted or, where a lease has more than it wants, held.
@@ -73,7 +76,19 @@ impl LeaseTotals {
 
     /// Slots held, without the reclaimed ones.
     pub fn own(&self) -> u64 {
-        self.plain_held + self.queue_held + self.closing
+        self.plain_held + self.queue_held + self.closing + self.for_classes
+    }
+
+    /// Slots that leases have.
+    pub fn leased(&self) -> u64 {
+        self.held - self.for_classes
+    }
+
+    /// Replaces the slots that are set aside for classes.
+    pub fn set_for_classes(&mut self, slots: u64) {
+        self.held = self.held - self.for_classes + slots;
+        self.demand = self.demand - self.for_classes + slots;
+        self.for_classes = slots;
     }
 
     /// Slots for the sessions and waiting users of the queues.

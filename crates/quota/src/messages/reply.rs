@@ -115,6 +115,14 @@ pub struct Admission {
     pub step: Step,
 }
 
+impl Admission {
+    /// Counts the admitted users of a class.
+    pub(crate) fn users_of(all: &[Self], class: u8) -> u64 {
+        let own = all.iter().filter(|it| it.class == class);
+        own.map(|it| u64::from(it.users)).sum()
+    }
+}
+
 /// The state of a claim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClaimState {

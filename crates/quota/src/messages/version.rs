@@ -21,6 +21,8 @@
 //! | 6 | lowered limits bind a frozen region, and the slots that are kept for a region |
 //! | | a lease remembers a wish that has lapsed |
 //! | | the layers of settings; portals without slots; requests of over 5,000 changes |
+//! | | bookings for classes; names of passes by region; tokens saved for block holders |
+//! | | each region counts how long its own sessions and waits last |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -70,7 +72,7 @@ impl Operation {
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),
-                    Edit::Region(_) => 5,
+                    Edit::Region(it) => it.setting.version(),
                     Edit::Pool(_) => 6,
                 });
                 versions.max().unwrap_or(FIRST_VERSION)

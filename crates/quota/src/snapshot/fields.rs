@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::admission::rate::Rate;
+use crate::admission::priority::{NO_USERS, UsersByClass};
+use crate::admission::rate::{BlockTokens, Rate};
 use crate::admission::recovery::Recovery;
+use crate::admission::sessions::Lifetimes;
 use crate::budget::allowances::Allowances;
 use crate::budget::kept::Kept;
 use crate::budget::layers::Stack;
@@ -17,7 +19,7 @@ use crate::codec::DecodeError;
 use crate::draft::drafted;
 use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
-use crate::limits::{MAX_BOOKINGS, MAX_SLOTS};
+use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::region::EditRegion;
@@ -92,6 +94,23 @@ pub(super) enum Field {
     },
     /// The numbers of the audit records that are signals. The trail is restored with them.
     Signals(Vec<u64>),
+    /// The slots that are set aside, and the admissions on them that are yet to be reported.
+    ClassSlots {
+        pool: String,
+        region: String,
+        slots: u64,
+        admissions: UsersByClass,
+    },
+    BlockTokens {
+        pool: String,
+        region: String,
+        tokens: BlockTokens,
+    },
+    Lifetimes {
+        pool: String,
+        region: String,
+        lifetimes: Lifetimes,
+    },
 }
 
 impl State {
@@ -152,6 +171,29 @@ impl State {
                     let (lease, slots) = (lease.id, lease.queue.as_ref()?.stock);
                     (slots > 0).then_some(Field::Stock { lease, slots })
                 }));
+                let (slots, admissions) = (region.leases.for_classes, region.booked_admissions);
+                if slots > 0 || admissions != NO_USERS {
+                    fields.push(Field::ClassSlots {
+                        pool: pool.name.to_string(),
+                        region: region.name.to_string(),
+                        slots,
+                        admissions,
+                    });
+                }
+                if region.block_tokens != BlockTokens::default() {
+                    fields.push(Field::BlockTokens {
+                        pool: pool.name.to_string(),
+                        region: region.name.to_string(),
+                        tokens: region.block_tokens,
+                    });
+                }
+                if region.lifetimes != Lifetimes::default() {
+                    fields.push(Field::Lifetimes {
+                        pool: pool.name.to_string(),
+                        region: region.name.to_string(),
+                        lifetimes: region.lifetimes.clone(),
+                    });
+                }
                 let pace = (region.rate, region.trickle, region.recovery);
                 if pace != Default::default() {
                     let (pool, region) = (pool.name.to_string(), region.name.to_string());
@@ -280,13 +322,14 @@ impl State {
             _ if self.version() < 5 => return None,
             Field::Setting(edit) => {
                 edit.check(str::to_owned).ok()?;
+                (edit.setting.version() <= self.version()).then_some(())?;
                 let (pool, region) = self.find_region(&edit.pool, &edit.region)?;
                 let pool = &mut self.pools[pool];
                 let region = &mut pool.regions[region];
                 pool.extras -= region.extra();
                 region.settings.set(edit.setting.clone());
                 pool.extras += region.extra();
-                (region.settings.bookings.len() <= MAX_BOOKINGS).then_some(())?;
+                region.settings.is_within_limits().then_some(())?;
             }
             Field::AuditValues(number, values) => {
                 values
@@ -366,6 +409,38 @@ impl State {
                 self.pools[index].layers = Some(layers.iter().cloned().collect());
             }
             Field::Signals(_) => {}
+            Field::BlockTokens {
+                pool,
+                region,
+                tokens,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                tokens.is_sound(self.now).then_some(())?;
+                self.pools[pool].regions[region].block_tokens = *tokens;
+            }
+            Field::Lifetimes {
+                pool,
+                region,
+                lifetimes,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                lifetimes.is_sound(self.now.second()).then_some(())?;
+                self.pools[pool].regions[region]
+                    .lifetimes
+                    .clone_from(lifetimes);
+            }
+            Field::ClassSlots {
+                pool,
+                region,
+                slots,
+                admissions,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                let pool = &mut self.pools[pool];
+                (*slots <= MAX_SLOTS).then_some(())?;
+                pool.regions[region].booked_admissions = *admissions;
+                pool.set_class_slots(region, *slots);
+            }
         }
         Some(())
     }

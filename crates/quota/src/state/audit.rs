@@ -66,7 +66,7 @@ impl Recorded {
     /// Whether the calendar has made the change.
     fn is_routine(&self) -> bool {
         matches!(self.record.event, AuditEvent::CalendarEntryRun { .. })
-            || matches!(self.values.as_deref(), Some([RegionSetting::Booked(_), _]))
+            || self.values.as_ref().is_some_and(|it| it[0].is_derived())
     }
 }
 

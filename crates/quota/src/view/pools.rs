@@ -152,7 +152,7 @@ impl State {
             return Vec::new();
         };
         let regions = pool.regions_by_name();
-        let borrowed = |region: &Region| region.leases.held.saturating_sub(region.nominal);
+        let borrowed = |region: &Region| region.leases.leased().saturating_sub(region.nominal);
         // Borrowed slots come first from slots that are guaranteed to no region, and then equally from idle nominals.
         let unguaranteed = pool.capacity.saturating_sub(pool.nominals);
         let all_borrowed: u64 = regions.clone().map(borrowed).sum();
@@ -174,7 +174,7 @@ impl State {
             nominal: region.nominal,
             ceiling: region.ceiling,
             weight: region.weight,
-            held: region.leases.held,
+            held: region.leases.leased(),
             wanted: region.wanted(),
             target: pool.accounts.target(pool, region),
             borrowed: borrowed(region),
@@ -200,7 +200,7 @@ impl State {
         })
     }
 
-    fn find_named_region(&self, pool: &str, region: &str) -> Option<&Region> {
+    pub(crate) fn find_named_region(&self, pool: &str, region: &str) -> Option<&Region> {
         let pool = self.find_pool(pool)?;
         Some(&pool.regions[*pool.region_names.get(region)?])
     }
@@ -277,7 +277,7 @@ fn pool_view(pool: &Pool) -> PoolView {
         capacity: pool.capacity,
         ttl_ms: pool.ttl_ms,
         drift_ppm: pool.drift_ppm,
-        held: pool.held,
+        held: pool.leased(),
         wanted: sum(Region::wanted),
         leases: sum(|region| region.leases.count),
         mode: pool.modes.all.mode,

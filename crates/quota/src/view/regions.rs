@@ -6,6 +6,8 @@ use crate::budget::region::Region;
 use crate::budget::shortage::Shortage;
 use crate::draft::request::Drafted;
 use crate::draft::{PoolDraft, drafted};
+use crate::index::CallerId;
+use crate::limits::SILENT_MS;
 use crate::messages::settings::edit::EditBudget;
 use crate::messages::settings::region::RegionSettings;
 use crate::state::State;
@@ -27,7 +29,8 @@ pub struct RegionDetails {
     /// Slots that it would be given if no portal had a limit, and at least the booked ones. Users
     /// who queue for an opening count.
     pub desired: u64,
-    /// Its sessions, the waiting users of open classes, and the wishes of block holders.
+    /// Its sessions, the waiting users of open classes, the wishes of block holders, and the unused
+    /// slots that classes have booked.
     pub demand: u64,
     /// Set while it lacks slots, from cluster version 5 on.
     pub shortage: Option<Shortage>,
@@ -35,6 +38,8 @@ pub struct RegionDetails {
     pub may_admit: u64,
     /// Set while an operator overrides its rate.
     pub rate_override: Option<RateOverride>,
+    /// Slots that it has set aside for the bookings of classes. No lease has them.
+    pub for_classes: u64,
 }
 
 /// A pool's calendar and bookings, with the zones, limits and modes needed to judge them.
@@ -61,6 +66,8 @@ pub struct Timetable {
     pub calendar_capacity: Option<u64>,
     /// The places that have more than an open mode, in their order.
     pub modes: Vec<ModeLayers>,
+    /// Longest time that a session takes to free its slot while users wait.
+    pub session_s: u32,
 }
 
 /// A region in a [`Timetable`].
@@ -104,6 +111,7 @@ impl State {
                 unlent: region.unlent(pool.guarantee(region)),
                 rate_override: overrides.next_if(|it| it.region == region.name),
                 may_admit: region.tokens(self.now, 0),
+                for_classes: region.leases.for_classes,
                 desired: now.max(once_open),
                 demand: region.users(),
                 shortage: debtors
@@ -124,14 +132,16 @@ impl State {
             .find_pool(pool)
             .into_iter()
             .flat_map(|it| it.regions_by_name());
-        regions.any(|it| it.settings.booked > 0 || !it.settings.bookings.is_empty())
+        regions.any(|Region { settings: it, .. }| {
+            it.booked > 0 || !it.bookings.is_empty() || !it.class_slots.is_empty()
+        })
     }
 
     /// Returns the timetables of the pools that a request changes, as it would leave them.
     /// `None` if the request is refused anyway.
     pub fn timetables_after(&self, request: &EditBudget) -> Option<Vec<Timetable>> {
         let now_s = (self.now.0 / 1_000).cast_signed();
-        let pools = Drafted::of(self, request, now_s)
+        let pools = Drafted::of(self, request, CallerId::CLUSTER, now_s)
             .ok()?
             .draft
             .pools
@@ -156,6 +166,14 @@ fn timetable(name: String, mut pool: PoolDraft) -> Timetable {
         pool.mode_layers(),
     );
     let return_s = (pool.rules.reclaim_after_ms() + pool.ttl_ms).div_ceil(1_000);
+    let session = pool.rules.session;
+    let longest_s = session
+        .when_waiting_s
+        .or(session.max_s)
+        .map(|it| it.max(session.warning_s));
+    let longest_s = longest_s.unwrap_or((pool.rules.reclaim_after_ms() / 1_000) as u32);
+    // Its front-end has to hear of the limit, and to report the end.
+    let session_s = longest_s + (SILENT_MS / 1_000) as u32;
     let reserves = pool.regions.values().map(|it| it.reserves.configured());
     let reserved = reserves.fold(0, u64::saturating_add);
     let stack = pool.stack(&Key::Capacity);
@@ -191,5 +209,6 @@ fn timetable(name: String, mut pool: PoolDraft) -> Timetable {
         has_layers: layers.is_some(),
         calendar_capacity: stack.and_then(|it| it.calendar?.limit()),
         modes,
+        session_s,
     }
 }

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use calendar::bookings;
 use front_end::fake_network::{Host, Links};
 use quota::{
-    Action, CalendarEntry, Change, Class, Edit, EditBudget, EditRegion, Forecast, LogEntry, Mode,
-    Operation, Outcome, PastDays, Proposal, RegionSetting, Reply, Rules, SetPool, SetRegion, State,
-    When,
+    Action, BookedClass, Booking, CalendarEntry, Change, Class, Edit, EditBudget, EditRegion,
+    Forecast, LogEntry, Mode, Operation, Outcome, PastDays, Proposal, RegionSetting, Reply, Rules,
+    SetPool, SetRegion, State, When,
 };
 
 use crate::clock::TimeOfDay;
@@ -31,8 +32,8 @@ pub struct Coordinator {
     configured: u64,
     /// Calendar entries, with their times.
     planned: Vec<(Ms, CalendarEntry)>,
-    /// Changes of the regions' booked slots, with their times.
-    bookings: Vec<(Ms, String, u64)>,
+    /// Changes of the regions' booked slots that are to come, by their times on the wall clock.
+    bookings: Vec<(i64, String, RegionSetting)>,
     /// The newest forecast of the waits.
     forecast: Forecast,
     /// The pool's earlier days, and the time at which this one's replay begins, since 1970.
@@ -118,42 +119,63 @@ impl Coordinator {
         for (at, entry) in self.planned.iter().filter(|(at, _)| *at > now) {
             outlook.plan_entry((at - now) / 1_000, entry);
         }
-        for (at, region, slots) in &self.bookings {
-            outlook.plan_booking(at.saturating_sub(now) / 1_000, region, *slots);
+        for (at_s, region, booked) in &self.bookings {
+            let in_s = u32::try_from(at_s - wall_s(now)).unwrap_or(0);
+            outlook.plan_booked(in_s, region, booked.clone());
         }
         outlook.recall(&self.past.0, unix_s);
         outlook.forecast()
     }
 
-    /// Sets the lending limits, and plans the bookings.
+    /// Sets the lending limits and the bookings.
     pub fn set_lending(&mut self, scenario: &Scenario, users: &Users, lending: &Lending) {
         let timetable = self.state.timetable(POOL).unwrap_or_default();
         for (region, users) in scenario.region.iter().zip(&users.by_region) {
             let known = timetable.regions.iter().find(|it| it.name == region.name);
-            let nominal = known.map_or(0, |it| it.nominal);
-            let limit = lending.limit.map(|share| (nominal as f64 * share) as u64);
+            let of_nominal = |share: f64| (known.map_or(0, |it| it.nominal) as f64 * share) as u64;
+            let limit = lending.limit.map(of_nominal);
             self.set(0, &region.name, RegionSetting::LendingLimit(limit));
-            for (time, (lead_s, slots)) in lending
-                .booked
-                .iter()
-                .zip([(timetable.return_s, nominal), (0, 0)])
-            {
-                let at = (users.begins + time.seconds * 1_000)
-                    .saturating_sub((scenario.from.seconds + lead_s) * 1_000);
-                self.bookings.push((at, region.name.clone(), slots));
+            let booking = |name: String, times: &[TimeOfDay], slots| {
+                let [from, to] = times else { return None };
+                let ahead_s = i64::from(from.seconds) - i64::from(scenario.from.seconds);
+                let unix_s = wall_s(users.begins) + ahead_s;
+                Some(Booking::new(
+                    name,
+                    When::At { unix_s },
+                    to.seconds - from.seconds,
+                    slots,
+                ))
+            };
+            let of_classes = lending.class.iter().enumerate().filter_map(|(at, it)| {
+                let slots = Some(of_nominal(it.share)).filter(|&it| it > 0)?;
+                let mut booking = booking(at.to_string(), &it.booked, Some(slots))?;
+                booking.class = Some(BookedClass::new(&it.name, it.on_top));
+                Some(booking)
+            });
+            for it in of_classes.chain(booking("all".into(), &lending.booked, None)) {
+                self.set(0, &region.name, RegionSetting::Booking(it));
             }
         }
-        self.run_bookings(0);
+        self.follow_bookings(0);
     }
 
     /// Begins and ends the bookings that are due, as a leader does.
     pub fn run_bookings(&mut self, now: Ms) {
-        let due = self
-            .bookings
-            .extract_if(.., |it| it.0.max(self.lost_until) <= now);
-        for (_, region, slots) in Vec::from_iter(due) {
-            self.set(now, &region, RegionSetting::Booked(slots));
+        let is_due = self.bookings.first().is_some_and(|it| it.0 <= wall_s(now));
+        if is_due && self.lost_until <= now {
+            self.follow_bookings(now);
         }
+    }
+
+    fn follow_bookings(&mut self, now: Ms) {
+        let timetable = self.state.timetable(POOL).unwrap_or_default();
+        for edit in bookings::due(&timetable, wall_s(now)) {
+            self.edit(now, vec![Edit::Region(edit)]);
+        }
+        let next = bookings::next_settings(&timetable, wall_s(now)).into_iter();
+        self.bookings = next
+            .map(|(at_s, region, it)| (at_s, region.into(), it))
+            .collect();
     }
 
     fn set(&mut self, now: Ms, region: &str, setting: RegionSetting) {
@@ -233,6 +255,11 @@ impl Links for Coordinator {
     fn peer_delay(&mut self) -> Option<Duration> {
         Some(Duration::ZERO)
     }
+}
+
+/// Converts a replay time to the wall clock of the bookings, in seconds. Any date will do.
+fn wall_s(now: Ms) -> i64 {
+    1_800_000_000 + i64::from(now / 1_000)
 }
 
 /// Converts a replay time to the front-ends' clock.

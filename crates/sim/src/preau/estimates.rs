@@ -140,8 +140,9 @@ impl EstimateMeter {
         answers.push(Answer { now_s, enters_s });
     }
 
-    /// Records that a user is admitted now, after `waited_s`.
-    pub fn enters(&mut self, user: u32, now_s: u32, waited_s: f64) {
+    /// Records that a user is admitted now, after `waited_s`. If they read an estimate on arrival,
+    /// returns whether they are in by its higher figure.
+    pub fn enters(&mut self, user: u32, now_s: u32, waited_s: f64) -> Option<bool> {
         #[cfg(test)]
         self.first.enters(user, now_s);
         for answer in self.sample.remove(&user).unwrap_or_default() {
@@ -151,13 +152,14 @@ impl EstimateMeter {
         }
         let told = std::mem::take(&mut self.told_s[user as usize]).map(f64::from);
         if told[0] == 0.0 {
-            return;
+            return None;
         }
         self.made += 1;
         for (within, told) in self.within.iter_mut().zip(told) {
             *within += u64::from(waited_s <= told);
         }
         self.errors.add(waited_s, told[0]);
+        Some(waited_s <= told[1])
     }
 
     pub fn results(&self) -> Option<Estimates> {

@@ -290,8 +290,12 @@ impl Preau {
         let standing = self.queue(index).poll(time_of(run.now), called.id);
         debug_assert!(matches!(standing, UserState::Seated(_)), "{standing:?}");
         let waited_s = f64::from(run.now - run.since(user)) / 1_000.0;
-        self.estimates
-            .enters(user, Coordinator::cluster_s(run.now), waited_s);
+        let now_s = Coordinator::cluster_s(run.now);
+        if let Some(is_within) = self.estimates.enters(user, now_s, waited_s) {
+            let region = &mut run.meter.regions[usize::from(run.users.region[user as usize])];
+            region.estimates += 1;
+            region.estimates_within_p90 += u64::from(is_within);
+        }
         match self.interrupted.remove(&user) {
             Some(left) => run.resume(user, left),
             None => run.seat(user),

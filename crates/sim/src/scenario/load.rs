@@ -44,6 +44,9 @@ impl ScenarioFile {
                 // It is about the regions that this file replaces.
                 below.remove("lending");
             }
+            if let (Some(classes), Some(lending)) = (table.get("class"), below.get_mut("lending")) {
+                keep_bookings_of(classes, lending);
+            }
             table = lay_over(below, table);
             based = true;
         }
@@ -115,6 +118,18 @@ fn read(path: &Path) -> Result<(toml::Table, String), String> {
     let text = text.map_err(|e| format!("can't read {shown}: {e}"))?;
     let table = input::toml::deserialize(&text).map_err(|why| format!("{shown}: {why}"))?;
     Ok((table, text))
+}
+
+/// Drops a base's bookings for the classes that a file has replaced.
+fn keep_bookings_of(classes: &toml::Value, lending: &mut toml::Value) {
+    let classes = classes.as_array().map_or(&[][..], Vec::as_slice);
+    if let Some(toml::Value::Array(booked)) = lending.get_mut("class") {
+        booked.retain(|it| {
+            classes
+                .iter()
+                .any(|class| class.get("name") == it.get("name"))
+        });
+    }
 }
 
 fn lay_over(mut below: toml::Table, above: toml::Table) -> toml::Table {

@@ -7,7 +7,7 @@ mod check;
 mod load;
 mod sharing;
 
-pub use sharing::{Lending, ScenarioFile, Servers};
+pub use sharing::{ClassBooking, Lending, ScenarioFile, Servers};
 
 use quota::ClassPriority;
 use serde::Deserialize;

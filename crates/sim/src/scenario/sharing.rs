@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use quota::limits::MAX_BOOKINGS;
 use serde::de::value::{MapAccessDeserializer, StringDeserializer};
 use serde::de::{DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -44,22 +45,72 @@ pub struct Lending {
     /// Start and end of the time for which it books its nominal, by its own clock; or empty.
     #[serde(default)]
     pub booked: Vec<TimeOfDay>,
+    /// The slots that it books for its classes.
+    #[serde(default)]
+    pub class: Vec<ClassBooking>,
+}
+
+/// Slots that each region books for a class.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ClassBooking {
+    /// The name of the class.
+    pub name: String,
+    /// The slots, as a share of the region's nominal.
+    pub share: f64,
+    /// Start and end, by the region's own clock.
+    pub booked: [TimeOfDay; 2],
+    /// Whether the slots come on top of the nominal.
+    #[serde(default)]
+    pub on_top: bool,
+}
+
+fn check_times(field: &str, times: &[TimeOfDay], or_else: &str) -> Result<(), String> {
+    match times {
+        [from, to] if from.seconds < to.seconds => Ok(()),
+        _ => {
+            let given = Vec::from_iter(times.iter().map(TimeOfDay::to_string));
+            Err(format!(
+                "{field}: {given:?} given, expected a start and a later end{or_else}"
+            ))
+        }
+    }
+}
+
+impl Lending {
+    fn check(&mut self, scenario: &Scenario) -> Result<(), String> {
+        super::check::real("lending.limit", self.limit.unwrap_or(1.0), 0.0, 1.0)?;
+        if !self.booked.is_empty() {
+            check_times("lending.booked", &self.booked, ", or []")?;
+        }
+        if self.class.len() >= MAX_BOOKINGS {
+            let given = self.class.len();
+            return Err(format!(
+                "lending.class: {given} given, expected fewer than {MAX_BOOKINGS}"
+            ));
+        }
+        let classes = Vec::from_iter(scenario.classes().into_iter().map(|it| it.name));
+        for (at, it) in self.class.iter_mut().enumerate() {
+            let field = |name| format!("lending.class[{at}].{name}");
+            input::name::respell(&mut it.name, classes.iter().map(String::as_str));
+            if !classes.contains(&it.name) {
+                let (field, given) = (field("name"), &it.name);
+                return Err(format!(
+                    "{field}: {given:?} given, expected one of {classes:?}"
+                ));
+            }
+            super::check::real(&field("share"), it.share, 0.0, 1.0)?;
+            check_times(&field("booked"), &it.booked, "")?;
+        }
+        Ok(())
+    }
 }
 
 impl ScenarioFile {
     /// Checks the lending, and fits the regions to the servers.
     pub(super) fn fitted(mut self) -> Result<Self, String> {
-        super::check::real("lending.limit", self.lending.limit.unwrap_or(1.0), 0.0, 1.0)?;
-        match self.lending.booked[..] {
-            [] => {}
-            [from, to] if from.seconds < to.seconds => {}
-            ref times => {
-                let given = Vec::from_iter(times.iter().map(TimeOfDay::to_string));
-                return Err(format!(
-                    "lending.booked: {given:?} given, expected a start and a later end, or []"
-                ));
-            }
-        }
+        self.lending.check(&self.scenario)?;
         let shares = self.scenario.by_population(self.scenario.capacity);
         for (region, share) in self.scenario.region.iter_mut().zip(shares) {
             match self.servers {

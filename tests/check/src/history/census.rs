@@ -52,6 +52,10 @@ pub struct RegionCount {
     /// Slots that may idle for users who wait for that rate.
     #[serde(default)]
     pub kept_for_rate: u64,
+    /// Slots that its classes have booked, less the users of those who have entered since their
+    /// booking began.
+    #[serde(default)]
+    pub class_slots: u64,
     /// Slots that the cluster has reclaimed, and that may still carry sessions.
     pub reclaimed: u64,
     /// Users who are in.

@@ -163,7 +163,7 @@ impl Pool<'_> {
     }
 
     /// A region's sessions end early only as far as other regions need their slots. If its own
-    /// users wait beyond its nominal, that is another reason, and nothing is judged.
+    /// users wait or have booked beyond its nominal, that is another reason, and nothing is judged.
     fn debt_size(&self, region: usize, judged: &mut Judged) -> Finding {
         let count = |at| self.time.of(region, at);
         let may_keep = |at: usize| {
@@ -177,7 +177,7 @@ impl Pool<'_> {
         let mut last_excuse = None;
         (1..self.standings.len()).find_map(|at| {
             let (now, it) = (count(at), self.standings[at][region]);
-            let has_queue = now.waiting > 0 || now.queued > count(at - 1).queued;
+            let has_queue = now.waiting + now.class_slots > 0 || now.queued > count(at - 1).queued;
             if !it.is_sound || has_queue && it.most_users + it.idle() > now.nominal {
                 last_excuse = Some(at);
             }

@@ -47,12 +47,19 @@ impl<'a> Timeline<'a> {
         let around = (start..=end).map(|at| self.of(region, at));
         let (now, first) = (self.of(region, at), self.of(region, start));
         let withheld = around.clone().map(|it| it.withheld + it.reclaimed).max()?;
+        let class_slots = around.clone().map(|it| it.class_slots).max()?;
         let kept_for_rate = around.clone().map(|it| it.kept_for_rate).max()?;
         let is_cut_off = around.clone().any(|it| it.is_cut_off);
         let is_sound = !is_cut_off && !around.clone().any(|it| it.hinders_itself);
         let users = (at..=end).map(|at| self.of(region, at));
         let users = users.map(|it| it.sessions + it.waiting).min()?;
-        let up_to = |most: u64| users.min(most.saturating_sub(withheld)) * u64::from(is_sound);
+        // A class that has booked gets its region's slots first, also those of ended sessions.
+        let up_to = |most: u64| {
+            let users = users
+                .min(most.saturating_sub(withheld))
+                .saturating_sub(class_slots);
+            users * u64::from(is_sound)
+        };
         let recent = self.before(at, RECENT_NS + self.lag_ns).unwrap_or(0);
         let spare = match last.arrived.saturating_sub(self.of(region, recent).arrived) {
             0 => 0,
@@ -68,15 +75,15 @@ impl<'a> Timeline<'a> {
         Some(Standing {
             is_cut_off,
             is_sound,
-            withheld,
+            withheld: withheld + class_slots,
             kept_for_rate,
             spare,
             unlent: around.map(|it| it.unlent).max()?,
             served,
             wanted: up_to(now.ceiling.unwrap_or(u64::MAX)).min(paced),
             due: up_to(nominal).min(paced),
-            steady: up_to(nominal).min(stayed).min(paced),
-            asked: up_to(nominal).min(stayed),
+            steady: up_to(nominal.min(stayed + withheld)).min(paced),
+            asked: up_to(nominal.min(stayed + withheld)),
             most_users: first.sessions + first.waiting + last.arrived.saturating_sub(first.arrived),
         })
     }

@@ -1,7 +1,10 @@
 //! The five promises of sharing, on the state machines of the cluster and of gates.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod bookings;
+mod classes;
 mod cluster;
+mod estimates;
 mod foreign;
 mod lending;
 mod lowered;

@@ -143,6 +143,43 @@ fn block_holders_share_the_rate_whichever_renews_first() {
     }
 }
 
+#[test]
+fn block_holder_that_renews_seldom_gets_its_part_beside_a_busy_gate() {
+    for (pause_s, gates) in [(1, 1), (10, 1), (10, 2), (30, 1)] {
+        let mut world = region(&[&[Block][..], &vec![Gate; gates]].concat(), 120);
+        world.slow_down(0, pause_s * 1_000);
+        world.arrive(0, 0, 1_000);
+        world.run(2 * pause_s);
+        (1..=gates).for_each(|at| world.arrive(at, 0, 1_000));
+        world.run(2 * pause_s);
+        let entered = |world: &World| {
+            [
+                world.front_ends[0].portal.count.entered,
+                world.count(BRETAGNE).entered,
+            ]
+        };
+        let before = entered(&world);
+        world.run(120);
+        world.net.links.snapshot();
+        let [block, all] = [0, 1].map(|at| entered(&world)[at] - before[at]);
+        let part = 240 / (gates as u64 + 1);
+        let is_fair = block >= part * 9 / 10 && all - block >= (240 - part) / 2;
+        assert!(
+            is_fair && (216..=250).contains(&all),
+            "{pause_s} s: {block} of {all}"
+        );
+    }
+}
+
+#[test]
+fn block_holder_that_renews_seldom_keeps_the_whole_rate_beside_an_idle_gate() {
+    let mut world = region(&[Block, Gate], 600);
+    world.slow_down(0, 20_000);
+    world.arrive(0, 0, 4_000);
+    world.run(185);
+    assert!((1_700..=1_900).contains(&world.count(BRETAGNE).entered));
+}
+
 /// The judge knows of a rate of 600, and the cluster applies another.
 #[test]
 fn judge_finds_an_owner_that_gets_less_than_its_rate_allows() {

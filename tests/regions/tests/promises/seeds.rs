@@ -7,13 +7,16 @@ use std::ops::Range;
 use check::{Judged, Subject};
 use fastrand::Rng;
 use quota::{
-    Change, Command, Mode, NEWEST_VERSION, PortalSettings, Reclaim, RegionSetting, RemoveHolder,
-    Rules,
+    Change, ClassSlots, Command, Mode, NEWEST_VERSION, PortalSettings, Reclaim, RegionSetting,
+    RemoveHolder, Rules,
 };
 
 use crate::cluster::POOL;
 use crate::foreign::Vice;
 use crate::world::{BRETAGNE, Kind, World};
+
+/// In the pools of this seed and all higher ones, classes book slots too.
+const WITH_CLASSES: u64 = 1 << 40;
 
 fn pick<T: Copy>(random: &mut Rng, of: &[T]) -> T {
     of[random.usize(..of.len())]
@@ -144,15 +147,34 @@ fn change_lending(world: &mut World, random: &mut Rng) {
     }
 }
 
+/// Books slots for a class, begins that booking or ends it. Some of the class's users come.
+fn change_class_slots(world: &mut World, random: &mut Rng) {
+    let region = random.usize(..world.pool.regions.len());
+    let slots = random.u64(..=world.pool.regions[region].nominal);
+    let mut it = ClassSlots::new("exams", slots, world.now_ms.cast_signed(), i64::MAX);
+    it.has_begun = random.bool();
+    let it = Some(it).filter(|_| slots > 0 && random.u8(..4) > 0);
+    world.set(region, RegionSetting::ClassSlots("exam".into(), it));
+    for at in 0..world.front_ends.len() {
+        if world.foreign(at).is_none() && random.bool() {
+            world.arrive(at, 1, random.u64(..=slots / 2));
+        }
+    }
+}
+
 fn run(seed: u64, is_verbose: bool) -> World {
     let random = &mut Rng::with_seed(seed);
     let mut world = set_up(seed, random);
     world.is_verbose = is_verbose;
     let return_s = (world.pool.reclaim_ms + world.pool.ttl_ms) / 1_000;
     let mut lending = (seed / 6 % 2 == 1).then(|| Rng::with_seed(!seed));
+    let mut classes = (seed >= WITH_CLASSES).then(|| Rng::with_seed(seed / 2));
     for _ in 0..20 {
         if let Some(random) = &mut lending {
             change_lending(&mut world, random);
+        }
+        if let Some(random) = &mut classes {
+            change_class_slots(&mut world, random);
         }
         world.run(random.u64(1..return_s / 3));
         world.net.links.snapshot();
@@ -194,6 +216,12 @@ fn promises_hold_for_many_seeds() {
     for &subject in Subject::ALL.iter().filter(|it| it.needs_census()) {
         assert!(judged.of(subject) > 0, "no {}", subject.text());
     }
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn promises_hold_while_classes_book_slots() {
+    assert!(check(WITH_CLASSES..WITH_CLASSES + 36).of(Subject::Shortages) > 0);
 }
 
 #[test]

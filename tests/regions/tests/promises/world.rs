@@ -17,11 +17,17 @@ use quota::{
 };
 use regions::Portal;
 
+use crate::bookings::{Bookings, CLASSES, User};
 use crate::cluster::{Cluster, POOL};
 use crate::foreign::{Foreign, Vice};
 
 const TICK_MS: u64 = 200;
-const NAMES: [&str; 5] = ["bretagne", "corse", "normandie", "occitanie", "reunion"];
+pub const NAMES: [&str; 5] = ["bretagne", "corse", "normandie", "occitanie", "reunion"];
+const PRIORITIES: [ClassPriority; 3] = [
+    ClassPriority::Normal,
+    ClassPriority::First,
+    ClassPriority::Last,
+];
 pub const BRETAGNE: usize = 0;
 pub const CORSE: usize = 1;
 pub const NORMANDIE: usize = 2;
@@ -62,13 +68,14 @@ pub struct World {
     pub now_ms: u64,
     pub stay_ms: Range<u64>,
     history: Vec<Record>,
+    pub bookings: Bookings,
     /// Whether it prints each second.
     pub is_verbose: bool,
     random: fastrand::Rng,
 }
 
 impl World {
-    /// Returns a pool with the default settings and two classes.
+    /// Returns a pool with the default settings and three classes.
     pub fn new(version: u8, seed: u64, capacity: u64, nominals: &[u64]) -> Self {
         let mut cluster = Cluster {
             state: State::default(),
@@ -93,6 +100,7 @@ impl World {
             now_ms: 0,
             stay_ms: 30_000..90_000,
             history: Vec::new(),
+            bookings: Bookings::default(),
             is_verbose: false,
             random: fastrand::Rng::with_seed(seed),
         };
@@ -115,6 +123,7 @@ impl World {
 
     pub fn set(&mut self, region: usize, setting: RegionSetting) {
         self.settings[region].set(setting.clone());
+        self.bookings.follow(NAMES[region], &setting);
         self.net.links.edit(
             self.now_ms,
             Edit::Region(EditRegion::new(POOL, NAMES[region], setting)),
@@ -131,11 +140,8 @@ impl World {
             ttl_ms: Some(ttl_ms),
             drift_ppm: None,
         }));
-        rules.classes.push(Class {
-            name: "exams".into(),
-            weight: 1,
-            priority: ClassPriority::First,
-        });
+        let more = CLASSES.into_iter().zip(PRIORITIES).skip(1);
+        (rules.classes).extend(more.map(|(name, priority)| Class::new(name, 1, priority)));
         self.configure(Change::SetRules {
             pool: POOL.into(),
             rules,
@@ -175,8 +181,7 @@ impl World {
                 ..Default::default()
             };
             let mut gate = Gate::new(Queue::new(settings, self.random.u64(..)));
-            gate.queue
-                .set_classes([ClassPriority::Normal, ClassPriority::First]);
+            gate.queue.set_classes(PRIORITIES);
             gate.become_gate(format!("http://{name}"));
             gate.use_fence(Default::default());
             let keeper = Keeper::new(
@@ -231,12 +236,20 @@ impl World {
             Program::Gate(host, waiting) => (*host, waiting),
         };
         for _ in 0..users {
-            match self.net.hosts[host].gate.queue.arrive(now, class) {
+            let queue = &mut self.net.hosts[host].gate.queue;
+            match queue.arrive(now, class) {
                 Arrival::Seated(user) => {
+                    let known = User::of(queue, user.id);
+                    self.bookings
+                        .arrives(NAMES[it.region], at, &known, self.now_ms);
+                    self.bookings.enters(NAMES[it.region], &known, self.now_ms);
                     it.portal.arrive(1, 0);
                     it.portal.enter(self.now_ms, 1, user.id);
                 }
                 Arrival::Waiting(user, _) => {
+                    let known = User::of(queue, user.id);
+                    self.bookings
+                        .arrives(NAMES[it.region], at, &known, self.now_ms);
                     it.portal.arrive(1, 1);
                     waiting.insert(user.id);
                 }
@@ -288,6 +301,8 @@ impl World {
                         Event::Called(user) => {
                             if let UserState::Seated(_) = gate.queue.poll(now, user.id) {
                                 waiting.remove(&user.id);
+                                let known = User::of(&gate.queue, user.id);
+                                self.bookings.enters(NAMES[it.region], &known, self.now_ms);
                                 it.portal.enter(self.now_ms, 1, user.id);
                             }
                         }
@@ -320,6 +335,7 @@ impl World {
                 .saturating_sub(set.lending_limit.unwrap_or(u64::MAX))
                 .max(set.booked);
             region.nominal = region.nominal.max(set.booked);
+            region.class_slots = self.bookings.unused(NAMES[at]);
             let own = self.front_ends.iter().filter(|it| it.region == at);
             let made_up = own.clone().map(|it| match &it.program {
                 Program::Foreign(it) => it.made_up(),
@@ -389,5 +405,12 @@ impl World {
 
     pub fn judge(&self, judged: &mut Judged) -> Vec<Violation> {
         check::sharing::check(&self.history, judged)
+    }
+
+    /// Also judges the order at the gates. No user may have changed class.
+    pub fn judge_with_order(&self, judged: &mut Judged) -> Vec<Violation> {
+        let slack_ns = check::Limits::default().order_slack_ns;
+        let order = check::admission_order::check(&self.bookings.history, slack_ns, judged);
+        [self.judge(judged), order].concat()
     }
 }

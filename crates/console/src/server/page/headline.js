@@ -13,7 +13,8 @@ export const LEVELS = {
   mixed_releases: 'note', not_checked: 'note', class_paused: 'note', no_gates: 'note',
   overridden: 'note', school_calendar_ends: 'busy',
   no_admission: 'bad', idle_slots: 'bad', seated_refused: 'bad', places_lost: 'bad',
-  newcomers_lost: 'bad', paced: 'busy', short: 'busy', below_guarantee: 'bad',
+  newcomers_lost: 'bad', paced: 'busy', short: 'busy', no_slot: 'busy', class_slots: 'note',
+  below_guarantee: 'bad',
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
@@ -38,28 +39,48 @@ const hasWords = ({ gates, code }) => (gates.length ? NAMED.includes(code) : LEV
 
 // Returns the symptoms, and then all known causes.
 export function problemsOf({ reports, problems: found, limits = [], demo }, pools) {
-  const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits) : it));
-  problems.push(...pools.flatMap((pool) => shortages(pool, limits, problems)));
   // A region that waits for its guarantee is not full.
   const below = reports.filter((it) => it.code === 'below_guarantee');
-  const isTold = ({ kind, pool, regions }) => kind === 'full'
-    && regions.every(({ region }) => below.some((it) => it.pool === pool && it.region === region));
-  const causes = problems.filter((it) => !isTold(it));
+  const problems = found.flatMap((it) => (it.kind === 'full' ? byReason(it, limits, pools) : it));
+  problems.push(...pools.flatMap((pool) => shortages(pool, limits, problems)));
+  const causes = problems.flatMap((problem) => {
+    const isTold = ({ region }) =>
+      below.some((it) => it.pool === problem.pool && it.region === region);
+    if (problem.kind === 'no_slot') return isTold(problem) ? [] : problem;
+    if (problem.kind !== 'full') return problem;
+    const regions = problem.regions.filter((it) => !isTold(it));
+    return regions.length ? { ...problem, regions } : [];
+  });
   const ofUrgency = (urgent, kind) => reports.filter((it) => it.urgent === urgent)
     .map((it) => ({ ...it, kind: hasWords(it) ? it.code : kind }));
   const all = [...ofUrgency(true, 'gate_error'), ...causes, ...ofUrgency(false, 'gate_warning')];
   return all.map((it) => (demo && it.pool === DEMO_PORTAL.pool ? atDemoPortal(it, demo) : it));
 }
 
-// A region whose users wait for its rate is not full.
-function byReason({ pool, regions, ...full }, limits) {
-  const paced = limits.filter((it) => it.pool === pool && it.shortage?.reason === 'rate');
-  const rateOf = ({ region }) => paced.find((it) => it.region === region)?.new_users_per_minute;
-  const others = regions.filter((it) => !rateOf(it));
-  const slowed = regions.filter(rateOf).map((it) => ({ ...it, pool, rate: rateOf(it) }));
+// A region is not full if its users wait for its rate, or if it has no slot at all. If they wait
+// beside the slots that a class has booked, that comes on top.
+function byReason({ pool, regions, ...full }, limits, pools) {
+  const views = pools.find(({ name }) => name === pool)?.regions ?? [];
+  const [others, own] = [[], []];
+  for (const it of regions) {
+    const limit = limits.find((one) => one.pool === pool && one.region === it.region);
+    const isEmpty = views.find(({ name }) => name === it.region)?.held === 0 && !limit?.for_classes;
+    if (limit?.shortage?.reason === 'rate' && limit.new_users_per_minute) {
+      own.push({ ...it, pool, kind: 'paced', rate: limit.new_users_per_minute });
+    } else if (isEmpty && limit?.shortage) {
+      own.push({ ...it, pool, kind: 'no_slot', shortage: limit.shortage });
+    } else {
+      others.push(it);
+    }
+  }
+  const booked = limits.filter((it) => it.pool === pool && it.for_classes
+    && others.some(({ region }) => region === it.region));
+  const slots = booked.reduce((sum, it) => sum + it.for_classes, 0);
   return [
+    ...own.filter(({ kind }) => kind === 'no_slot'),
     ...(others.length ? [{ ...full, pool, regions: others }] : []),
-    ...slowed.map((it) => ({ ...it, kind: 'paced' })),
+    ...own.filter(({ kind }) => kind === 'paced'),
+    ...(slots ? [{ kind: 'class_slots', pool, regions: booked, slots }] : []),
   ];
 }
 
@@ -95,7 +116,9 @@ export function showProblems(problems, extra = '', shown = '') {
     const [title, advice] = typeof words === 'function' ? words(problem, name) : words;
     const isElsewhere = !problem.place && problem.regions?.length && problem.pool !== shown;
     const placed = isElsewhere ? t.inPool(problem.pool, title) : title;
-    const texts = { title: inOrder(placed), advice: inOrder(advice) };
+    const ask = problem.command && problem.ask && t.ask(problem.ask, named);
+    const steps = [advice, ask].filter(Boolean).join(' ');
+    const texts = { title: inOrder(placed), advice: inOrder(steps) };
     return { ...texts, command: inOrder(problem.command), level: LEVELS[problem.kind] };
   });
   const [worst, ...others] = worded;

@@ -147,6 +147,7 @@ function limitsOf(pool, region) {
   const booked = (own ? [own] : all).reduce((sum, it) => sum + Math.min(it.booked, it.unlent), 0);
   return [
     booked && t.bookedText(booked),
+    ...(own?.class_bookings ?? []).map((it) => t.classBooking(it, t.className(it.class))),
     own?.unlent > booked && t.unlentText(own.unlent),
     own?.new_users_per_minute && t.rateText(own.new_users_per_minute),
     !isOnePortal && own?.shortage && t.shortText(own.shortage, named),

@@ -29,6 +29,8 @@ const SEATED_PAUSE_S: u32 = 60;
 const ENDING_PAUSE_S: u32 = 10;
 /// Pause between two polls while a user whose turn it is is away, in seconds.
 const CALLED_PAUSE_S: u32 = 10;
+/// Users at the head of a class, other than the first, who poll often while they have no figure.
+const NEAR_IN_CLASS: u64 = 500;
 /// Time for which a browser keeps its seat after the session's end, in seconds. By the seat, the gate recognizes the
 /// user and says that the session is over.
 const KEEP_SEAT_S: u32 = 600;
@@ -122,7 +124,12 @@ impl Statuses {
                 let left_s = opens_unix_s.map(seconds_until);
                 self.polls.pause_before_opening_s(left_s, now, random)
             }
-            (None, false) => self.polls.pause_in_queue_s(place.ahead, wait, now, random),
+            (None, false) => {
+                // After a surge there is no figure, but a small class may have booked its slots.
+                let is_near = place.class > 0 && place.ahead < NEAR_IN_CLASS;
+                let ahead = if is_near { 0 } else { place.ahead };
+                self.polls.pause_in_queue_s(ahead, wait, now, random)
+            }
         };
         UserStatus {
             // Before the opening, there is no order yet.

@@ -75,8 +75,10 @@ Budget file:
   region = \"normandie\"      # or for_each_region = true
   days = \"mon-fri\"          # the start, as in [[pool.calendar]]
   time = \"08:45\"
-  ends = \"09:30\"
-  slots = 200_000           # default: its nominal
+  ends = \"17:00\"
+  slots = 200_000           # or percent, of its nominal (default: its nominal)
+  class = \"teachers\"        # so many users of this class enter at once (default: for all users)
+  on_top = true             # with class: beyond its nominal and other bookings (default: false)
 
   [[access]]                # optional: who may do what; see preau access --help
   name = \"gate.normandie\"  # as in the certificate

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::diagnosis::{Status, Survey, diagnose, shortages};
+use admin::diagnosis::{Needs, Status, Survey, diagnose, shortages};
 use admin::output::counted;
 use admin::output::pools::Pool;
 use api::status::Reason;
@@ -44,8 +44,13 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         && let Ok(budget) = cluster.usual_budget("").await
     {
         let action = "Raise the capacity or the ceiling, or book fewer: preau booking set --help";
+        let needs = budget
+            .pools
+            .first()
+            .map(|it| Needs::operator(&it.name, None));
+        let action = outcome.for_caller(action, needs);
         for why in budget.shortfalls() {
-            report.warning(format!("A booking no longer fits: {why}."), action);
+            report.warning(format!("A booking no longer fits: {why}."), &action);
         }
     }
     for node in status

@@ -36,7 +36,7 @@ impl State {
             return Ok(reply);
         }
         let now_ms = author.origin.map_or(self.now.0, |it| it.unix_ms);
-        let drafted = self.draft_request(edit, (now_ms / 1_000).cast_signed())?;
+        let drafted = self.draft_request(edit, author.by, (now_ms / 1_000).cast_signed())?;
         let Draft { pools, access, .. } = drafted.draft;
         let last_record = self.audit.last();
         let mut revised = Vec::new();
@@ -85,8 +85,13 @@ impl State {
         Ok(Reply::Configured(answer))
     }
 
-    fn draft_request(&self, request: &EditBudget, now_s: i64) -> Result<Drafted, Refusal> {
-        let drafted = Drafted::of(self, request, now_s)?;
+    fn draft_request(
+        &self,
+        request: &EditBudget,
+        by: CallerId,
+        now_s: i64,
+    ) -> Result<Drafted, Refusal> {
+        let drafted = Drafted::of(self, request, by, now_s)?;
         self.check(&drafted.draft.pools)?;
         drafted.draft.access.check(&self.access)?;
         Ok(drafted)
@@ -104,7 +109,11 @@ impl State {
             revision: self.revision,
             ..Self::default()
         };
-        for (name, mut to) in self.draft_request(request, now_s)?.draft.pools {
+        for (name, mut to) in self
+            .draft_request(request, CallerId::CLUSTER, now_s)?
+            .draft
+            .pools
+        {
             to.iter_mut().for_each(|it| it.recovers = false);
             trial.commit(name, to);
         }
@@ -137,6 +146,7 @@ impl State {
                 }
                 to.check_sums(self, name)?;
                 self.check_classes(name, to)?;
+                to.check_booked_classes()?;
             }
             self.check_unused(name, to.as_ref())?;
         }
@@ -174,13 +184,13 @@ impl State {
         };
         let Some(to) = to.filter(|to| !to.is_new) else {
             let what = format!("pool {name:?}");
-            check(&what, pool.held, "capacity and nominals")?;
+            check(&what, pool.leased(), "capacity and nominals")?;
             return check(&what, pool.promised, "reserves");
         };
         for region in pool.regions_by_name() {
             if !to.regions.contains_key(region.name.as_str()) {
                 let what = format!("region {:?} of pool {name:?}", region.name);
-                check(&what, region.leases.held, "nominal and ceiling")?;
+                check(&what, region.leases.leased(), "nominal and ceiling")?;
                 check(&what, region.reserves.promised, "reserves")?;
             }
         }
@@ -226,7 +236,7 @@ impl State {
         }
         let pool = &mut self.pools[index];
         pool.rebalance(self.now);
-        let over_by = (pool.held + pool.promised).saturating_sub(pool.capacity);
+        let over_by = (pool.leased() + pool.promised).saturating_sub(pool.capacity);
         (over_by > 0).then_some(OverCapacity {
             pool: name,
             over_by,
@@ -256,6 +266,7 @@ impl State {
         }
         let pool = &mut self.pools[pool];
         for &index in removed {
+            pool.set_class_slots(index, 0);
             if let Some(region) = pool.regions.remove(index) {
                 pool.region_names.remove(&region.name);
                 pool.demand = pool.demand_beside(&region);

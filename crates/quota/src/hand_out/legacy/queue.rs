@@ -2,9 +2,10 @@
 
 use super::accounts::{excess, lasting_parts, parts};
 use super::block::reclaim;
+use crate::admission::last_classes;
+use crate::admission::priority::{self, NO_USERS};
 use crate::admission::queue::users_who_count;
 use crate::admission::walk_in::Supply;
-use crate::admission::{last_classes, priority};
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::hand_out::admit::schedule;
@@ -127,8 +128,8 @@ fn decide(
     }
     let admissions = match mode {
         _ if free == 0 || queue.waiting.is_empty() => Vec::new(),
-        Mode::Frozen => state.admit_own(index, free),
-        _ if version >= 3 => state.admit_next(index, free),
+        Mode::Frozen => state.admit_own(index, &NO_USERS, free),
+        _ if version >= 3 => state.admit_next(index, &NO_USERS, free),
         _ => admit_next(state, index, free, settle),
     };
     let users: u64 = admissions.iter().map(|it| u64::from(it.users)).sum();
@@ -139,15 +140,21 @@ fn decide(
 fn admit_next(state: &mut State, index: LeaseIndex, free: u64, settle: bool) -> Vec<Admission> {
     let (now, is_strict) = (state.now, state.version() >= 2);
     state.admit_with(index, |priority, queue, buckets, rest| {
-        let mut next = priority::next_users(&queue.classes, priority, free);
+        let mut next = priority::next_users(&queue.classes, priority, &NO_USERS, free);
         if is_strict {
-            last_classes::hold_back_for_lag(queue, priority, now, &mut next);
+            last_classes::hold_back_for_lag(queue, priority, now, &mut next.others);
         }
         let classes = &mut queue.classes;
         let mut admissions = priority::admit(classes, priority, &next, buckets, rest);
         schedule(classes, &mut admissions, now, settle);
         if is_strict {
-            last_classes::enter_after_others(classes, priority, now, settle, &mut admissions);
+            last_classes::enter_after_others(
+                classes,
+                priority,
+                &next,
+                (now, settle),
+                &mut admissions,
+            );
             priority::assure(classes, &next, &admissions);
         }
         admissions

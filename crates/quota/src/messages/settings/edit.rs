@@ -42,7 +42,7 @@ impl Edit {
     /// Whether this changes what a budget file says of a pool.
     pub(crate) fn is_of_budget(&self) -> bool {
         match self {
-            Self::Region(it) => !matches!(it.setting, RegionSetting::Booked(_)),
+            Self::Region(it) => !it.setting.is_derived(),
             Self::Pool(it) => matches!(it.edit, PoolEdit::Since(_)),
             Self::Change(it) => !matches!(
                 it,
@@ -60,7 +60,10 @@ impl Edit {
     pub(crate) fn is_local(&self) -> bool {
         match self {
             Self::Change(it) => matches!(it, Change::SetPortal { .. } | Change::SetTerm { .. }),
-            Self::Region(it) => matches!(it.setting, RegionSetting::NewUsersPerMinute(_)),
+            Self::Region(it) => match &it.setting {
+                RegionSetting::Booking(booking) => booking.is_within_guarantee(),
+                other => matches!(other, RegionSetting::NewUsersPerMinute(_)),
+            },
             Self::Pool(_) => false,
         }
     }

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::limits::{MAX_CALENDAR_ENTRIES, MAX_EFFECTS};
 use crate::messages::check;
 use crate::messages::refusal::Refusal;
+use crate::messages::settings::class_booking::ClassSlots;
+use crate::messages::settings::region::RegionSetting;
 use crate::messages::settings::rules::Mode;
 
 /// A setting that an operator can override.
@@ -64,6 +66,8 @@ pub enum PoolEdit {
     Since(Vec<(String, i64)>),
     /// Ends an override. For a mode, it also ends what a plain opening or closure has set.
     EndOverride(Overridable),
+    /// The request's later changes remove only passes of this region, or those for all regions.
+    PassesOf(Option<String>),
 }
 
 impl EditPool {
@@ -117,6 +121,8 @@ pub enum Effect {
     Adopt(Option<u64>, Vec<Place>),
     /// The clock has gone back before the end of a place's plain opening or closure.
     RestorePlain(Place, String),
+    /// In this region, this booking for a class claims these slots, or none any more.
+    ClassSlots(String, String, Option<ClassSlots>),
 }
 
 impl FollowCalendar {
@@ -140,6 +146,9 @@ impl FollowCalendar {
             | Effect::RestorePlain(_, entry)
             | Effect::EndPause(_, entry) => check::name("entry", entry),
             Effect::Booked(_, slots) => check::slots("booked", *slots),
+            Effect::ClassSlots(_, name, it) => {
+                RegionSetting::ClassSlots(name.clone(), it.clone()).check(str::to_owned)
+            }
             Effect::Adopt(..) => Ok(()),
         })
     }

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod calendar;
 pub(crate) mod change;
+pub(crate) mod class_booking;
 pub(crate) mod dates;
 pub(crate) mod edit;
 pub(crate) mod layers;

@@ -9,7 +9,7 @@ use crate::messages::refusal::Refusal;
 /// A pass: a code that lets a limited number of users into a class, until a set time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pass {
-    /// Unique in the pool.
+    /// Unique in the pool. From cluster version 6 on, passes of different regions can share one.
     pub name: String,
     /// First eight bytes of the code's SHA-256. The cluster never learns the code itself.
     pub code_hash: u64,

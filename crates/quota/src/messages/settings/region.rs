@@ -1,16 +1,19 @@
 //! A region's lending limit, bookings and rate.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::mem::replace;
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{BOOKING_S, MAX_SLOTS, NEW_USERS_PER_MINUTE};
-use crate::messages::check;
+use crate::limits::{BOOKING_S, MAX_BOOKINGS, MAX_SLOTS, NEW_USERS_PER_MINUTE};
+use crate::messages::check::{self, invalid};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::calendar::When;
+use crate::messages::settings::class_booking::{BookedClass, ClassSlots};
 
 /// A time in which a region's slots must be free for it, once or every week.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Booking {
     /// Unique in its region.
@@ -21,6 +24,24 @@ pub struct Booking {
     pub duration_s: u32,
     /// The slots; the region's nominal if `None`.
     pub slots: Option<u64>,
+    /// Set if only the users of one class get the slots. This needs cluster version 6.
+    #[serde(skip)] // `Logged` has it
+    pub class: Option<BookedClass>,
+}
+
+// The recorded logs of releases have this text, so it names a class only if there is one.
+impl fmt::Debug for Booking {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("Booking");
+        fields.field("name", &self.name).field("when", &self.when);
+        fields
+            .field("duration_s", &self.duration_s)
+            .field("slots", &self.slots);
+        if let Some(class) = &self.class {
+            fields.field("class", class);
+        }
+        fields.finish()
+    }
 }
 
 impl Booking {
@@ -31,13 +52,19 @@ impl Booking {
             when,
             duration_s,
             slots,
+            class: None,
         }
+    }
+
+    /// Whether it only shares the region's own guarantee among its classes.
+    pub fn is_within_guarantee(&self) -> bool {
+        self.class.as_ref().is_some_and(|it| !it.is_on_top)
     }
 }
 
-/// One of the [`RegionSettings`] with its value. The position of a variant is its tag.
+/// One of the [`RegionSettings`] with its value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(from = "Logged", into = "Logged")]
 #[non_exhaustive]
 pub enum RegionSetting {
     /// [`RegionSettings::lending_limit`].
@@ -50,9 +77,71 @@ pub enum RegionSetting {
     NoBooking(String),
     /// [`RegionSettings::booked`]. Only the cluster sets it.
     Booked(u64),
+    /// One of [`RegionSettings::class_slots`], or its end. Only the cluster sets it.
+    ClassSlots(String, Option<ClassSlots>),
+}
+
+/// A [`RegionSetting`] in the log, where a released booking has no room for a class. The position
+/// of a variant is its tag.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "RegionSetting", rename_all = "snake_case")]
+enum Logged {
+    LendingLimit(Option<u64>),
+    NewUsersPerMinute(Option<u64>),
+    Booking(Booking),
+    NoBooking(String),
+    Booked(u64),
+    ClassBooking(Booking, BookedClass),
+    ClassSlots(String, Option<ClassSlots>),
+}
+
+impl From<RegionSetting> for Logged {
+    fn from(setting: RegionSetting) -> Self {
+        match setting {
+            RegionSetting::LendingLimit(it) => Self::LendingLimit(it),
+            RegionSetting::NewUsersPerMinute(it) => Self::NewUsersPerMinute(it),
+            RegionSetting::Booking(mut it) => match it.class.take() {
+                None => Self::Booking(it),
+                Some(class) => Self::ClassBooking(it, class),
+            },
+            RegionSetting::NoBooking(it) => Self::NoBooking(it),
+            RegionSetting::Booked(it) => Self::Booked(it),
+            RegionSetting::ClassSlots(name, it) => Self::ClassSlots(name, it),
+        }
+    }
+}
+
+impl From<Logged> for RegionSetting {
+    fn from(logged: Logged) -> Self {
+        match logged {
+            Logged::LendingLimit(it) => Self::LendingLimit(it),
+            Logged::NewUsersPerMinute(it) => Self::NewUsersPerMinute(it),
+            Logged::Booking(it) => Self::Booking(it),
+            Logged::ClassBooking(it, class) => Self::Booking(Booking {
+                class: Some(class),
+                ..it
+            }),
+            Logged::NoBooking(it) => Self::NoBooking(it),
+            Logged::Booked(it) => Self::Booked(it),
+            Logged::ClassSlots(name, it) => Self::ClassSlots(name, it),
+        }
+    }
 }
 
 impl RegionSetting {
+    /// Whether the leader derives it from the bookings and its clock.
+    pub fn is_derived(&self) -> bool {
+        matches!(self, Self::Booked(_) | Self::ClassSlots(..))
+    }
+
+    /// Returns the first cluster version that knows it.
+    pub(crate) fn version(&self) -> u8 {
+        match self {
+            Self::Booking(Booking { class: Some(_), .. }) | Self::ClassSlots(..) => 6,
+            _ => 5,
+        }
+    }
+
     /// Refuses invalid values. `field` turns the name of a field into its path.
     pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
         match self {
@@ -68,10 +157,20 @@ impl RegionSetting {
                 check::name(&field("name"), &it.name)?;
                 check::number(&field("duration_s"), it.duration_s, &BOOKING_S)?;
                 check::number(&field("slots"), it.slots.unwrap_or(1), &(1..=MAX_SLOTS))?;
+                if let Some(class) = &it.class {
+                    check::name(&field("class"), &class.name)?;
+                    let missing = || invalid(&field("slots"), "nothing", "the users of the class");
+                    it.slots.ok_or_else(missing)?;
+                }
                 it.when.check(field)
             }
             Self::NoBooking(name) => check::name(&field("no_booking"), name),
             Self::Booked(slots) => check::slots(&field("booked"), *slots),
+            Self::ClassSlots(name, it) => {
+                let field = |name: &str| field(&format!("class_slots.{name}"));
+                check::name(&field("booking"), name)?;
+                it.iter().try_for_each(|it| it.check(field))
+            }
         }
     }
 }
@@ -122,6 +221,8 @@ pub struct RegionSettings {
     pub bookings: Vec<Booking>,
     /// Slots that the bookings claim now. The leader sets them by its wall clock.
     pub booked: u64,
+    /// The bookings for classes that claim slots now, by name. The leader sets them too.
+    pub class_slots: BTreeMap<String, ClassSlots>,
 }
 
 impl RegionSettings {
@@ -134,6 +235,16 @@ impl RegionSettings {
                 It::NewUsersPerMinute(replace(&mut self.new_users_per_minute, to))
             }
             It::Booked(to) => It::Booked(replace(&mut self.booked, to)),
+            It::ClassSlots(name, to) => {
+                let before = self.class_slots.remove(&name);
+                if let Some(mut to) = to {
+                    // The leader's count is behind by the users who have entered meanwhile.
+                    let same = before.as_ref().filter(|it| it.is_same_as(&to));
+                    to.used = same.map_or(to.used, |it| it.used);
+                    self.class_slots.insert(name.clone(), to);
+                }
+                It::ClassSlots(name, before)
+            }
             It::Booking(to) => match self.find(&to.name) {
                 Ok(at) => It::Booking(replace(&mut self.bookings[at], to)),
                 Err(at) => {
@@ -152,6 +263,41 @@ impl RegionSettings {
     /// Returns the part of a nominal that is above the lending limit.
     pub fn never_lent(&self, nominal: u64) -> u64 {
         nominal.saturating_sub(self.lending_limit.unwrap_or(nominal))
+    }
+
+    /// The leader may add the slots of a new booking before it ends those of a removed one.
+    pub(crate) fn is_within_limits(&self) -> bool {
+        self.bookings.len() <= MAX_BOOKINGS && self.class_slots.len() <= 2 * MAX_BOOKINGS
+    }
+
+    /// Returns the booking of this name.
+    pub fn booking(&self, name: &str) -> Option<&Booking> {
+        self.bookings.get(self.find(name).ok()?)
+    }
+
+    /// Returns the slots that are booked for classes, and still wait for a user.
+    pub fn unused_class_slots(&self) -> u64 {
+        self.class_slots.values().map(ClassSlots::unused).sum()
+    }
+
+    /// Returns the part of them that the users of a class can take now.
+    pub(crate) fn begun_class_slots(&self, class: &str) -> u64 {
+        let all = self.class_slots.values();
+        let begun = all.filter(|it| it.has_begun && it.class == class);
+        begun.map(ClassSlots::unused).sum()
+    }
+
+    /// Counts users of a class who enter. They use up the booking that ends first.
+    pub(crate) fn use_class_slots(&mut self, class: &str, mut users: u64) {
+        while users > 0
+            && let Some(first) = (self.class_slots.values_mut())
+                .filter(|it| it.has_begun && it.class == class && it.unused() > 0)
+                .min_by_key(|it| it.ends_s)
+        {
+            let used = users.min(first.unused());
+            first.used += used;
+            users -= used;
+        }
     }
 
     fn find(&self, name: &str) -> Result<usize, usize> {
@@ -178,6 +324,8 @@ impl RegionSettings {
     pub fn all(&self) -> Vec<RegionSetting> {
         let mut all = self.changes(&Self::default());
         all.extend((self.booked > 0).then_some(RegionSetting::Booked(self.booked)));
+        let of_classes = self.class_slots.clone().into_iter();
+        all.extend(of_classes.map(|(name, it)| RegionSetting::ClassSlots(name, Some(it))));
         all
     }
 }

@@ -77,6 +77,16 @@ export const texts = (f) => {
       `${named(region)}: ${wait(waiting)}, and the portal fills gradually`,
       `There is room, but the limit is ${people(rate)} a minute.`,
     ],
+    no_slot: ({ region, waiting, shortage }, named) => [
+      `${named(region)} has no slot: ${wait(waiting)}`, why(shortage, named),
+    ],
+    class_slots: ({ regions: booked, slots: count }, named) => [
+      `${some(booked.map((it) => named(it.region)))}: ${
+        f.count(count, 'slot stays', 'slots stay')} free for a booking`,
+      'They serve everyone once the booking ends.',
+    ],
+    ask: ({ role, region }, named) => `Your role doesn’t allow this. Ask an admin${
+      role === 'admin' ? '' : ` or an operator of ${region ? named(region) : 'all regions'}`}.`,
     short: ({ regions: short, slots: count }, named) => [
       `${some(short.map((it) => named(it.region)))}: short of ${slots(count)}`,
       why(short[0].shortage, named),
@@ -207,6 +217,9 @@ export const texts = (f) => {
     // The chosen region.
     borrowsText: (n) => `Borrows ${slots(n)} from other regions.`,
     bookedText: (n) => `${f.count(n, 'slot is', 'slots are')} booked.`,
+    classBooking: (it, users) => `Booking “${it.booking}” (${users}): ${it.has_begun
+      ? `${f.number(it.used)} of ${slots(it.slots)} used`
+      : `${slots(it.slots)} from ${f.time(it.begins_unix_s * 1000)}`}.`,
     unlentText: (n) => `Never lends ${slots(n)}.`,
     lacks: (n) => `${f.compact(n)} short`,
     shortText: (it, named) => `Short of ${slots(it.slots)}. ${why(it, named)}`,

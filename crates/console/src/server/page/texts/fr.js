@@ -16,7 +16,7 @@ export const texts = (f) => {
   const classes = new Map(Object.entries({
     everyone: 'tout le monde', teachers: 'enseignants', pupils: 'élèves', candidates: 'candidats',
     exam: 'candidats aux examens', exams: 'candidats aux examens',
-    ecoles: 'écoles', colleges: 'collèges', lycees: 'lycées',
+    ecoles: 'écoles', colleges: 'collèges', lycees: 'lycées', lessons: 'cours',
   }));
   const className = (name) => classes.get(name) ?? name;
   const cause = 'Si aucune autre ligne n’en donne la cause, lisez le journal des salles d’attente.';
@@ -101,6 +101,19 @@ export const texts = (f) => {
       `${named(region)} : ${wait(waiting)}, le portail se remplit peu à peu`,
       `Il reste des places, mais la limite est de ${people(rate)} par minute.`,
     ],
+    no_slot: ({ region, waiting, shortage }, named) => [
+      `${named(region)} : aucune place. ${wait(waiting)}`, why(shortage, named),
+    ],
+    class_slots: ({ regions: booked, slots: count }, named) => [
+      `${some(booked.map((it) => named(it.region)))} : ${
+        f.count(count, 'place reste libre', 'places restent libres')} pour une réservation`,
+      'Elles servent à tous quand la réservation prend fin.',
+    ],
+    ask: ({ role, region }, named) => {
+      const whose = region ? `de ${named(region)}` : 'national';
+      const other = role === 'admin' ? '' : ` ou à un opérateur ${whose}`;
+      return `Votre rôle ne le permet pas : demandez à un administrateur${other}.`;
+    },
     short: ({ regions: short, slots: count }, named) => [
       `${some(short.map((it) => named(it.region)))} : il manque ${slots(count)}`,
       why(short[0].shortage, named),
@@ -257,6 +270,11 @@ export const texts = (f) => {
     // La région choisie.
     borrowsText: (n) => `Emprunte ${slots(n)} aux autres régions.`,
     bookedText: (n) => `${f.count(n, 'place est réservée', 'places sont réservées')}.`,
+    classBooking: (it, users) => (it.has_begun
+      ? `Réservation « ${it.booking} » (${users}) : ${
+        f.count(it.used, 'place utilisée', 'places utilisées')} sur ${f.number(it.slots)}.`
+      : `Réservation « ${it.booking} » (${users}) : ${slots(it.slots)} dès ${
+        f.time(it.begins_unix_s * 1000)}.`),
     unlentText: (n) => `Garde toujours ${slots(n)}.`,
     lacks: (n) => `il manque ${f.compact(n)}`,
     shortText: (it, named) => `Il manque ${slots(it.slots)}. ${why(it, named)}`,
