@@ -1,5 +1,5 @@
 """Checks what `preau replay --policy preau,ideal --output json` says of the morning: how close the rules come to
-a queue that knows everything at once."""
+a queue that knows everything at once. The second file is the morning with bookings until 9:30."""
 
 import json
 import sys
@@ -21,7 +21,9 @@ def main():
         holds(f"seated by {by}, to ideal", part, 0.98, part >= 0.98)
     slower = preau["wait_p90_s"] / ideal["wait_p90_s"]
     holds("wait p90, to ideal", slower, 1.05, slower <= 1.05)
-    use = preau["utilisation_while_waiting"]
+    holds("wait p90, in seconds", preau["wait_p90_s"], 580, preau["wait_p90_s"] < 580)
+    with open(sys.argv[2], encoding="utf-8") as file:
+        use = json.load(file)[0]["utilisation_while_waiting"]
     holds("use while someone waits", use, 0.99, use >= 0.99)
     inversions = preau["inversions_per_million"]
     holds("inversions per million", inversions, 1_000, inversions < 1_000)

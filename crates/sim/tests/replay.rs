@@ -1,9 +1,7 @@
 //! Replays small mornings and checks their figures.
 #![allow(clippy::unwrap_used)]
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
 
 use sim::{Fault, Morning, PolicyKind, Results, Scenario, ScenarioFile};
 
@@ -265,20 +263,19 @@ fn scale_out_of_range_or_without_users_left_is_refused() {
     );
 }
 
-/// Runs the real rules on a small morning. That takes seconds, so tests share the results.
-fn replay_once(name: &str) -> Results {
-    static RUNS: Mutex<BTreeMap<String, Arc<OnceLock<Results>>>> = Mutex::new(BTreeMap::new());
-    let run = Arc::clone(RUNS.lock().unwrap().entry(name.into()).or_default());
-    run.get_or_init(|| replay(&morning(name, 0.002, 1), PolicyKind::Preau))
-        .clone()
-}
-
-/// Runs the real rules and the ideal queue on a morning that is small enough for a debug build.
+/// Runs the real rules on a small morning, and the ideal queue beside them.
+///
+/// The ideal books no slot, so the regions book only their rush here. `.ci/check_replay.py` judges
+/// what the shipped bookings cost.
 fn replay_with_ideal(name: &str) -> (Results, Results) {
-    let real = replay_once(name);
-    let ideal = replay(&morning(name, 0.002, 1), PolicyKind::Ideal);
+    let mut file = ScenarioFile::load(&file(name)).unwrap();
+    file.scenario = file.scenario.scaled(0.002).unwrap();
+    file.lending.class.clear();
+    file.lending.booked[1].seconds = (9 * 60 + 30) * 60;
+    let morning = Morning::of(file, 1);
+    let real = replay(&morning, PolicyKind::Preau);
     assert_eq!(real.max_over_budget, 0, "{name}: {real:?}");
-    (real, ideal)
+    (real, replay(&morning, PolicyKind::Ideal))
 }
 
 fn is_about(real: f64, ideal: f64, part: f64) -> bool {
@@ -309,7 +306,7 @@ fn preau_comes_close_to_the_ideal_queue() {
 #[ignore = "long: replays whole mornings"]
 fn users_wait_about_as_long_as_they_are_told() {
     for name in ["2021-04-06.toml", "front-end-killed.toml", "waves.toml"] {
-        let run = replay_once(name);
+        let run = replay(&morning(name, 0.002, 1), PolicyKind::Preau);
         let told = run.estimates.unwrap();
         // With so few users, chance decides more than in a real morning.
         assert!(told.error_percent <= 20.0, "{name}: {told:?}");

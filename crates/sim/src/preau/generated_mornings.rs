@@ -34,6 +34,8 @@ fn smaller(regions: usize, users: f64, capacity: f64) -> Scenario {
     scenario.region.truncate(regions);
     (scenario.users, scenario.capacity) = (users as u64, capacity as u64);
     scenario.front_ends.count = 1;
+    // A budget's default. These small mornings don't follow the national budget's settings.
+    scenario.rules.priority_after_s = 600;
     let nominals = scenario.by_population(scenario.capacity * 3 / 4);
     for (region, nominal) in scenario.region.iter_mut().zip(nominals) {
         region.nominal = nominal;
