@@ -85,6 +85,12 @@ enum What {
 pub fn marks(mut records: Vec<(v1::AuditRecord, Option<v1::RegionEdited>)>) -> Vec<Mark> {
     records.sort_by_key(|(record, _)| record.number);
     let mut marks: Vec<Mark> = Vec::new();
+    // A new pool has no lines yet on which its first settings could show.
+    let created = records
+        .iter()
+        .filter(|it| crate::report::created_pool(&it.0).is_some());
+    let created_ms = Vec::from_iter(created.map(|it| it.0.unix_ms));
+    records.retain(|(record, edit)| edit.is_none() || !created_ms.contains(&record.unix_ms));
     let of_record = |(record, edit)| match edit {
         Some(edit) => {
             let words = |language| Description::of_edit(&record, &edit, language);

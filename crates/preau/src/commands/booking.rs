@@ -385,7 +385,8 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     };
     let changed = cluster.edit_pool(&pool.name, decide).await;
     let changed = changed.map_err(say_what_operators_may)?;
-    if let Some(it) = replaced {
+    // Operators book for classes, and may not know the names that others have taken.
+    if let Some(it) = replaced.filter(|it| it.class.is_some() || booking.class.is_some()) {
         let before = booking::text(&it, &region.zone);
         warn(&format!(
             "this replaces booking {:?}: {before}. To have both, set that one again under another \

@@ -49,7 +49,11 @@ impl Load {
             ));
         };
         let regions: Vec<String> = pool.regions.iter().map(|r| r.name.clone()).collect();
-        let classes: Vec<String> = pool.rules.classes.iter().map(|c| c.name.clone()).collect();
+        let mut classes: Vec<String> = pool.rules.classes.iter().map(|c| c.name.clone()).collect();
+        // Only a pass gives the last class of `france.toml`, so the demo has no such user.
+        if classes.len() > 1 {
+            classes.pop_if(|it| it == "lessons");
+        }
         let (assumed, pupils) = morning::pupils(&regions, &classes, scale)?;
         Ok(Self {
             rng: fastrand::Rng::with_seed(seed),

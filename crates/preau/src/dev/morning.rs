@@ -64,8 +64,6 @@ impl Assumed {
         let known = |name: &str| match name {
             "teachers" => Some(self.teachers),
             "exams" => Some(self.exams),
-            // Only a pass gives this class of `france.toml`.
-            "lessons" => Some(0.0),
             _ => None,
         };
         let sum: f64 = names.iter().filter_map(|name| known(name)).sum();

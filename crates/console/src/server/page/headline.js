@@ -46,8 +46,7 @@ export function problemsOf({ reports, problems: found, limits = [], demo }, pool
   const causes = problems.flatMap((problem) => {
     const isTold = ({ region }) =>
       below.some((it) => it.pool === problem.pool && it.region === region);
-    if (problem.kind === 'no_slot') return isTold(problem) ? [] : problem;
-    if (problem.kind !== 'full') return problem;
+    if (!['full', 'no_slot'].includes(problem.kind)) return problem;
     const regions = problem.regions.filter((it) => !isTold(it));
     return regions.length ? { ...problem, regions } : [];
   });
@@ -68,7 +67,7 @@ function byReason({ pool, regions, ...full }, limits, pools) {
     if (limit?.shortage?.reason === 'rate' && limit.new_users_per_minute) {
       own.push({ ...it, pool, kind: 'paced', rate: limit.new_users_per_minute });
     } else if (isEmpty && limit?.shortage) {
-      own.push({ ...it, pool, kind: 'no_slot', shortage: limit.shortage });
+      own.push({ pool, kind: 'no_slot', regions: [{ ...it, shortage: limit.shortage }] });
     } else {
       others.push(it);
     }

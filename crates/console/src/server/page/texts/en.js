@@ -77,7 +77,7 @@ export const texts = (f) => {
       `${named(region)}: ${wait(waiting)}, and the portal fills gradually`,
       `There is room, but the limit is ${people(rate)} a minute.`,
     ],
-    no_slot: ({ region, waiting, shortage }, named) => [
+    no_slot: ({ regions: [{ region, waiting, shortage }] }, named) => [
       `${named(region)} has no slot: ${wait(waiting)}`, why(shortage, named),
     ],
     class_slots: ({ regions: booked, slots: count }, named) => [

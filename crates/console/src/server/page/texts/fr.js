@@ -101,7 +101,7 @@ export const texts = (f) => {
       `${named(region)} : ${wait(waiting)}, le portail se remplit peu à peu`,
       `Il reste des places, mais la limite est de ${people(rate)} par minute.`,
     ],
-    no_slot: ({ region, waiting, shortage }, named) => [
+    no_slot: ({ regions: [{ region, waiting, shortage }] }, named) => [
       `${named(region)} : aucune place. ${wait(waiting)}`, why(shortage, named),
     ],
     class_slots: ({ regions: booked, slots: count }, named) => [
