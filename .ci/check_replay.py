@@ -23,7 +23,7 @@ def main():
     holds("wait p90, to ideal", slower, 1.05, slower <= 1.05)
     holds("wait p90, in seconds", preau["wait_p90_s"], 580, preau["wait_p90_s"] < 580)
     with open(sys.argv[2], encoding="utf-8") as file:
-        use = json.load(file)[0]["utilisation_while_waiting"]
+        use = json.load(file)["utilisation_while_waiting"]
     holds("use while someone waits", use, 0.99, use >= 0.99)
     inversions = preau["inversions_per_million"]
     holds("inversions per million", inversions, 1_000, inversions < 1_000)
