@@ -64,10 +64,11 @@ impl RegionLimits {
     pub fn class_slots_text(&self) -> Option<String> {
         let unused = self.class_bookings.iter().filter(|it| it.used < it.slots);
         let until = zoned_text(unused.clone().map(|it| it.ends_unix_s).max()?);
-        let coming = unused.clone().filter(|it| !it.has_begun);
-        let from = coming.map(|it| it.begins_unix_s).min();
-        let from = from.filter(|_| unused.clone().all(|it| !it.has_begun));
-        let from = from.map_or(String::new(), |it| format!("from {} ", zoned_text(it)));
+        let begins_s = unused.clone().map(|it| it.begins_unix_s).min()?;
+        let from = match unused.clone().any(|it| it.has_begun) {
+            true => String::new(),
+            false => format!("from {} ", zoned_text(begins_s)),
+        };
         let slots: u64 = unused.clone().map(|it| it.slots - it.used).sum();
         let classes = BTreeSet::from_iter(unused.map(|it| format!("{:?}", it.class)));
         let classes = Vec::from_iter(classes).join(" and ");

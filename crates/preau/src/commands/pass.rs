@@ -235,6 +235,9 @@ async fn beside_booking(
     (pool, region, class): (&str, &str, &str),
     until: &TypedTime,
 ) -> Result<TypedTime, Failure> {
+    if region.is_empty() {
+        return Ok(until.clone());
+    }
     // Older nodes know neither this call nor such bookings.
     let regions = cluster.regions(pool, false).await.unwrap_or_default();
     let bookings = Settings::of_cluster(&regions).of(pool, region).bookings;
