@@ -3,7 +3,7 @@
 //!
 //! Users of the class [`LAST`] are admitted only while no user of another class waits in their
 //! region. Among themselves, users of this class have no strict order: the slot of one can go to a
-//! later user of another class. Those on booked slots wait for no other class, and
+//! later user of another class. Users on booked slots wait for no other class, and
 //! [`class_bookings`] judges that the users of any booked class enter at once.
 //!
 //! The cluster promises this only for front-ends that are in touch with it. A front-end that is cut off can't

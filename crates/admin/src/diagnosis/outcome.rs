@@ -196,7 +196,7 @@ impl Outcome {
         findings
     }
 
-    /// Returns advice, with whom to ask if the reader may not follow it.
+    /// Returns advice. If the caller may not follow it, a last line names the role that may.
     pub fn for_caller(&self, advice: &str, needs: Option<Needs>) -> String {
         match needs.and_then(|it| it.unless_met_by(self.caller.as_ref())) {
             Some(needs) => format!("{advice}\n  {}", needs.text()),

@@ -1,4 +1,4 @@
-//! Who may follow a piece of advice. A reader who may not is told whom to ask.
+//! The role that a piece of advice needs. A caller without it is sent to an admin or operator.
 
 use api::v1;
 use serde::Serialize;

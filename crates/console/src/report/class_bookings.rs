@@ -10,7 +10,7 @@ use quota::RegionSetting;
 use super::sharing::Shared;
 
 /// Gives each region of a pool the bookings that lasted at some time of a period. The audit `trail`
-/// has those that have ended, newest first, and the cluster's `regions` have the others.
+/// has the ended bookings, newest first, and the cluster's `regions` have the running ones.
 pub fn add_class_bookings(
     all: &mut [Shared],
     (pool, from_s, until_s): (&str, i64, i64),

@@ -43,7 +43,7 @@ Examples:
   preau pass add exam --class teachers --until \"2027-04-09 18:00\" --most 400
   preau pass add exam --class teachers --until 3d --most 400 --portal https://ent.example")]
 struct Add {
-    /// Name of the pass, unique among those that are valid in its region.
+    /// Name of the pass. No other pass that is valid in its region may have it.
     name: String,
     /// Class that its users get, as in the pool's rules.
     #[arg(long, value_name = "CLASS")]

@@ -11,7 +11,7 @@ pub(crate) struct Demand {
     pub lacks: Lacks,
 }
 
-/// The slots that a region asks for, including those that it has. They decide the shares.
+/// The slots that a region asks for, including the slots that it holds. They decide the shares.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Asked {
     /// The need without spare slots. No session ends early for those.

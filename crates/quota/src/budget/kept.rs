@@ -59,7 +59,7 @@ impl Kept {
         };
     }
 
-    /// Keeps all that the allocator allows a queue now. The next [`Kept::count`] sorts it out.
+    /// Keeps the slots that a queue may take now. The next [`Kept::count`] frees the unneeded ones.
     pub fn allow_queue(&mut self, allowed: u64, (unlent, announced): (u64, u64), now: ClusterTime) {
         self.slots = allowed.max(announced).max(self.slots.min(unlent));
         if allowed >= announced {

@@ -227,12 +227,12 @@ impl RegionOutlook {
         booked + parts(users * self.slots_per_user) + u64::from(users > 0.0)
     }
 
-    /// Users whom the rate admits in a step.
+    /// Returns the most users that the region's rate admits in a step.
     fn most_users(&self, step: Step) -> f64 {
         self.rate * f64::from(step.until_s - step.from_s)
     }
 
-    /// Returns the next users, if the region can fill `free` slots. Those on booked slots use them.
+    /// Returns the next users for `free` slots, and uses up the booked slots that they take.
     fn next_users(&mut self, rules: &Rules, priority: &Priority, step: Step, free: u64) -> Next {
         let set_aside = free.min(self.booked.unused_class_slots());
         let (mut booked, mut left) = (NO_USERS, set_aside.min(parts(self.most_users(step))));

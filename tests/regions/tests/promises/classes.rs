@@ -41,7 +41,7 @@ fn begin(world: &mut World, class: u8) {
     (world.bookings).promise("corse", (class, 30), world.now_ms, 600);
 }
 
-/// Lets so many users come to each gate, one a second.
+/// Sends users of a class to each gate, one a second.
 fn come(world: &mut World, class: u8, users: u64) {
     for _ in 0..users {
         (0..GATES).for_each(|at| world.arrive(at, class, 1));
@@ -49,7 +49,7 @@ fn come(world: &mut World, class: u8, users: u64) {
     }
 }
 
-/// Returns the slots that Corse has set aside, and those that its booking has used.
+/// Returns the slots that Corse has set aside, and the slots that its booking has used.
 fn figures(world: &World) -> (u64, u64) {
     let corse = world.net.links.state.region_details(POOL).remove(CORSE);
     let used = corse.settings.class_slots.values().map(|it| it.used).sum();

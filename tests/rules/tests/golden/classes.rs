@@ -26,7 +26,7 @@ fn follow(time_ms: u64, revision: u64, has_begun: Option<bool>) -> LogEntry {
     LogEntry::new(time_ms, vec![Operation::from(request).into()])
 }
 
-/// Corse's front-end has these sessions. One user of each of so many classes waits.
+/// Corse's front-end has these sessions. One user waits in each of the first `classes`.
 fn report(second: u32, in_use: u64, classes: u8) -> LogEntry {
     let bucket = |class| Bucket {
         class,

@@ -77,7 +77,7 @@ Budget file:
   time = \"08:45\"
   ends = \"17:00\"
   slots = 200_000           # or percent, of its nominal (default: its nominal)
-  class = \"teachers\"        # so many users of this class enter at once (default: for all users)
+  class = \"teachers\"        # only users of this class get the slots (default: all users)
   on_top = true             # with class: beyond its nominal and other bookings (default: false)
 
   [[access]]                # optional: who may do what; see preau access --help
