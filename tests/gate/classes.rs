@@ -57,6 +57,12 @@ async fn pupils_with_a_booked_pass_pass_a_long_queue_and_leave_no_slot_idle() {
     sleep(begins.duration_since(Timestamp::now()).try_into().unwrap()).await;
 
     let region = || cluster.json(&["region", "show", POOL, REGION]);
+    // The leader commits the beginning a moment after its time.
+    let limits = || region()["limits"].take();
+    until("the booking's beginning", async || {
+        limits()["class_bookings"][0]["has_begun"] == true
+    })
+    .await;
     let status = cluster.run(&["status"]);
     let said = "class \"lessons\" has 30 booked slots left until";
     assert!(
@@ -73,7 +79,7 @@ async fn pupils_with_a_booked_pass_pass_a_long_queue_and_leave_no_slot_idle() {
     assert!(*longest < Duration::from_secs(10), "{waits:?}");
     let listed = cluster.json(&["booking", "list"])["bookings"][0].take();
     assert_eq!(
-        (&listed["used"], &region()["limits"]["for_classes"]),
+        (&listed["used"], &limits()["for_classes"]),
         (&30.into(), &0.into())
     );
 
