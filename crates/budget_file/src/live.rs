@@ -5,12 +5,24 @@ use std::collections::BTreeSet;
 use api::v1;
 use api::v1::change::Change;
 use api::v1::edit::Edit;
-use quota::EditRegion;
+use jiff::Timestamp;
+use quota::{EditRegion, RegionSetting};
 
 use super::budget::Budget;
+use super::past::{is_over, listed};
 use super::pool::Pool;
 use super::region::Region;
 use super::settings::Settings;
+
+/// Bookings that a cluster has and a file lacks.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct MissingBookings {
+    /// The edits that add them to the file's settings.
+    pub edits: Vec<EditRegion>,
+    /// The first few in words, or `None` if there is none.
+    pub names: Option<String>,
+}
 
 impl Budget {
     /// Returns the budget of a cluster's pools, without roles.
@@ -44,6 +56,30 @@ impl Budget {
             }
             pool.calendar.sort_by(|a, b| a.name.cmp(&b.name));
         }
+    }
+
+    /// Returns the cluster's bookings for classes that the file lacks, unless they are over. The
+    /// operators of regions make them by commands, so the file's author may not know them.
+    pub fn missing_class_bookings(&self, cluster: &Settings) -> MissingBookings {
+        let (mut edits, mut names) = (Vec::new(), Vec::new());
+        let now_s = Timestamp::now().as_second();
+        for pool in &self.pools {
+            for region in &pool.regions {
+                let own = self.settings.of(&pool.name, &region.name);
+                for it in cluster.of(&pool.name, &region.name).bookings {
+                    if it.class.is_some()
+                        && own.booking(&it.name).is_none()
+                        && !is_over(&it, region, now_s)
+                    {
+                        names.push(format!("{:?} of region {:?}", it.name, region.name));
+                        let booking = RegionSetting::Booking(it);
+                        edits.push(EditRegion::new(&pool.name, &region.name, booking));
+                    }
+                }
+            }
+        }
+        let names = listed(names);
+        MissingBookings { edits, names }
     }
 }
 

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::v1;
 use calendar::Rule;
 use jiff::Timestamp;
-use quota::CalendarEntry;
+use quota::{Booking, CalendarEntry};
 
 use super::budget::Budget;
 use super::pool::Pool;
+use super::region::Region;
 use super::settings::Settings;
 
 /// An entry that has a last date.
@@ -117,16 +118,12 @@ impl Budget {
         let now_s = Timestamp::now().as_second();
         Vec::from_iter(self.pools.iter().filter_map(|pool| {
             let over = pool.regions.iter().flat_map(|region| {
-                let zone = Some(&*region.zone).filter(|it| !it.is_empty());
                 let bookings = self
                     .settings
                     .of(&pool.name, &region.name)
                     .bookings
                     .into_iter();
-                let over = bookings.filter(move |it| {
-                    let after_s = now_s - i64::from(it.duration_s);
-                    Rule::of(&it.when, zone).is_some_and(|it| it.next(after_s).is_none())
-                });
+                let over = bookings.filter(move |it| is_over(it, region, now_s));
                 over.map(|it| format!("{:?} of region {:?}", it.name, region.name))
             });
             Some(format!(
@@ -139,8 +136,15 @@ impl Budget {
     }
 }
 
+/// Whether a booking's last occurrence has ended.
+pub(crate) fn is_over(booking: &Booking, region: &Region, now_s: i64) -> bool {
+    let zone = Some(&*region.zone).filter(|it| !it.is_empty());
+    let after_s = now_s - i64::from(booking.duration_s);
+    Rule::of(&booking.when, zone).is_some_and(|it| it.next(after_s).is_none())
+}
+
 /// Names the first few, or returns `None` if there is none.
-fn listed(names: Vec<String>) -> Option<String> {
+pub(crate) fn listed(names: Vec<String>) -> Option<String> {
     const MOST: usize = 4;
     let first = names
         .get(..MOST.min(names.len()))

@@ -135,11 +135,64 @@ async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
         refusal.contains(r#"class of booking "bac" in region "corse""#),
         "{refusal}"
     );
-    let said = cluster.preau_with(&["apply", "-f", "-"], BUDGET).err;
+}
+
+#[tokio::test]
+async fn file_keeps_the_bookings_of_operators_until_they_are_over() {
+    let cluster = with_operators().await;
+    let apply = |flags: &str, file: &str| {
+        let words = Vec::from_iter("apply -f -".split(' ').chain(flags.split_whitespace()));
+        cluster.preau_with(&words, file)
+    };
+    for (caller, what) in [
+        ("corse", "latin --slots 30 --at tomorrow_8:00 --ends 15m"),
+        ("corse", "greek --slots 5 --days sat --time 14h --ends 15h"),
+        (
+            "admin",
+            "bac --slots 9 --on-top --at tomorrow_11:00 --ends 15m",
+        ),
+    ] {
+        let line = format!("booking set ent corse {what} --class lessons");
+        run(&cluster, caller, &line).ok();
+    }
+    let export = cluster.run(&["export"]);
+    for flags in ["", "--keep-overrides", "--keep-overrides --prune"] {
+        let said = apply(flags, BUDGET);
+        let note = r#"although the file lacks them: "bac" of region "corse", "greek""#;
+        assert!(said.err.contains(note), "{flags}: {}", said.err);
+        assert!(said.ok().contains("nothing to change"), "{flags}");
+    }
+    let without_class = BUDGET.replace(r#", { name = "lessons" }"#, "");
+    for flags in ["--dry-run", ""] {
+        let ran = apply(flags, &without_class);
+        let says = |it| ran.err.contains(it);
+        assert!(
+            ran.code == 1 && says("preau booking remove") && says("class of booking"),
+            "{ran}"
+        );
+    }
+    let smaller = BUDGET.replace(r#""corse", nominal = 50"#, r#""corse", nominal = 20"#);
+    let said = apply("--dry-run", &smaller).err;
     assert!(
-        said.contains(r#"this file removes booking "latin""#),
+        said.contains(r#"all its slots: pool "ent": booking "latin""#),
         "{said}"
     );
+    assert_eq!(cluster.run(&["export"]), export);
+
+    let said = apply("--prune", BUDGET).err;
+    assert!(said.contains("this removes bookings for classes"), "{said}");
+    assert!(!cluster.run(&["export"]).contains("latin"));
+    cluster.run(&["budget", "undo"]);
+    assert_eq!(cluster.run(&["export"]), export);
+
+    let brief = "booking set ent corse brief --class lessons --slots 1 --at now --ends 2s";
+    run(&cluster, "corse", brief).ok();
+    until("a file that removes the past booking", async || {
+        apply("", BUDGET).ok();
+        cluster.run(&["export"]) == export
+    })
+    .await;
+    run(&cluster, "corse", &brief.replace("2s", "15m")).ok();
     cluster.run(&["budget", "undo"]);
     assert_eq!(cluster.run(&["export"]), export);
 }

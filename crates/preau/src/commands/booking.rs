@@ -65,8 +65,8 @@ struct Name {
 /// up one slot, and the unused ones idle until --ends. A region's own operator may book them,
 /// within the region's guarantee. `preau pass add` gives a group that class.
 ///
-/// Times are in the region's time zone. A later `preau apply` removes a booking that its file
-/// lacks. Only a file can limit one to school days.
+/// Times are in the region's time zone. A later `preau apply` keeps a booking for a class, and
+/// removes any other that its file lacks. Only a file can limit one to school days.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

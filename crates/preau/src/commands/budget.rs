@@ -167,6 +167,7 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         prune: true,
         recover: false,
         keep_overrides: true,
+        keep_bookings: false,
     };
     let mut budget = Budget::of_cluster(&pools, settings);
     budget.allow_lowered();

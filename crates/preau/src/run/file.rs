@@ -55,6 +55,7 @@ pub async fn apply(
         prune: false,
         recover: false,
         keep_overrides: true,
+        keep_bookings: true,
     };
     update.run(&cluster, &live, file, None).await
 }

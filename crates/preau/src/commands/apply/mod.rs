@@ -21,8 +21,8 @@ pub use warnings::warn_of_removal;
 ///
 /// The calendar is in force at once, as `preau plan --at` shows it.
 ///
-/// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools and regions
-/// that are not in the file stay as they are, unless you pass --prune.
+/// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools, regions
+/// and bookings for classes that are not in the file stay as they are, unless you pass --prune.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Budget file:
@@ -99,10 +99,11 @@ pub struct Args {
     #[arg(long)]
     dry_run: bool,
     /// Leave the limits of an emergency in force. The file then sets the usual values, to which
-    /// `preau pool reset` goes back.
+    /// `preau pool reset` goes back. Bookings for classes then stay even with --prune.
     #[arg(long)]
     keep_overrides: bool,
-    /// Remove pools and regions that are not in the file. If it has [[access]] tables, remove all other roles too.
+    /// Remove pools, regions and bookings for classes that are not in the file. If it has
+    /// [[access]] tables, remove all other roles too.
     #[arg(long)]
     prune: bool,
     /// Let --prune remove every pool if the file has none.
@@ -153,6 +154,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         prune: args.prune,
         recover: args.recover,
         keep_overrides: args.keep_overrides,
+        keep_bookings: !args.prune || args.keep_overrides || budget.keeps_overrides,
     };
     update.run(&cluster, &live, budget, Some(output)).await
 }

@@ -4,7 +4,7 @@ use admin::cluster::{Cluster, Live};
 use admin::failure::Failure;
 use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
-use admin::output::{Output, print_line, thousands};
+use admin::output::{Output, note, print_line, thousands, warn};
 use budget_file::Budget;
 use budget_file::diff::Diff;
 use budget_file::settings::Settings;
@@ -27,6 +27,8 @@ pub struct Update {
     pub prune: bool,
     pub recover: bool,
     pub keep_overrides: bool,
+    /// Whether bookings for classes stay, although the budget lacks them.
+    pub keep_bookings: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -43,6 +45,21 @@ struct Applied<'a> {
 }
 
 impl Update {
+    fn settle_class_bookings(self, budget: &mut Budget, cluster: &Settings) {
+        let missing = budget.missing_class_bookings(cluster);
+        let Some(names) = missing.names else { return };
+        if !self.keep_bookings {
+            return warn(&format!("this removes bookings for classes: {names}"));
+        }
+        note(&format!(
+            "bookings for classes stay, although the file lacks them: {names}. To remove one: \
+             preau booking remove POOL REGION NAME"
+        ));
+        for edit in missing.edits {
+            budget.settings.set(edit);
+        }
+    }
+
     /// Prints the difference between a cluster and a budget, and makes the changes. Without an
     /// `output`, it prints only warnings.
     pub async fn run(
@@ -64,6 +81,7 @@ impl Update {
         if !self.prune {
             budget.keep_hours_of_others(&from);
         }
+        self.settle_class_bookings(&mut budget, &settings);
         let mut diff = Diff::between(&from, &access, &budget, self.prune)?;
         diff.add_settings(&settings, &budget);
         if self.recover {

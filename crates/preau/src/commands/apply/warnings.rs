@@ -3,9 +3,7 @@
 use admin::output::{counted, note, warn};
 use api::v1;
 use budget_file::settings::Settings;
-use budget_file::{Budget, Pool, booking};
-use jiff::Timestamp;
-use quota::When;
+use budget_file::{Budget, Pool};
 use quota::limits::MAX_SLOTS;
 
 pub fn print((now, settings): (&[v1::Pool], &Settings), budget: &Budget, prune: bool) {
@@ -25,7 +23,6 @@ pub fn print((now, settings): (&[v1::Pool], &Settings), budget: &Budget, prune: 
             .iter()
             .find(|it| it.status.iter().any(|it| it.name == pool.name));
         let before = before.map(Pool::from);
-        warn_of_lost_bookings(pool, settings, budget);
         if pool.capacity == MAX_SLOTS && before.as_ref().is_some_and(|it| it.capacity < MAX_SLOTS) {
             warn(&format!(
                 "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \
@@ -40,27 +37,6 @@ pub fn print((now, settings): (&[v1::Pool], &Settings), budget: &Budget, prune: 
                  that keeps all settings.",
                 pool.name
             ));
-        }
-    }
-}
-
-/// The operators of regions book for classes by commands, so the file's author may not know.
-fn warn_of_lost_bookings(pool: &Pool, before: &Settings, budget: &Budget) {
-    let now_s = Timestamp::now().as_second();
-    for region in &pool.regions {
-        let after = budget.settings.of(&pool.name, &region.name);
-        for it in before.of(&pool.name, &region.name).bookings {
-            let ends_s = |at_s: i64| at_s.saturating_add(it.duration_s.into());
-            let is_over = matches!(it.when, When::At { unix_s } if ends_s(unix_s) <= now_s);
-            if it.class.is_some() && !is_over && after.booking(&it.name).is_none() {
-                warn(&format!(
-                    "this file removes booking {:?} of region {:?}: {}. To keep it, first copy its \
-                     table from `preau export`. Afterwards, `preau budget undo` brings it back",
-                    it.name,
-                    region.name,
-                    booking::text(&it, &region.zone)
-                ));
-            }
         }
     }
 }
