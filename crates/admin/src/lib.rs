@@ -12,6 +12,7 @@ pub mod emergency;
 pub mod flag_values;
 pub mod output;
 pub mod week;
+pub mod zone;
 
 pub use budget_file::class_options;
 pub use calendar::days;

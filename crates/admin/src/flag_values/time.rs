@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::output::note;
+use crate::zone;
 
 const EXPECTED: &str = "expected an age such as 90s, 15m, 1h or 2d, or a time such as 8:00, \
      \"yesterday 9:00\" or \"2027-04-06 08:00\"";
@@ -55,7 +56,7 @@ impl TypedTime {
 
 /// Parses an age or a time.
 pub fn parse_time(text: &str) -> Result<TypedTime, String> {
-    let time = parse(text, Durations::Ago, Timestamp::now(), &TimeZone::system());
+    let time = parse(text, Durations::Ago, Timestamp::now(), &zone::local());
     match time.map_err(|cure| format!("{EXPECTED}{cure}"))? {
         time if time.at < Timestamp::UNIX_EPOCH => Err(EXPECTED.into()),
         time => Ok(time),
@@ -64,18 +65,13 @@ pub fn parse_time(text: &str) -> Result<TypedTime, String> {
 
 /// Parses a time, past or to come.
 pub fn parse_moment(text: &str) -> Result<TypedTime, String> {
-    parse(
-        text,
-        Durations::Refused,
-        Timestamp::now(),
-        &TimeZone::system(),
-    )
-    .map_err(|cure| format!("{MOMENT_EXPECTED}{cure}"))
+    parse(text, Durations::Refused, Timestamp::now(), &zone::local())
+        .map_err(|cure| format!("{MOMENT_EXPECTED}{cure}"))
 }
 
 /// Parses the end of something: a duration from now, or a time to come.
 pub fn parse_end(text: &str) -> Result<TypedTime, String> {
-    end(text, Timestamp::now(), &TimeZone::system())
+    end(text, Timestamp::now(), &zone::local())
 }
 
 fn end(text: &str, now: Timestamp, zone: &TimeZone) -> Result<TypedTime, String> {

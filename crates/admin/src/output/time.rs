@@ -1,13 +1,14 @@
 //! Times that operators read.
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 
-/// Formats a time in the time zone of this machine: `2027-04-06 08:45:00`.
+use crate::zone;
+
+/// Formats a time in the operator's time zone: `2027-04-06 08:45:00`.
 pub fn local_text(unix_ms: u64) -> String {
     match timestamp(unix_ms) {
         Some(at) => {
-            let local = TimeZone::system().to_datetime(at);
+            let local = zone::local().to_datetime(at);
             local.strftime("%Y-%m-%d %H:%M:%S").to_string()
         }
         None => "-".into(),
@@ -18,7 +19,7 @@ pub fn local_text(unix_ms: u64) -> String {
 pub fn zoned_text(unix_s: i64) -> String {
     match Timestamp::from_second(unix_s) {
         Ok(at) => {
-            let zone = TimeZone::system();
+            let zone = zone::local();
             let local = zone.to_datetime(at).strftime("%Y-%m-%d %H:%M");
             format!("{local} {}", zone.to_offset_info(at).abbreviation())
         }

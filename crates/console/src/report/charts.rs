@@ -1,7 +1,6 @@
 //! The charts of a report.
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
@@ -198,7 +197,7 @@ fn chart(
     };
     let values = lines.iter().flat_map(|it| &it.points).filter_map(|it| it.1);
     let most = 1.1 * values.fold(1.0, f64::max);
-    let zone = TimeZone::system();
+    let zone = admin::zone::local();
     let offset_s = zone.to_offset(Timestamp::from_second(from)?).seconds();
     let most_ticks = area.dim_in_pixel().0 / TICK_PX;
     let ticks = ticks(from, to, offset_s.into(), most_ticks.into());
@@ -277,7 +276,7 @@ fn chart(
 pub fn clock(unix_s: i64) -> String {
     let time = Timestamp::from_second(unix_s).ok();
     time.map_or_else(String::new, |time| {
-        let local = TimeZone::system().to_datetime(time);
+        let local = admin::zone::local().to_datetime(time);
         local.strftime("%H:%M").to_string()
     })
 }

@@ -2,7 +2,6 @@
 
 use askama::Template;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 
 use super::charts::{Charts, clock, of_region};
 use super::events::Event;
@@ -48,7 +47,7 @@ impl Page<'_> {
     fn clock(&self, unix_s: &i64) -> String {
         let [first, last] = self.days();
         match Timestamp::from_second(*unix_s) {
-            Ok(at) if first != last => TimeZone::system()
+            Ok(at) if first != last => admin::zone::local()
                 .to_datetime(at)
                 .strftime("%H:%M (%d/%m)")
                 .to_string(),
@@ -197,7 +196,7 @@ pub fn html_with_sharing(
     let from = Timestamp::from_second(figures.from_unix_s).map_err(|e| failed(&e))?;
     let page = Page {
         language,
-        zone: zone_name(&TimeZone::system(), from, language),
+        zone: zone_name(&admin::zone::local(), from, language),
         figures,
         charts: charts.map_err(|e| failed(&e))?,
         sharing: sharing.collect::<Result<_, _>>().map_err(|e| failed(&e))?,
@@ -227,7 +226,7 @@ fn day(unix_s: i64, language: Language) -> String {
     let Ok(time) = Timestamp::from_second(unix_s) else {
         return String::new();
     };
-    let date = TimeZone::system().to_datetime(time).date();
+    let date = admin::zone::local().to_datetime(time).date();
     let month = usize::try_from(date.month() - 1).ok();
     let month = month.and_then(|month| MONTHS.get(month));
     let month = month.map_or("", |(french, english)| language.pick(french, english));

@@ -6,7 +6,6 @@ use admin::class_options;
 use api::v1;
 use api::v1::change::Change;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use quota::limits::{DEFAULT_SLOW_MS, MAX_SLOTS};
 
 use super::Language;
@@ -278,7 +277,7 @@ impl List {
         self.add(t("classe", "class"), language.class(&class));
         self.number(t("nombre maximal de personnes", "most users"), max_users);
         if let Ok(until) = Timestamp::from_second(until_unix_s) {
-            let until = TimeZone::system().to_datetime(until);
+            let until = admin::zone::local().to_datetime(until);
             let until = until.strftime("%d/%m/%Y %H:%M").to_string();
             self.add(t("fin de validité", "valid until"), &until);
         }

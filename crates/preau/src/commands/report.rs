@@ -23,7 +23,7 @@ use serde::Serialize;
 /// announced ones, and the changes of operators. It is a single HTML file, which any browser opens and prints.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Times are in the time zone of this machine; TZ sets another one.
+Times are in the zone of TZ, or else this machine's; /etc/preau/timezone can replace its UTC.
 
 Columns:
   MOST DEMAND      the peak of sessions, waiting users and block holders' wishes

@@ -40,8 +40,9 @@ const MAX_TIES: usize = 20;
 /// Only --from needs a cluster.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Times are in the time zone of this machine; TZ sets another one. As with `preau apply`, a capacity
-for a past date counts, but an opening or closure for a past date only with late = true.
+Times are in the zone of TZ, or else this machine's; /etc/preau/timezone can replace its UTC.
+As with `preau apply`, a capacity for a past date counts, but an opening or closure for a past date
+only with late = true.
 
 Columns:
   DEMAND    slots that the region asks for; max: all that it can get
