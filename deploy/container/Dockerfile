@@ -21,6 +21,8 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/dist/preau /usr/local/bin/
 # New volumes take over the owner. A number, because Kubernetes can't tell that a name isn't root.
 RUN install -d -o 4501 -g 4501 -m 750 /var/lib/preau
+# A container keeps UTC, so `--until 18:00` would be late. The program has the zones built in.
+ENV TZ=Europe/Paris
 USER 4501:4501
 VOLUME /var/lib/preau
 ENTRYPOINT ["preau"]

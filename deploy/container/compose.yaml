@@ -7,6 +7,7 @@ name: preau
 x-preau: &preau
   image: preau
   environment: &preau-settings
+    TZ: Europe/Paris
     PREAU_NODES: &nodes node-1:4501,node-2:4501,node-3:4501
   restart: unless-stopped
   # A gate stops within drain_s + fence_s + 25 s, and each may be 300.
