@@ -15,7 +15,7 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     checkstyle php-codesniffer shellcheck
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}
     lib{grpc,protobuf,netty,netty-tcnative,perfmark,guava,geronimo-annotation-1.3-spec}-java
-    mmdebstrap systemd-container
+    mmdebstrap systemd-container lintian
     strace e2fsprogs iproute2 patch)
 
 # With CI set, a test that lacks a program or a permission fails instead of skipping itself.
@@ -99,9 +99,10 @@ copy_build_to() {
     sync --file-system "$1"
 }
 
-# Installs, upgrades and removes the Debian package of the program in a profile.
+# Lints, installs, upgrades and removes the Debian package of the program in a profile.
 package() {
-    cargo deb --package preau --profile "$1" --no-build --fast --output "$tools/preau.deb"
+    BUILT_PROFILE=$1 deploy/debian/build.sh --fast --output "$tools/preau.deb"
+    lintian --allow-root --fail-on error "$tools/preau.deb"
     deploy/debian/test.sh "$tools/preau.deb"
 }
 

@@ -2,7 +2,7 @@
 # Installs the Debian package on a new machine, uses it, upgrades it, removes it and purges it.
 # The machine is a clean Debian with its own systemd, in a container without a network.
 #
-#   cargo deb --package preau --profile=dist
+#   deploy/debian/build.sh
 #   sudo deploy/debian/test.sh target/debian/preau_*.deb
 #
 # Needs mmdebstrap and systemd-container.
@@ -89,6 +89,29 @@ for unit in preau-node preau-gate preau-run; do
     on_machine systemd-analyze security --no-pager --threshold=20 "$unit.service" | tail -n 1
 done
 
+step "man pages, completion, licences, and the files that the guides copy"
+on_machine zgrep --quiet until /usr/share/man/man1/preau-pool-pause.1.gz
+expect "the completion" pause "$(on_machine bash -c '. /usr/share/bash-completion/completions/preau
+    COMP_WORDS=(preau pool pau) COMP_CWORD=2; _preau preau pau pool; echo "${COMPREPLY[*]}"')"
+on_machine ls /usr/share/{zsh/vendor-completions/_preau,fish/vendor_completions.d/preau.fish} \
+    /usr/share/doc/preau/LICENSE-{MIT,APACHE}
+copied=$(grep -ohE 'deploy/[a-z][a-zA-Z./*-]*' \
+    "$(dirname "$0")"/../../docs/src/how-to/{proxies,monitoring,sso}.md | sort -u | xargs)
+on_machine sh -c "cd /usr/share/preau && ls -dL $copied" >/dev/null
+
+step "on a machine in UTC, a time without a zone is in Paris"
+# Prints the hour in UTC that 9:00 means in winter. Arguments are variables.
+nine_o_clock() {
+    printf '[[pool]]\nname = "ent"\ncapacity = 1\n' |
+        on_machine env -u TZ "$@" preau plan -f - --at "2027-01-12 9:00" --output json |
+        python3 -c 'import json, sys; print(json.load(sys.stdin)["at_unix_s"] % 86400 // 3600)'
+}
+expect "9:00" 8 "$(nine_o_clock)"
+expect "9:00 with TZ" 9 "$(nine_o_clock TZ=UTC)"
+on_machine ln -sf /usr/share/zoneinfo/Indian/Reunion /etc/localtime
+expect "9:00 on a machine in La Réunion" 5 "$(nine_o_clock)"
+on_machine ln -sf /usr/share/zoneinfo/Etc/UTC /etc/localtime
+
 step "a school follows its guide, and keeps its user through kill -9"
 # Otherwise doctor would find a disk that is still busy with the installation.
 sync --file-system "$machine"
@@ -151,14 +174,15 @@ done
 
 step "an upgrade restarts what runs, and keeps data and settings"
 on_machine systemctl stop preau-gate
-on_machine mv /etc/preau/restrict.env /root
+on_machine mv /etc/preau/{restrict.env,timezone} /root
 before=$(pid preau-node)
 dpkg-deb --raw-extract "$package" "$work/next"
 sed --in-place "s/^Version: .*/Version: 999.0/" "$work/next/DEBIAN/control"
 dpkg-deb -Znone --build "$work/next" "$work/next.deb" >/dev/null
 install_package "$work/next.deb"
 test ! -e "$machine/etc/preau/restrict.env"
-on_machine mv /root/restrict.env /etc/preau
+expect "9:00 after an upgrade from a release without the file" 9 "$(nine_o_clock)"
+on_machine mv /root/{restrict.env,timezone} /etc/preau
 expect "the version" 999.0 "$(on_machine dpkg-query --show --showformat='${Version}' preau)"
 expect "preau-node after the upgrade" active "$(state preau-node)"
 expect "preau-gate after the upgrade" inactive "$(state preau-gate)"

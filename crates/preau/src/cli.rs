@@ -12,7 +12,7 @@ use crate::commands::{
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
-use crate::{bench, completion, dev, gate, help, plan, replay, run, serve};
+use crate::{bench, completion, dev, gate, help, manual, plan, replay, run, serve};
 
 /// Share a budget of user sessions fairly between regions.
 #[derive(Debug, Parser)]
@@ -99,6 +99,7 @@ enum Command {
     Replay(replay::Args),
     Bench(bench::Args),
     Completion(completion::Args),
+    Manual(manual::Args),
 }
 
 impl Cli {
@@ -147,6 +148,7 @@ impl Cli {
             Command::Replay(args) => replay::run(args, output),
             Command::Bench(args) => block_on(bench::run(args, output)),
             Command::Completion(args) => completion::run(args, &mut Self::command()),
+            Command::Manual(args) => manual::run(args, Self::command()),
         }
     }
 }

@@ -6,7 +6,8 @@ use clap::Command;
 pub fn grouped(root: Command, groups: &[(&str, &str)]) -> Command {
     let bold = *root.get_styles().get_header();
     // Without their flags, the commands cost next to nothing to render at each start.
-    let summaries = root.get_subcommands().map(|it| {
+    let shown = root.get_subcommands().filter(|it| !it.is_hide_set());
+    let summaries = shown.map(|it| {
         let about = it.get_about().cloned().unwrap_or_default();
         Command::new(it.get_name().to_owned()).about(about)
     });

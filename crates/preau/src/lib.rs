@@ -4,7 +4,7 @@
 //!
 //! - `run`, `serve`, `gate`, `dev`, `bench`, `plan`, `migrate` and `replay` have a folder of that
 //!   name; `config check` is in `serve/`.
-//! - `completion` has a file of that name.
+//! - `completion` and `manual` have a file of that name.
 //! - Every other command is in `commands/`.
 //!
 //! `local/` starts clusters on this machine. The crates `admin`, `budget_file` and `preau_console`
@@ -21,6 +21,7 @@ mod gate;
 mod help;
 mod local;
 mod log;
+mod manual;
 mod migrate;
 mod open_files;
 mod plan;

@@ -75,7 +75,8 @@ fn help_groups_all_commands_and_begins_with_the_budget() {
     assert_eq!(groups.len(), 6, "{help}");
     assert_eq!(groups[0][..3], ["pool", "region", "lease"]);
     let root = preau::test_support::command_line();
-    let all = root.get_subcommands().map(|it| it.get_name());
+    let shown = root.get_subcommands().filter(|it| !it.is_hide_set());
+    let all = shown.map(|it| it.get_name());
     assert_eq!(groups.concat(), Vec::from_iter(all.chain(["help"])));
 }
 
@@ -89,6 +90,52 @@ fn every_shell_has_a_completion_script() {
         );
     }
     assert_eq!(preau(&["completion", "tcsh"]).code, 2);
+}
+
+#[test]
+fn every_command_has_a_man_page_with_its_flags_and_examples() {
+    let directory = tempfile::tempdir().unwrap();
+    let pages = directory.path().join("man1");
+    preau(&["manual", pages.to_str().unwrap()]).ok();
+    for path in commands() {
+        let page = std::fs::read_to_string(pages.join(format!("preau-{}.1", path.join("-"))));
+        let page = page.unwrap().replace("\\-", "-");
+        let help = help(&path);
+        let words = help.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+        for word in words.filter(|it| it.starts_with("--") || it.starts_with("PREAU_")) {
+            assert!(page.contains(word), "{path:?} lacks {word}:\n{page}");
+        }
+        let (_, notes) = page.split_once("\n.nf\n").unwrap();
+        assert!(notes.contains("Example"), "{path:?}:\n{page}");
+    }
+    let file = pages.join("preau.1");
+    let error = preau(&["manual", file.to_str().unwrap()]).failed(1);
+    assert!(error.contains("can't write to"), "{error}");
+}
+
+#[test]
+fn tz_needs_no_zone_files_and_a_wrong_one_gets_a_warning() {
+    let nine_o_clock = |zone: &str| {
+        let mut plan = command();
+        plan.args([
+            "plan",
+            "-f",
+            "-",
+            "--output",
+            "json",
+            "--at",
+            "2027-01-12 9:00",
+        ]);
+        plan.env("TZ", zone).env("TZDIR", "/nonexistent");
+        let ran = Ran::with_input(&mut plan, "[[pool]]\nname = 'ent'\ncapacity = 1");
+        let warnings = ran.err.matches("expected a time zone").count();
+        let utc_hour = testkit::number(&ran.json(), "at_unix_s") % 86_400 / 3_600;
+        (utc_hour, warnings)
+    };
+    assert_eq!(nine_o_clock("Europe/Paris"), (8, 0));
+    assert_eq!(nine_o_clock("Indian/Reunion"), (5, 0));
+    assert_eq!(nine_o_clock("UTC"), (9, 0));
+    assert_eq!(nine_o_clock("Paris"), (9, 1));
 }
 
 #[test]
