@@ -1,7 +1,19 @@
-# Three gates: the waiting room in front of a region's portal. Your Ingress sends the portal's users to the Service `gate`.
-# See docs/src/how-to/containers.md.
-
-# A gate reads it when it starts. After a change, run: kubectl -n preau rollout restart statefulset gate
+# Copy this file and adapt it, as docs/src/how-to/containers.md says.
+# In the repository, change the chart instead, and run deploy/helm/manifests.sh.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: gate
+  namespace: preau
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: preau-gate
+---
+# A gate reads it when it starts. After a change, run:
+#   kubectl -n preau rollout restart statefulset gate
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,7 +23,11 @@ data:
   gate.toml: |
     pool = "ent"
     region = "normandie"
-    nodes = ["node-1.nodes.preau.svc:4501", "node-2.nodes.preau.svc:4501", "node-3.nodes.preau.svc:4501"]
+    nodes = [
+      "node-1.nodes.preau.svc:4501",
+      "node-2.nodes.preau.svc:4501",
+      "node-3.nodes.preau.svc:4501",
+    ]
     cluster = "production"
     admin = "0.0.0.0:9180"
     keys = "/etc/preau/keys"
@@ -42,17 +58,6 @@ spec:
       port: 80
       targetPort: http
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: gate
-  namespace: preau
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: preau-gate
----
 # A gate that stops hands its users over. One that crashes resumes them, by its name and lease file.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -75,7 +80,16 @@ spec:
       labels:
         app: preau-gate
     spec:
+      # Préau doesn't talk to Kubernetes.
       automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 4501
+        runAsGroup: 4501
+        # Lets this user read the certificates and write to a volume.
+        fsGroup: 4501
+        seccompProfile:
+          type: RuntimeDefault
       # A gate stops within drain_s + fence_s + 25 s, and each may be 300.
       terminationGracePeriodSeconds: 630
       topologySpreadConstraints:
@@ -92,18 +106,22 @@ spec:
           labelSelector:
             matchLabels:
               app: preau-gate
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 4501
-        runAsGroup: 4501
-        fsGroup: 4501
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: gate
-          image: registry.example/preau:0.5.0   # ← your own
           args: [gate, --name, $(POD_NAME), --advertise, $(POD_IP), --site=$(ZONE)]
+          image: registry.example/preau:0.5.0
+          resources:
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           env:
+            - name: TZ
+              value: Europe/Paris
             - name: PREAU_GATE_CONFIG
               value: /etc/preau/gate.toml
             # Pods have this label from Kubernetes 1.35 on. Before that, the gate has no site.
@@ -133,13 +151,6 @@ spec:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 1 # a gate that has paused should get no users
             timeoutSeconds: 10
-          resources:
-            requests: {cpu: 500m, memory: 512Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/preau

@@ -1,5 +1,6 @@
-# Three nodes that form a cluster by themselves. Needs Kubernetes 1.28 or later. See docs/src/how-to/containers.md.
-
+# Copy this file and adapt it, as docs/src/how-to/containers.md says.
+# In the repository, change the chart instead, and run deploy/helm/manifests.sh.
+---
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -7,34 +8,6 @@ metadata:
   labels:
     # Kubernetes refuses pods here that could become root or reach into their machine.
     pod-security.kubernetes.io/enforce: restricted
----
-# Gives each node a name: node-1.nodes.preau.svc
-apiVersion: v1
-kind: Service
-metadata:
-  name: nodes
-  namespace: preau
-spec:
-  clusterIP: None
-  selector:
-    app: preau-node
-  # Nodes have to find each other before they can be ready.
-  publishNotReadyAddresses: true
-  ports:
-    - name: grpc
-      port: 4501
----
-# Machines may be drained for maintenance one at a time, and only while all nodes are ready.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: nodes
-  namespace: preau
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: preau-node
 ---
 # Metrics and health checks need no certificate, so only your monitoring may read them.
 apiVersion: networking.k8s.io/v1
@@ -56,6 +29,34 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
 ---
+# Machines may be drained for maintenance one at a time, and only while all nodes are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: nodes
+  namespace: preau
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: preau-node
+---
+# Gives each node a name: node-1.nodes.preau.svc
+apiVersion: v1
+kind: Service
+metadata:
+  name: nodes
+  namespace: preau
+spec:
+  clusterIP: None
+  selector:
+    app: preau-node
+  # Nodes have to find each other before they can be ready.
+  publishNotReadyAddresses: true
+  ports:
+    - name: grpc
+      port: 4501
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -67,7 +68,7 @@ spec:
   # The number in a pod's name is its node's id. Ids begin at 1.
   ordinals:
     start: 1
-  # No node is ready until most of them run, so they can't start one after the other. Updates still are one by one.
+  # No node is ready until most of them run, so they start together. Updates still are one by one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -77,8 +78,18 @@ spec:
       labels:
         app: preau-node
     spec:
-      # One node in each zone, so that the cluster survives the loss of a zone. Without three zones, spread the nodes over
-      # machines: kubernetes.io/hostname.
+      # Préau doesn't talk to Kubernetes.
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 4501
+        runAsGroup: 4501
+        # Lets this user read the certificates and write to a volume.
+        fsGroup: 4501
+        seccompProfile:
+          type: RuntimeDefault
+      # One node in each zone, so that the cluster survives the loss of a zone. Without three
+      # zones, spread the nodes over machines: kubernetes.io/hostname.
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           minDomains: 3
@@ -87,21 +98,22 @@ spec:
           labelSelector:
             matchLabels:
               app: preau-node
-      # Nodes don't talk to Kubernetes.
-      automountServiceAccountToken: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 4501
-        runAsGroup: 4501
-        # Lets this user read the certificates and write to the volume.
-        fsGroup: 4501
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: node
-          image: registry.example/preau:0.5.0   # ← your own
           args: [serve]
+          image: registry.example/preau:0.5.0
+          resources:
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           env:
+            - name: TZ
+              value: Europe/Paris
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -148,17 +160,10 @@ spec:
             httpGet: {path: /healthz, port: admin}
             timeoutSeconds: 10
             failureThreshold: 6
-          # A node is ready while it is in touch with a leader. Updates and maintenance wait for that.
+          # A node is ready while it is in touch with a leader. Updates and maintenance wait for it.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2
-          resources:
-            requests: {cpu: 500m, memory: 512Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/preau

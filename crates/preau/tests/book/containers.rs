@@ -84,6 +84,21 @@ fn containers_let_a_gate_stop_and_the_image_gets_its_files() {
 }
 
 #[test]
+fn containers_keep_the_calendars_time_zone() {
+    for (file, before) in [
+        ("container/Dockerfile", "\nENV TZ="),
+        ("container/compose.yaml", " TZ: "),
+        (
+            "kubernetes/operator.yaml",
+            "name: TZ\n              value: ",
+        ),
+    ] {
+        let setting = format!("{before}{}\n", calendar::DEFAULT_ZONE);
+        assert!(read(file).contains(&setting), "{file}");
+    }
+}
+
+#[test]
 fn kubernetes_gates_outlast_a_zone_traefiks_idle_time_and_their_certificate() {
     let manifest = read("kubernetes/gate.yaml");
     assert!(manifest.contains("topologyKey: topology.kubernetes.io/zone"));
