@@ -24,7 +24,9 @@ fn program() -> Option<PathBuf> {
     let source = tempfile::tempdir().unwrap();
     std::fs::create_dir(source.path().join("src")).unwrap();
     std::fs::write(source.path().join("Cargo.toml"), manifest).unwrap();
-    std::fs::write(source.path().join("src/main.rs"), block("rust,no_run")).unwrap();
+    // Without its last step, each run ends like a crash.
+    let crashing = block("rust,no_run").replace("sessions.close().await;", "");
+    std::fs::write(source.path().join("src/main.rs"), crashing).unwrap();
     // With the same versions, most crates are those that the releases have built.
     std::fs::copy(root.join("Cargo.lock"), source.path().join("Cargo.lock")).unwrap();
     let (dir, _only_build) = build_dir();

@@ -3,11 +3,16 @@
 //!
 //! `cargo run -p client --example front_end`
 
+use std::collections::HashMap;
 use std::env::var;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use client::Holder;
 use tokio::signal::unix::{SignalKind, signal};
+
+/// When each user who is in will leave.
+type Users = Mutex<HashMap<String, Instant>>;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -18,26 +23,36 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     if let Ok(ca) = var("PREAU_TLS_CA") {
         builder = builder.tls(ca, var("PREAU_TLS_CERT")?, var("PREAU_TLS_KEY")?)?;
     }
-    let holder = builder.await?;
+    let users = Arc::new(Users::default());
+    let own = Arc::clone(&users);
+    let sessions = builder.await?.sessions(move |user| {
+        log_out(
+            &mut own.lock().unwrap_or_else(PoisonError::into_inner),
+            &user,
+        );
+        async {}
+    });
     let mut terminated = signal(SignalKind::terminate())?;
     let mut interrupted = signal(SignalKind::interrupt())?;
-    let mut sessions = Vec::new();
-    loop {
-        let before = sessions.len();
-        sessions.retain(|(_, end)| Instant::now() < *end);
-        // The lease no longer covers these.
-        sessions.truncate(
-            sessions
-                .len()
-                .saturating_sub(holder.status().overdue as usize),
-        );
-        if sessions.len() < before {
-            println!("users {}", sessions.len());
-        }
-        if let Some(seat) = holder.try_seat() {
-            let stay = Duration::from_millis(fastrand::u64(2_000..8_000));
-            sessions.push((seat, Instant::now() + stay));
-            println!("users {}", sessions.len());
+    for pupil in 0_u64.. {
+        {
+            let (mut users, now) = (
+                users.lock().unwrap_or_else(PoisonError::into_inner),
+                Instant::now(),
+            );
+            let done = users.iter().filter(|it| *it.1 < now).map(|it| it.0.clone());
+            for user in Vec::from_iter(done) {
+                log_out(&mut users, &user);
+                sessions.leave(&user);
+            }
+            let user = format!("pupil-{pupil}");
+            if sessions.enter(&user) {
+                users.insert(
+                    user,
+                    now + Duration::from_millis(fastrand::u64(2_000..8_000)),
+                );
+                println!("users {}", users.len());
+            }
         }
         tokio::select! {
             () = tokio::time::sleep(Duration::from_millis(50)) => {}
@@ -45,8 +60,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             _ = interrupted.recv() => break,
         }
     }
-    drop(sessions);
-    println!("users 0");
-    holder.close().await;
+    sessions.close().await;
     Ok(())
+}
+
+fn log_out(users: &mut HashMap<String, Instant>, user: &str) {
+    users.remove(user);
+    println!("users {}", users.len());
 }

@@ -20,7 +20,6 @@ use crate::shared_queue::SharedQueue;
 use crate::tokens::Scope;
 use front_end::gates::Fencing;
 use front_end::lease::{Keeper, Names, Settings};
-use front_end::seats::SeatCounter;
 
 /// Default for [`Builder::spare`].
 const DEFAULT_SPARE: u64 = 16;
@@ -153,7 +152,7 @@ impl Builder {
     }
 
     /// Free slots to keep ready for users who arrive between two renewals. The default is 16. A busy holder keeps a
-    /// tenth of its slots in use, if that is more.
+    /// tenth of its slots in use, if that is more. [`Holder::sessions`] counts them by itself.
     #[must_use]
     pub fn spare(mut self, slots: u64) -> Self {
         self.settings.spare = slots;
@@ -278,12 +277,12 @@ impl Builder {
     async fn start(self) -> Result<Holder, ConnectError> {
         let (timeout, takes_over) = (self.connect_timeout, self.takes_over);
         let (nodes, names, keeper) = self.prepare()?;
-        let counter = Arc::new(SeatCounter::default());
+        let seats = Seats::of(Arc::default());
         let name = names.holder.clone();
-        let admitter = SharedAdmitter::Seats(Arc::clone(&counter));
+        let admitter = SharedAdmitter::Seats(Arc::clone(&seats.block));
         let task = Task::new(nodes, names, keeper, admitter, None);
         let running = task.start(timeout, takes_over).await?;
-        Ok(Holder::new(Seats::of(counter), name, running))
+        Ok(Holder::new(seats, name, running))
     }
 
     fn prepare(self) -> Result<(Nodes, Names, Keeper), ConnectError> {

@@ -1,12 +1,13 @@
 //! A holder without a queue: a leased block of slots that any thread can admit users from.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quota::Terms;
 use tokio::sync::watch;
 
 use crate::clock;
-use crate::lease::Running;
+use crate::lease::{Block, Running};
 use front_end::lease::Status;
 use front_end::seats::{Seat, SeatCounter};
 
@@ -15,9 +16,9 @@ use front_end::seats::{Seat, SeatCounter};
 /// Dropping it stops the task, and the lease expires. [`Holder::close`] returns the lease at once.
 #[derive(Debug)]
 pub struct Holder {
-    seats: Seats,
+    pub(crate) seats: Seats,
     name: String,
-    running: Running,
+    pub(crate) running: Running,
 }
 
 impl Holder {
@@ -29,8 +30,9 @@ impl Holder {
         }
     }
 
-    /// Admits one user if a slot is free, without I/O or a lock. Each `None` counts as demand, so the next renewal asks
-    /// for more slots.
+    /// Admits one user if a slot is free and the region's rate allows it. This does no I/O, and
+    /// takes a lock only under a rate. Each `None` counts as demand, so the next renewal asks for
+    /// more slots.
     pub fn try_seat(&self) -> Option<Seat> {
         self.seats.try_seat()
     }
@@ -58,8 +60,13 @@ impl Holder {
         status
     }
 
-    /// Asks the cluster for the limits of sessions, and when it will reclaim slots. Call this every
-    /// few seconds: a portal that keeps the limits gives borrowed slots back before a reclaim.
+    /// Returns the time since the cluster last granted the lease.
+    pub fn answer_age(&self) -> Duration {
+        clock::now().saturating_sub(self.seats.block.known().cover.granted)
+    }
+
+    /// Asks the cluster for the limits of sessions, and when it will reclaim slots. A portal that
+    /// keeps them gives borrowed slots back before a reclaim. [`Holder::sessions`] does that.
     ///
     /// # Errors
     /// If no node answers, the lease has just ended, or the nodes are of release 0.4.0 or earlier.
@@ -99,28 +106,29 @@ impl Holder {
 /// A handle to a holder's seats, cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Seats {
-    counter: Arc<SeatCounter>,
+    pub(crate) block: Arc<Block>,
 }
 
 impl Seats {
     /// Wraps a counter that the caller keeps.
     #[doc(hidden)]
     pub fn of(counter: Arc<SeatCounter>) -> Self {
-        Self { counter }
+        let block = Arc::new(Block::new(counter));
+        Self { block }
     }
 
     /// Admits one user if a slot is free: see [`Holder::try_seat`].
     pub fn try_seat(&self) -> Option<Seat> {
-        Seat::take(&self.counter, clock::now)
+        self.block.seat(|pace| pace.take_turn(clock::now()))
     }
 
     /// Sets how many users wait for a seat: see [`Holder::set_waiting`].
     pub fn set_waiting(&self, users: u64) {
-        self.counter.set_waiting(users);
+        self.block.counter.set_waiting(users);
     }
 
     /// Seats that are open now.
     pub fn in_use(&self) -> u64 {
-        self.counter.usage().in_use
+        self.block.counter.usage().in_use
     }
 }

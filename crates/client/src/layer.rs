@@ -9,12 +9,14 @@ use tonic::codegen::http::header::{HeaderValue, RETRY_AFTER};
 use tonic::codegen::http::{Request, Response, StatusCode};
 use tower::{Layer, Service};
 
+use crate::clock;
 use crate::holder::Seats;
 
 /// Takes a [`Seat`](crate::Seat) for each HTTP request, or answers 503 with `Retry-After`.
 ///
 /// The seat lasts until the service has answered. It is also in the request's extensions, as an
 /// `Arc<Seat>`: put the layer on the login route, and keep that for as long as the session lasts.
+/// Only a seat that is kept counts against the region's rate of new users.
 #[derive(Debug, Clone)]
 pub struct SeatLayer {
     seats: Seats,
@@ -58,13 +60,21 @@ where
     }
 
     fn call(&mut self, mut request: Request<In>) -> Self::Future {
-        let admitted = self.seats.try_seat().map(Arc::new).map(|seat| {
+        let block = Arc::clone(&self.seats.block);
+        let seat = block.seat(|pace| pace.has_turn(clock::now()));
+        let admitted = seat.map(Arc::new).map(|seat| {
             request.extensions_mut().insert(Arc::clone(&seat));
             (seat, self.inner.call(request))
         });
         Box::pin(async move {
             match admitted {
-                Some((_seat, answer)) => answer.await,
+                Some((seat, answer)) => {
+                    let answer = answer.await;
+                    if Arc::strong_count(&seat) > 1 {
+                        block.known().pace.take_turn(clock::now());
+                    }
+                    answer
+                }
                 None => Ok(refusal()),
             }
         })

@@ -27,8 +27,8 @@
 //!
 //! # Without a queue
 //!
-//! A [`Holder`] only keeps the lease. [`Holder::try_seat`] admits one user without I/O or a lock, and dropping the
-//! [`Seat`] frees the slot.
+//! A [`Holder`] keeps the lease. [`Holder::try_seat`] admits one user without I/O, and dropping the
+//! [`Seat`] frees the slot. [`Holder::sessions`] also keeps the pool's limits of sessions.
 //!
 //! ```no_run
 //! # async fn front_end() -> Result<(), client::ConnectError> {
@@ -57,6 +57,7 @@
 //! | `shared_queue` | that queue behind a lock, with signed tokens |
 //! | [`peers`] | what a gate exchanges with the other gates of its region |
 //! | [`tokens`] | tickets, seats and invitations, and the files of their keys |
+//! | `sessions` | the users of a holder without a queue |
 //! | `layer` | takes a seat for each HTTP request |
 //! | `nodes` | sends any call to a node that can answer it: see [`Nodes`] |
 
@@ -72,6 +73,7 @@ mod lease;
 mod nodes;
 pub mod peers;
 mod queue_front_end;
+mod sessions;
 mod shared_queue;
 pub mod tokens;
 
@@ -89,6 +91,7 @@ pub use nodes::{
 pub use queue::UserKey;
 pub use queue_front_end::{FrontEnd, QueueStatus};
 pub use quota::{SessionRules, Terms};
+pub use sessions::Sessions;
 #[doc(hidden)]
 pub use shared_queue::SeatRequest;
 pub use shared_queue::{Loan, QueueAnswer};

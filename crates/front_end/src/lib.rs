@@ -12,7 +12,7 @@
 //! | `gates` | every decision of the protocol between the gates of a region |
 //! | [`queue`] | the users who wait at this front-end, and their sessions |
 //! | [`tokens`] | signs and verifies tickets, seats and invitations |
-//! | `seats` | counts open seats in one atomic word |
+//! | `seats` | the seats and sessions of a holder without a queue, and its rate |
 
 #[doc(hidden)]
 pub mod fake_network;

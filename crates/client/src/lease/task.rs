@@ -11,6 +11,7 @@ use text_file::errands::Errands;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
+use super::block::Block;
 use super::file::LeaseFile;
 use super::known::Known;
 use super::other_runs::outlast;
@@ -23,11 +24,12 @@ use crate::shared_queue::SharedQueue;
 use front_end::lease::Admitter;
 use front_end::lease::Keeper;
 use front_end::lease::Status;
-use front_end::lease::{Names, Refused, Request, Tag};
-use front_end::seats::SeatCounter;
+use front_end::lease::{Answer, Names, Refused, Request, Tag};
 
 /// How often the keeper checks demand and deadlines.
 pub const POLL_EVERY: Duration = Duration::from_millis(50);
+/// How often a holder without a queue reads its terms.
+const TERMS_EVERY: Duration = Duration::from_secs(3);
 /// How often a front-end checks its key file for changes.
 const CHECK_KEYS_EVERY: Duration = Duration::from_secs(5);
 /// Shortest and longest time limit of one request, retries on other nodes included.
@@ -42,7 +44,7 @@ const START_TIME: (Duration, Duration) = (Duration::from_secs(10), Duration::fro
 #[derive(Debug)]
 pub enum SharedAdmitter {
     /// Seats alone.
-    Seats(Arc<SeatCounter>),
+    Seats(Arc<Block>),
     /// A queue.
     Queue(Arc<SharedQueue>),
 }
@@ -50,7 +52,7 @@ pub enum SharedAdmitter {
 impl SharedAdmitter {
     fn with<R>(&self, f: impl FnOnce(Admitter<'_>) -> R) -> R {
         match self {
-            Self::Seats(seats) => f(Admitter::Seats(seats)),
+            Self::Seats(block) => f(Admitter::Seats(&block.counter)),
             Self::Queue(queue) => {
                 let gate = &mut queue.lock().gate;
                 queue.seats.report(clock::now(), gate);
@@ -138,7 +140,18 @@ impl Task {
         let (status, expiry) = (self.status.subscribe(), self.expiry.subscribe());
         let (lease, nodes) = (self.lease.subscribe(), self.nodes.clone());
         let (close, closed) = mpsc::channel(1);
-        let task = AbortOnDrop(tokio::spawn(self.run(closed)));
+        let block = match &self.admitter {
+            SharedAdmitter::Seats(block) => Some(Arc::clone(block)),
+            SharedAdmitter::Queue(_) => None,
+        };
+        let terms = follow_terms(block, nodes.clone(), lease.clone());
+        let task = AbortOnDrop(tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = self.run(closed) => {}
+                () = terms => {}
+            }
+        }));
         Ok(Running {
             status,
             expiry,
@@ -288,13 +301,19 @@ impl Task {
     fn poll(&mut self) -> Option<(Tag, Request)> {
         self.keeper
             .limit_cover(self.saver.as_ref().and_then(Saver::frozen_slots));
-        let request = self
-            .admitter
-            .with(|admitter| self.keeper.poll(clock::now(), admitter));
-        if request.is_some() {
-            self.save();
+        if let SharedAdmitter::Seats(block) = &self.admitter {
+            block.drop_used_slots();
         }
-        request
+        let (tag, request) = self
+            .admitter
+            .with(|admitter| self.keeper.poll(clock::now(), admitter))?;
+        if let SharedAdmitter::Seats(block) = &self.admitter
+            && let Request::Take { kept, .. } | Request::Renew { kept, .. } = request
+        {
+            block.sent(kept);
+        }
+        self.save();
+        Some((tag, request))
     }
 
     fn save(&mut self) {
@@ -358,6 +377,10 @@ impl Task {
             ) => {
                 queue.lock().refusal = Some(why.message().into());
             }
+            (SharedAdmitter::Seats(block), Outcome::Answered(Answer::Grant(grant), _)) => {
+                block.settled(Some(grant.slots));
+            }
+            (SharedAdmitter::Seats(block), _) => block.settled(None),
             _ => {}
         }
         match outcome {
@@ -409,8 +432,14 @@ impl Task {
     }
 
     fn publish(&self) {
-        if let SharedAdmitter::Queue(queue) = &self.admitter {
-            queue.publish_events(&self.names.holder, self.keeper.epoch());
+        match &self.admitter {
+            SharedAdmitter::Queue(queue) => {
+                queue.publish_events(&self.names.holder, self.keeper.epoch());
+            }
+            SharedAdmitter::Seats(block) => {
+                let cover = &mut block.known().cover;
+                *cover = self.keeper.seat_cover(cover.granted);
+            }
         }
         let now = clock::now();
         let status = self
@@ -426,6 +455,27 @@ impl Task {
             *last = status;
             notify
         });
+    }
+}
+
+/// Keeps the terms of a holder without a queue fresh. It never returns.
+async fn follow_terms(block: Option<Arc<Block>>, nodes: Nodes, lease: watch::Receiver<LeaseId>) {
+    let Some(block) = block else {
+        return std::future::pending().await;
+    };
+    loop {
+        let id = *lease.borrow();
+        match wire::terms(&nodes, (REQUEST_TIME.1, SLOW_REQUEST_TIME), id).await {
+            Ok(terms) => block.set_terms(terms),
+            // A node up to 0.4.0 has no rate, and doesn't say which slots are free.
+            Err(status) if status.code() == tonic::Code::Unimplemented => {
+                let mut terms = Terms::default();
+                terms.spare = u64::MAX;
+                block.set_terms(terms);
+            }
+            Err(status) => tracing::debug!(status = status.message(), "the last terms stay"),
+        }
+        tokio::time::sleep(TERMS_EVERY).await;
     }
 }
 
@@ -477,7 +527,7 @@ impl Running {
 }
 
 #[derive(Debug)]
-struct AbortOnDrop(JoinHandle<()>);
+pub struct AbortOnDrop(pub JoinHandle<()>);
 
 impl Drop for AbortOnDrop {
     fn drop(&mut self) {

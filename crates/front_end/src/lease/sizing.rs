@@ -21,6 +21,8 @@ pub struct Demand {
     pub in_use: u64,
     /// Users who found no seat.
     pub unserved: u64,
+    /// Slots to ask for, if the front-end counts them itself.
+    pub wanted: Option<u64>,
 }
 
 /// The slots asked for so far.
@@ -51,6 +53,9 @@ impl Sizing {
 
     /// Slots that cover the demand, whatever the holder asked for before.
     fn need(&self, demand: Demand) -> u64 {
+        if let Some(wanted) = demand.wanted {
+            return wanted;
+        }
         let headroom = self.spare.max(demand.in_use / HEADROOM_PART);
         demand
             .in_use
@@ -80,7 +85,7 @@ impl Sizing {
         let need = self.need(demand);
         let passed = now.saturating_sub(self.since).min(SHRINK_TIME);
         self.since = now;
-        if need >= self.wanted {
+        if need >= self.wanted || demand.wanted.is_some() {
             self.wanted = need;
         } else {
             let surplus = self.wanted - need;
@@ -98,7 +103,11 @@ mod tests {
     use super::*;
 
     const fn demand(in_use: u64, unserved: u64) -> Demand {
-        Demand { in_use, unserved }
+        Demand {
+            in_use,
+            unserved,
+            wanted: None,
+        }
     }
 
     #[test]

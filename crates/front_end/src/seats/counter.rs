@@ -72,6 +72,8 @@ pub struct SeatCounter {
     refused: AtomicU64,
     /// Users who wait, plus one; 0 until the front-end says how many.
     waiting: AtomicU64,
+    /// Slots to ask for, plus one; 0 while the keeper decides that.
+    wanted: AtomicU64,
 }
 
 impl SeatCounter {
@@ -91,8 +93,13 @@ impl SeatCounter {
             }
             self.release();
         }
-        self.refused.fetch_add(1, Relaxed);
+        self.refuse();
         false
+    }
+
+    /// Counts a user who got no seat.
+    pub fn refuse(&self) {
+        self.refused.fetch_add(1, Relaxed);
     }
 
     /// Frees the slot of one admitted user.
@@ -150,6 +157,16 @@ impl SeatCounter {
     /// Says how many users wait.
     pub fn set_waiting(&self, users: u64) {
         self.waiting.store(users.saturating_add(1), Relaxed);
+    }
+
+    /// Says how many slots to ask for, spare ones included.
+    pub fn set_wanted(&self, slots: u64) {
+        self.wanted.store(slots.saturating_add(1), Relaxed);
+    }
+
+    /// The slots to ask for, if the front-end has said so.
+    pub fn wanted(&self) -> Option<u64> {
+        self.wanted.load(Relaxed).checked_sub(1)
     }
 
     /// Users without a seat: those who wait, or the refusals if the front-end never says how many wait.

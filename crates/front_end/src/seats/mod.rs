@@ -1,6 +1,10 @@
 //! Seats: one for each user who is in, admitted without a lock.
 
+mod by_age;
 mod counter;
+mod demand;
+mod pace;
+mod sessions;
 
 use std::sync::Arc;
 // For `counter`: the test of thread interleavings compiles that file with loom's atomics instead.
@@ -8,6 +12,8 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 pub use counter::{MAX_SEATS, SeatCounter, Usage};
+pub use pace::Pace;
+pub use sessions::{Cover, ReadTerms, Sessions};
 
 /// One user's session, using one slot of a holder's lease. Dropping it, on any thread, frees the slot.
 #[derive(Debug)]

@@ -26,7 +26,7 @@ use super::admitter::Admitter;
 use super::requests::{Request, Tag};
 use super::sizing::{Demand, Sizing};
 use super::status::Status;
-use crate::seats::{MAX_SEATS, SeatCounter, Usage};
+use crate::seats::{Cover, MAX_SEATS, SeatCounter, Usage};
 
 pub use answers::usable;
 
@@ -176,6 +176,17 @@ impl Keeper {
             deadline: lease.deadline,
         });
         (self.seq, lease)
+    }
+
+    /// Returns the slots that cover seats. The last grant came at `granted`.
+    pub fn seat_cover(&self, granted: Duration) -> Cover {
+        let lease = self.lease.map(|it| (it.slots, it.deadline));
+        Cover {
+            lease: lease.unwrap_or_default(),
+            reclaimed: self.closing.unwrap_or_default(),
+            target: self.lease.map_or(0, |it| it.target),
+            granted,
+        }
     }
 
     /// Shares the seats of at most this many slots, because a next process would free any others.
@@ -483,6 +494,7 @@ fn demand(seats: &SeatCounter) -> Demand {
     Demand {
         in_use: seats.usage().in_use,
         unserved: seats.unserved(),
+        wanted: seats.wanted(),
     }
 }
 
