@@ -18,7 +18,7 @@ pub struct Cli {
 pub enum Command {
     /// Start a cluster, inject faults under load, and report whether it kept its guarantees.
     Run(Options),
-    /// Check that your own front-end keeps the five rules of the protocol.
+    /// Check that your own front-end keeps the protocol's five rules, the rate and the session limits.
     FrontEnd(FrontEndOptions),
 }
 
@@ -28,7 +28,7 @@ pub enum Command {
 The command finds a local cluster in PREAU_NODES, PREAU_TLS_CA, PREAU_TLS_CERT, PREAU_TLS_KEY,
 PREAU_POOL and PREAU_REGION. It leases as one holder for users of its own: at least 20 arrive each
 second, and each stays for 2 to 8 s. Whenever one enters or leaves, it prints and flushes a line
-such as `users 12`. SIGTERM asks it to stop. The check needs no root, and at most three minutes.
+such as `users 12`. SIGTERM asks it to stop. The check needs no root, and at most five minutes.
 
 Exit status: 0 if the front-end passed, 1 if it failed, 2 if the check could not run.
 

@@ -1,14 +1,16 @@
-//! `preau-chaos front-end`: checks that an integrator's front-end keeps the five rules.
+//! `preau-chaos front-end`: checks that an integrator's front-end keeps the five rules,
+//! the rate of new users and the limits of sessions.
 //!
 //! A `relay` before each node notes the requests and answers in the `log`, and loses answers on
 //! demand. The `subject` adds how many users the front-end says are in. The `script` causes the
-//! faults, and after each of them `rules` judges the log.
+//! faults, and after each of them `rules` or `terms` judges the log.
 
 mod log;
 mod relay;
 mod rules;
 mod script;
 mod subject;
+mod terms;
 
 use std::panic::AssertUnwindSafe;
 

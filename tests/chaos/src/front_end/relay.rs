@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::connect::Connection;
+use api::health::PACE;
 use api::v1::hold_request::Request as Held;
 use api::v1::hold_response::Response as Answered;
 use api::v1::lease_service_client::LeaseServiceClient;
@@ -52,6 +53,8 @@ pub struct Traffic {
     pub node: u64,
     /// The cluster's last refusal.
     pub refusal: Option<String>,
+    /// When the front-end asked for the last terms that it got.
+    pub terms_read: Duration,
     /// The epoch and number of the newest request, and the time of its first try.
     newest: ((u64, u64), Duration),
 }
@@ -237,8 +240,16 @@ impl LeaseService for Relay {
             self.redirect(&mut it.nodes);
             renewed(it)
         };
-        self.carry(noted, self.leases().renew(request.into_inner()), grant)
-            .await
+        let (mut node, mut pace) = (self.leases(), None);
+        let call = async {
+            let answer = node.renew(request.into_inner()).await;
+            answer.inspect(|it| pace = it.metadata().get(PACE).cloned())
+        };
+        let mut answer = self.carry(noted, call, grant).await?;
+        if let Some(pace) = pace {
+            answer.metadata_mut().insert(PACE, pace);
+        }
+        Ok(answer)
     }
 
     async fn r#return(&self, request: Request<v1::ReturnRequest>) -> Answer<v1::ReturnResponse> {
@@ -253,10 +264,11 @@ impl LeaseService for Relay {
         &self,
         request: Request<v1::GetTermsRequest>,
     ) -> Answer<v1::GetTermsResponse> {
-        self.carry(None, self.leases().get_terms(request.into_inner()), |_| {
-            None
-        })
-        .await
+        let (asked, mut node) = (self.log.now(), self.leases());
+        let answer = self.carry(None, node.get_terms(request.into_inner()), |_| None);
+        answer
+            .await
+            .inspect(|_| lock(&self.traffic).terms_read = asked)
     }
 
     async fn inspect(&self, request: Request<v1::InspectRequest>) -> Answer<v1::InspectResponse> {

@@ -21,7 +21,7 @@ const NAMES: [&str; 5] = [
 /// The first thing that a front-end did wrong.
 #[derive(Debug, Clone, Serialize)]
 pub struct Failure {
-    /// From 1 to 5; `None` if the front-end was safe, but didn't work.
+    /// From 1 to 5; `None` if the front-end kept the budget, but broke a term or didn't work.
     pub rule: Option<usize>,
     name: Option<&'static str>,
     at_s: f64,
@@ -43,12 +43,20 @@ impl Failure {
             what,
         }
     }
+
+    /// Names the term that was broken.
+    pub fn of_term(self, name: &'static str) -> Self {
+        let name = Some(name);
+        Self { name, ..self }
+    }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some((rule, name)) = self.rule.zip(self.name) {
-            write!(f, "rule {rule}, \"{name}\", broke ")?;
+        match (self.rule, self.name) {
+            (Some(rule), Some(name)) => write!(f, "rule {rule}, \"{name}\", broke ")?,
+            (None, Some(name)) => write!(f, "\"{name}\" broke ")?,
+            (_, None) => {}
         }
         write!(
             f,

@@ -1,6 +1,7 @@
 //! The faults that a front-end goes through, one after the other.
 
 use std::ffi::OsString;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use super::log::{Event, Log};
 use super::relay::{Answers, Relay, Traffic, lock};
 use super::rules::{Failure, GRACE, judge};
 use super::subject::Subject;
+use super::terms;
 
 const POOL: &str = "ent";
 const REGION: &str = "reunion";
@@ -33,7 +35,11 @@ const SHORT_TTL: Duration = Duration::from_secs(2);
 /// Time for each thing that the front-end has to do. Its sessions last 8 s at most.
 const WITHIN: Duration = Duration::from_secs(30);
 /// Time for all steps.
-const ALL_WITHIN: Duration = Duration::from_secs(230);
+const ALL_WITHIN: Duration = Duration::from_secs(290);
+/// Time for the front-end to learn of new terms.
+const TERMS_WITHIN: Duration = Duration::from_secs(10);
+const RATE: &str = "Keep the rate";
+const LIMITS: &str = "Keep the session limits";
 
 /// The other holder, and the seats of its users.
 type Neighbour = (Holder, Vec<client::Seat>);
@@ -49,7 +55,7 @@ struct Script {
 pub async fn run(command: &[OsString]) -> Result<Result<Vec<&'static str>, Failure>, String> {
     let (mut script, neighbour) = Script::prepare(command).await?;
     let ran = timeout(ALL_WITHIN, script.steps(neighbour)).await;
-    Ok(ran.unwrap_or_else(|_| Err(script.failure(None, "the steps took almost four minutes"))))
+    Ok(ran.unwrap_or_else(|_| Err(script.failure(None, "the steps took almost five minutes"))))
 }
 
 impl Script {
@@ -188,6 +194,9 @@ impl Script {
         self.fail_over().await?;
         self.cluster.signal(leader, Signal::CONT);
 
+        self.rate().await?;
+        self.session_limits().await?;
+
         self.step("it is asked to stop")?;
         Ok(greed.into_iter().chain(self.stop().await?).collect())
     }
@@ -226,6 +235,74 @@ impl Script {
         ))
         .await;
         self.await_grant().await
+    }
+
+    async fn rate(&mut self) -> Result<(), Failure> {
+        self.step("an operator lowers the rate")?;
+        self.fill().await?;
+        let set_rate = format!("region set {POOL} {REGION} --new-users-per-minute");
+        self.cluster.operate(&format!("{set_rate} 60")).await;
+        self.await_terms().await;
+        self.keep_term(RATE, 8, terms::too_fast).await?;
+        let began = self.log.now();
+        let admits = |log: &Log| terms::entered(&log.events(), &(began..Duration::MAX)) > 0;
+        self.wait(None, "it admitted no user at this rate", admits)
+            .await?;
+
+        self.step("answers get lost under a rate")?;
+        self.await_grant().await?;
+        lock(&self.traffic).answers = Answers::LostUntil(Duration::MAX);
+        self.keep_term(RATE, 8, terms::too_fast).await?;
+        lock(&self.traffic).answers = Answers::Arrive;
+        self.cluster.operate(&format!("{set_rate} unlimited")).await;
+        self.await_grant().await
+    }
+
+    /// With few slots, users are refused all the time, so `when_waiting_s` applies to all.
+    async fn session_limits(&mut self) -> Result<(), Failure> {
+        let too_long = |log: &[_], period: &_| terms::too_long(log, period, GRACE);
+        for (step, max_s, when_waiting_s) in [
+            ("sessions get a maximum length", 1, 0),
+            ("sessions get a limit while users wait", 0, 1),
+        ] {
+            self.step(step)?;
+            self.set_pool(&format!(
+                "--capacity {FEWER} --session-max-s {max_s} \
+                 --session-when-waiting-s {when_waiting_s}"
+            ))
+            .await;
+            self.await_terms().await;
+            // A longer session can only show once it has outlasted the limit and its grace.
+            sleep(GRACE).await;
+            self.keep_term(LIMITS, 6, too_long).await?;
+        }
+        Ok(())
+    }
+
+    /// A front-end with a queue has its terms in each answer, and never asks for them.
+    async fn await_terms(&self) {
+        let changed = self.log.now();
+        while lock(&self.traffic).terms_read < changed && self.log.now() < changed + TERMS_WITHIN {
+            sleep(GRACE / 10).await;
+        }
+        sleep(GRACE).await;
+    }
+
+    /// Judges the next few seconds by a term. `broken` says what went wrong.
+    async fn keep_term(
+        &self,
+        name: &'static str,
+        seconds: u64,
+        broken: impl Fn(&[(Duration, Event)], &Range<Duration>) -> Option<String>,
+    ) -> Result<(), Failure> {
+        let began = self.log.now();
+        sleep(Duration::from_secs(seconds)).await;
+        self.judge()?;
+        let (events, now) = (self.log.events(), self.log.now());
+        let failure = |what| Failure::new(&events, now, None, what).of_term(name);
+        broken(&events, &(began..now))
+            .map(failure)
+            .map_or(Ok(()), Err)
     }
 
     /// Waits for a fresh grant with the usual time to live.
