@@ -11,6 +11,7 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     lib{lemonldap-ng-portal,plack,io-string,xml-simple,gd-securityimage,image-magick}-perl
     libapache2-mod-auth-openidc lib{string-random,crypt-openssl-bignum}-perl
     default-jdk-headless maven libmaven-{compiler,jar,resources}-plugin-java junit5 tomcat10
+    libexec-maven-plugin-java
     libgoogle-gson-java composer php-curl php-zip
     checkstyle php-codesniffer shellcheck
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}

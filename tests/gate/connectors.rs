@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -11,13 +12,14 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use testkit::paths::repository;
 use testkit::{Cluster, Process, eventually, free_port};
 use tokio::net::TcpListener;
 use tokio::sync::RwLock;
 use tokio::time::sleep;
 
 use crate::connected_portal::{PORTAL, SECRET, install, settings, start, start_before};
-use crate::site::{Site, secure_cluster};
+use crate::site::{Site, run, secure_cluster};
 use crate::user::{APP, Answer, BROWSER, User, attribute};
 
 const KINDS: [&str; 3] = ["java", "php", "node"];
@@ -214,6 +216,30 @@ impl Region {
         }
         waiting
     }
+}
+
+/// Around each of the guide's snippets, a portal needs only a login and a page.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts three portals twice"]
+async fn guides_snippets_guard_a_portal_as_printed() {
+    let Some(mut region) = Region::start().await else {
+        return;
+    };
+    let dir = region.site.cluster.file("printed");
+    let mut script = Command::new(repository().join("tests/connectors/printed.sh"));
+    run(script.arg(&region.dir).arg(&dir)).unwrap();
+    region.dir = dir;
+    region.restart_portals("admit").await;
+    let seated = region.fill().await;
+    let mut waiting = Vec::new();
+    for (kind, port) in KINDS.iter().zip(region.ports) {
+        let mut pupil = Pupil::log_in(port, &format!("late-{kind}")).await;
+        let url: Uri = pupil.get(PAGE).await.header("location").parse().unwrap();
+        pupil.wait_path = url.path_and_query().unwrap().to_string();
+        waiting.push(pupil);
+        sleep(Duration::from_millis(1_100)).await;
+    }
+    check_order(seated, &mut waiting, region.site.gate(0).port).await;
 }
 
 /// Lets the seated pupils log out one by one. Each slot goes to the first of the waiting ones.

@@ -49,7 +49,6 @@ public final class Portal extends HttpServlet implements ServletContextListener 
   }
 
   private void connect(ServletContext context) {
-    // ANCHOR: connect
     client = Client.builder()
         .gates(System.getenv("PREAU_GATES"))
         .secretFile(System.getenv("PREAU_SECRET_FILE"))
@@ -80,7 +79,6 @@ public final class Portal extends HttpServlet implements ServletContextListener 
     filter.setAsyncSupported(true);
     filter.addMappingForUrlPatterns(null, true, "/*");
     // Logout needs no code: session.invalidate() releases the user.
-    // ANCHOR_END: connect
   }
 
   private static String loggedInUser(HttpServletRequest request) {
@@ -159,12 +157,10 @@ public final class Portal extends HttpServlet implements ServletContextListener 
   }
 
   private void askWithoutBlocking(String user, Consumer<String> reply) {
-    // ANCHOR: async
     // In Vert.x, Future.fromCompletionStage(…, context) brings the answer to the event loop.
     client.acquire(user, null, "/", null)
         .thenApply(answer -> answer.admitted() ? "in" : answer.waitUrl())
         .exceptionally(noGateAnswers -> "unavailable")
         .thenAccept(reply);
-    // ANCHOR_END: async
   }
 }

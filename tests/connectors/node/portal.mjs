@@ -19,7 +19,6 @@ app.use((req, res, next) => {
   if (req.query.busy) setImmediate(stall);
 });
 
-// ANCHOR: connect
 import { Client, guard } from "preau-connector";
 
 const client = new Client({
@@ -41,7 +40,6 @@ app.get("/logout", async (req, res) => {
   await preau.logout(req, req.session.user);
   req.session.destroy(() => res.end());
 });
-// ANCHOR_END: connect
 
 app.get("/health", (req, res) => res.end());
 app.get("/login", (req, res) => {

@@ -17,7 +17,6 @@ if ($path === '/late') {
     flush();
 }
 
-// ANCHOR: connect
 require __DIR__ . '/vendor/autoload.php';
 
 $preau = new Preau\Connector(
@@ -38,7 +37,6 @@ if ($path === '/logout' && $user !== null) {
     $preau->logout($user);
     session_destroy();
 }
-// ANCHOR_END: connect
 
 header('Content-Type: text/plain; charset=utf-8');
 switch ($path) {
