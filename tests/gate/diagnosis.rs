@@ -5,6 +5,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use rustix::process::Signal;
 use testkit::{Cluster, eventually, free_port};
 use tokio::time::sleep;
 
@@ -261,4 +262,40 @@ async fn quiet_gate_reports_login_calls_a_dead_portal_other_keys_and_its_certifi
     let https = format!("[https]\ncert = {file:?}\nkey = {file:?}\n");
     site.restart_with(0, |config| config + &https).await;
     site.cluster.wait_for_finding("expired on 2021-04-06").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for the gate's reports"]
+async fn key_that_verifies_no_token_is_named_until_it_is_mended() {
+    let mut site = Site::start(5, 1).await;
+    let (jwks, secret) = (site.cluster.file("jwks"), site.cluster.file("identity"));
+    let publish = |kid: &str, chars: usize| {
+        let n = "_".repeat(chars);
+        let key = serde_json::json!({ "kty": "RSA", "kid": kid, "n": n, "e": "AQAB" });
+        std::fs::write(&jwks, format!("{{\"keys\": [{key}]}}")).unwrap();
+    };
+    publish("first", 128);
+    let by_keys = format!("jwks = {jwks:?}\nissuer = 'i'\naudience = 'a'");
+    site.restart_with(0, |it| {
+        it.replace(&format!("secret = {secret:?}"), &by_keys)
+    })
+    .await;
+    let named = |kid| format!("can't use key 1 (kid \"{kid}\"): n has 768 bits");
+    let cure = site.cluster.wait_for_finding(&named("first")).await;
+    assert!(cure.starts_with("Get the key again"), "{cure}");
+
+    publish("second", 128);
+    site.signal_gate(0, Signal::HUP);
+    site.cluster.wait_for_finding(&named("second")).await;
+    let log = std::fs::read_to_string(site.gate_file(0, "log")).unwrap();
+    assert!(
+        ["first", "second"]
+            .iter()
+            .all(|it| log.contains(&named(it))),
+        "{log}"
+    );
+
+    publish("third", 512);
+    site.signal_gate(0, Signal::HUP);
+    site.cluster.wait_for_health().await;
 }

@@ -20,6 +20,7 @@ use crate::page::{Page, PageError};
 use crate::proxy::{HealthAddress, Probe, Proxy, Upstream};
 use crate::region::{Carrier, Http};
 use crate::request::RequestReader;
+use crate::request::identity::Identity;
 use crate::request::identity::IdentityError;
 use crate::routes::{admin, ext_authz};
 use crate::secrets::Secrets;
@@ -267,6 +268,15 @@ impl Gate {
     /// Says why nodes would refuse the gate's certificate, if they would.
     pub fn unfit_certificate(config: &Config) -> Option<String> {
         lease::node_tls(config).ok()??.credentials().problem()
+    }
+
+    /// Names the keys in `identity.jwks` that can verify no token, each with its cause and cure.
+    pub fn unusable_keys(config: &Config) -> Vec<String> {
+        let identity = config
+            .identity
+            .as_ref()
+            .and_then(|it| Identity::new(it).ok());
+        identity.map_or_else(Vec::new, |it| it.warnings())
     }
 
     /// Returns what will keep users out: a portal that accepts no connection, or a certificate that

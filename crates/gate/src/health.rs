@@ -125,6 +125,7 @@ impl Health {
             (Warning, "certificate_expires", expiring),
             (Warning, "unfit_certificate", unfit),
             (Warning, "file_unusable", self.unusable_file()),
+            (Warning, "key_unusable", self.unusable_key()),
             (
                 Warning,
                 "polled_paths",
@@ -253,6 +254,11 @@ impl Health {
         Some(format!(
             "the gate goes on with a file's old content, and could not restart: {why}"
         ))
+    }
+
+    fn unusable_key(&self) -> Option<String> {
+        let reader = self.secrets.room.requests.load();
+        reader.identity.as_ref()?.warning()
     }
 
     fn endless_sessions(&self) -> Option<String> {

@@ -145,6 +145,7 @@ pub async fn run(args: &Args) -> Result<(), Failure> {
 pub fn confirm(config: &Config, options: &Options) -> Result<(), Failure> {
     let mut warnings = config.warnings(options);
     warnings.extend(Gate::unfit_certificate(config));
+    warnings.extend(Gate::unusable_keys(config));
     warnings.iter().for_each(|it| warn(it));
     print_line(match warnings.is_empty() {
         true => "the configuration is valid",

@@ -278,6 +278,19 @@ fn gate_check_reads_every_file_that_the_configuration_names() {
         path("secret")
     );
     assert_eq!(check_gate(&right).ok(), "the configuration is valid\n");
+    let short = r#"{"keys": [{"kty": "RSA", "kid": "old", "n": "_w", "e": "AQAB"}]}"#;
+    std::fs::write(path("jwks"), short).unwrap();
+    let jwks = path("jwks");
+    let ran = check_gate(&format!(
+        "[identity]\njwks = {jwks:?}\nissuer = 'i'\naudience = 'a'"
+    ));
+    assert!(
+        ran.err
+            .contains("can't use key 1 (kid \"old\"): n has 8 bits"),
+        "{}",
+        ran.err
+    );
+    assert_eq!(ran.ok(), "the configuration is valid, but has warnings\n");
     let (no_file, no_pem) = (path("nothing"), path("no.pem"));
     for (added, said) in [
         (format!("keys = {no_file:?}"), format!("keys: {no_file}: ")),

@@ -84,6 +84,11 @@ impl LimitedIdentity {
         self.identity.refresh()
     }
 
+    /// Names the first key that the gate can't use, if there is one.
+    pub fn warning(&self) -> Option<String> {
+        self.identity.warnings().into_iter().next()
+    }
+
     /// Returns the person in a request's identity token; `None` without a token.
     ///
     /// # Errors

@@ -5,18 +5,20 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::errors::{Error, ErrorKind};
-use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyOperations, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::error::IdentityError;
+use super::public_key::{PublicKey, Unusable};
 use crate::config::IdentityConfig;
 
 /// Largest key file, in bytes.
 pub const MAX_FILE_BYTES: u64 = 256 << 10;
 /// Shortest and longest secret, in bytes.
 const SECRET_BYTES: (usize, usize) = (32, 4 << 10);
+/// Most unusable keys that get a warning of their own.
+const MAX_NAMED: usize = 20;
 
 /// A JSON Web Key Set. The gate skips keys that it doesn't understand (RFC 7517, section 5).
 #[derive(Deserialize)]
@@ -46,14 +48,18 @@ pub enum Keys {
     /// A secret that the gate shares with the portal's login.
     Secret(DecodingKey),
     /// Public keys of the issuer.
-    Public(Vec<(Jwk, DecodingKey)>),
+    Public {
+        usable: Vec<PublicKey>,
+        /// One for each key for signatures that the gate can't use.
+        warnings: Vec<String>,
+    },
 }
 
 impl std::fmt::Debug for Keys {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Secret(_) => f.write_str("Secret"),
-            Self::Public(keys) => f.debug_tuple("Public").field(&keys.len()).finish(),
+            Self::Public { usable, .. } => f.debug_tuple("Public").field(&usable.len()).finish(),
         }
     }
 }
@@ -67,7 +73,18 @@ impl Keys {
         match (&config.secret, &config.jwks) {
             (Some(path), _) => read_secret(path),
             (None, Some(path)) => read_key_set(path),
-            (None, None) => Ok(Self::Public(Vec::new())),
+            (None, None) => Ok(Self::Public {
+                usable: Vec::new(),
+                warnings: Vec::new(),
+            }),
+        }
+    }
+
+    /// Names the keys for signatures that the gate can't use, each with the cause and the cure.
+    pub fn warnings(&self) -> &[String] {
+        match self {
+            Self::Secret(_) => &[],
+            Self::Public { warnings, .. } => warnings,
         }
     }
 
@@ -80,16 +97,14 @@ impl Keys {
         let header = Header::read(token).ok_or_else(|| Error::from(ErrorKind::InvalidToken))?;
         match self {
             Self::Secret(key) => Ok((key, vec![Algorithm::HS256])),
-            Self::Public(keys) => {
+            Self::Public { usable: keys, .. } => {
                 let id = header.kid;
                 // Keys of different types may share an id (RFC 7517, section 4.5).
-                let fits = |jwk| algorithms(jwk).is_some_and(|all| all.contains(&header.alg));
-                let named = keys
-                    .iter()
-                    .find(|(jwk, _)| jwk.common.key_id == id && fits(jwk));
+                let fits = |it: &&PublicKey| it.id == id && it.algorithms.contains(&header.alg);
                 let only = || keys.first().filter(|_| id.is_none() && keys.len() == 1);
-                let (jwk, key) = named.or_else(only).ok_or(IdentityError::NoKey)?;
-                Ok((key, algorithms(jwk).ok_or(IdentityError::NoKey)?))
+                let found = keys.iter().find(fits).or_else(only);
+                let found = found.ok_or(IdentityError::NoKey)?;
+                Ok((&found.key, found.algorithms.clone()))
             }
         }
     }
@@ -113,45 +128,58 @@ fn read_key_set(path: &Path) -> Result<Keys, IdentityError> {
     let refuse = |why: String| refuse("identity.jwks", path, why, expected);
     let text = text_file::read(path, MAX_FILE_BYTES).map_err(|error| refuse(error.to_string()))?;
     let set: KeySet = serde_json::from_str(&text).map_err(|error| refuse(error.to_string()))?;
-    let usable = set.keys.into_iter().filter_map(|jwk| {
-        let jwk = serde_json::from_value(jwk).ok().filter(is_for_signatures)?;
-        algorithms(&jwk)?;
-        let key = DecodingKey::from_jwk(&jwk).ok()?;
-        Some((jwk, key))
-    });
-    let usable: Vec<_> = usable.collect();
-    if usable.is_empty() {
-        return Err(refuse("no usable key".into()));
+    let (mut usable, mut skipped, mut has_unfit) = (Vec::new(), Vec::new(), false);
+    for (nth, jwk) in (1..).zip(&set.keys) {
+        let why = match PublicKey::read(jwk) {
+            Ok(key) if is_hidden(&key, jwk, &usable) => {
+                "an earlier key has the same kid, and the gate tries only that one".into()
+            }
+            Ok(key) => {
+                usable.push((key, jwk));
+                continue;
+            }
+            Err(Unusable::NotForSignatures) => continue,
+            Err(Unusable::Unknown(why)) => why,
+            Err(Unusable::Unfit(why)) => {
+                has_unfit = true;
+                why
+            }
+        };
+        let id = jwk["kid"].as_str().map(input::echo::value);
+        let id = id.map_or(String::new(), |id| format!(" (kid \"{id}\")"));
+        skipped.push(format!("key {nth}{id}: {why}"));
     }
-    Ok(Keys::Public(usable))
+    // Earlier releases started with unfit keys, so those are no error even if they are all.
+    if usable.is_empty() && !has_unfit {
+        let why = skipped.first().map_or("none is for signatures", |it| it);
+        return Err(refuse(format!("no usable key ({why})")));
+    }
+    let more = skipped.split_off(skipped.len().min(MAX_NAMED)).len();
+    skipped.extend((more > 0).then(|| format!("{more} more keys")));
+    let warning = |key| {
+        format!(
+            "identity.jwks: can't use {key}. Users with its tokens lose their class; get the key \
+             again from the issuer, or remove it from {}",
+            path.display()
+        )
+    };
+    Ok(Keys::Public {
+        usable: usable.into_iter().map(|it| it.0).collect(),
+        warnings: skipped.into_iter().map(warning).collect(),
+    })
 }
 
-fn is_for_signatures(jwk: &Jwk) -> bool {
-    let signs = |does: &_| matches!(does, KeyOperations::Verify | KeyOperations::Sign);
-    let operations = jwk.common.key_operations.as_ref();
-    jwk.common.public_key_use != Some(PublicKeyUse::Encryption)
-        && operations.is_none_or(|all| all.iter().any(signs))
-}
-
-/// Returns the algorithms with which a public key can sign; `None` if the gate doesn't support the key.
-fn algorithms(jwk: &Jwk) -> Option<Vec<Algorithm>> {
-    use Algorithm::{ES256, ES384, EdDSA, PS256, PS384, PS512, RS256, RS384, RS512};
-    let possible = match &jwk.algorithm {
-        AlgorithmParameters::RSA(_) => vec![RS256, RS384, RS512, PS256, PS384, PS512],
-        AlgorithmParameters::EllipticCurve(curve) => match curve.curve {
-            EllipticCurve::P256 => vec![ES256],
-            EllipticCurve::P384 => vec![ES384],
-            _ => return None,
-        },
-        AlgorithmParameters::OctetKeyPair(_) => vec![EdDSA],
-        // A published secret is no secret.
-        AlgorithmParameters::OctetKey(_) => return None,
-    };
-    let Some(named) = jwk.common.key_algorithm else {
-        return Some(possible);
-    };
-    let named: Algorithm = named.to_string().parse().ok()?;
-    possible.contains(&named).then(|| vec![named])
+/// Whether other keys take all tokens that are meant for this one.
+fn is_hidden(key: &PublicKey, jwk: &Value, earlier: &[(PublicKey, &Value)]) -> bool {
+    key.algorithms.iter().all(|algorithm| {
+        let takes = |it: &PublicKey| it.id == key.id && it.algorithms.contains(algorithm);
+        let first = earlier.iter().find(|it| takes(&it.0));
+        first.is_some_and(|it| {
+            ["n", "e", "x", "y"]
+                .iter()
+                .any(|part| it.1[part] != jwk[part])
+        })
+    })
 }
 
 fn refuse(field: &'static str, path: &Path, why: String, expected: &str) -> IdentityError {

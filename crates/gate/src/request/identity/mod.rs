@@ -6,6 +6,7 @@ mod error;
 mod forgery_limit;
 mod ignored;
 mod keys;
+mod public_key;
 #[cfg(test)]
 mod test_login;
 #[cfg(test)]

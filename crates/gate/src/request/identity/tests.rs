@@ -1,6 +1,6 @@
 use axum::http::HeaderMap;
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jsonwebtoken::{Algorithm, EncodingKey, get_current_timestamp};
 use serde_json::json;
 
@@ -299,6 +299,95 @@ fn unsupported_keys_and_keys_for_encryption_are_skipped() {
         { "kty": "RSA", "kid": "rsa", "n": RSA_N, "e": "AQAB" },
     ] }));
     assert!(login.identity().verify(RSA_TOKEN).is_ok());
+}
+
+#[test]
+fn rsa_key_is_read_however_its_issuer_encodes_the_numbers() {
+    let (login, n) = (Login::new(), URL_SAFE_NO_PAD.decode(RSA_N).unwrap());
+    let signed = [&[0], &n[..]].concat();
+    let wrapped = format!("{}\r\n{}\n", &RSA_N[..76], &RSA_N[76..]);
+    for (n, e) in [
+        (encoded(&signed), "AQAB"),
+        (encoded(&[&[0; 3], &n[..]].concat()), "AAEAAQ"),
+        (RSA_N.into(), "AAAAAAABAAE="),
+        (format!("{RSA_N}=="), "AQAB"),
+        (STANDARD.encode(&signed), "AQAB"),
+        (wrapped, "AQAB"),
+    ] {
+        let key = json!({ "kty": "RSA", "kid": "rsa", "n": n, "e": e, "x5c": "no list" });
+        login.publish(&json!({ "keys": [key] }));
+        let identity = login.identity();
+        assert_eq!(identity.warnings(), [""; 0], "{key}");
+        let person = identity.verify(RSA_TOKEN).unwrap();
+        assert_eq!(person.class.as_deref(), Some("teachers"));
+    }
+}
+
+#[test]
+fn coordinates_are_read_with_too_few_or_too_many_leading_zeros() {
+    // One key in 256 has such a coordinate.
+    let login = std::iter::repeat_with(Login::new).find(|it| it.ec_public[1] == 0);
+    let login = login.unwrap();
+    let (x, y) = (
+        &login.ec_public[2..33],
+        [&[0], &login.ec_public[33..]].concat(),
+    );
+    let key = json!({ "kty": "EC", "crv": "P-256", "x": encoded(x), "y": encoded(&y) });
+    login.publish(&json!({ "keys": [key] }));
+    let token = login.token(None, &claims(json!({})));
+    login.identity().verify(&token).unwrap();
+}
+
+#[test]
+fn each_unusable_key_for_signatures_is_named_with_its_fault() {
+    let (login, odd) = (Login::new(), |bytes| encoded(&vec![0xff; bytes]));
+    let identity = login.identity();
+    let good = json!({ "kty": "RSA", "kid": "rsa", "n": RSA_N, "e": "AQAB" });
+    let curve = |crv, x| json!({ "kty": "EC", "crv": crv, "x": x, "y": "AQ" });
+    let edwards = |crv, x| json!({ "kty": "OKP", "crv": crv, "x": x });
+    for (changes, fault) in [
+        (json!({ "n": odd(128) }), "n has 1024 bits, expected 2048"),
+        (json!({ "n": odd(1_025) }), "n has 8200 bits"),
+        (json!({ "n": "" }), "n has 0 bits"),
+        (json!({ "n": encoded(&[0xfe; 256]) }), "n is even"),
+        (json!({ "n": "c5".repeat(256) }), "n is in decimal or hex"),
+        (json!({ "n": null }), "n is missing"),
+        (json!({ "n": "a?" }), "n is \"a?\", expected base64url"),
+        (json!({ "e": 65_537 }), "e is 65537, expected base64url"),
+        (json!({ "e": "AQ" }), "e is no odd number"),
+        (json!({ "e": "AQAA" }), "e is no odd number"),
+        (json!({ "e": odd(9) }), "e is no odd number"),
+        (
+            json!({ "alg": "ES256" }),
+            "alg is \"ES256\", expected RS256",
+        ),
+        (json!({ "alg": "RS1" }), "alg is \"RS1\""),
+        (json!({ "kty": "oct" }), "kty is \"oct\""),
+        (json!({ "kid": "rsa", "n": odd(256) }), "the same kid"),
+        (curve("P-521", odd(66)), "crv is \"P-521\""),
+        (curve("P-256", odd(33)), "x has 33 bytes, expected 32"),
+        (curve("P-384", odd(47)), "no point of the curve"),
+        (edwards("Ed448", odd(57)), "crv is \"Ed448\""),
+        (edwards("Ed25519", odd(31)), "x has 31 bytes"),
+    ] {
+        let mut bad = good.clone();
+        bad["kid"] = "bad".into();
+        for (name, value) in changes.as_object().unwrap() {
+            bad[name] = value.clone();
+        }
+        let encrypts = json!({ "kty": "RSA", "alg": "RSA-OAEP-512" });
+        login.publish(&json!({ "keys": [good, bad, good, encrypts] }));
+        identity.refresh().unwrap();
+        let [warning] = &identity.warnings()[..] else {
+            panic!("{bad}: {:?}", identity.warnings());
+        };
+        let key = format!("key 2 (kid {})", bad["kid"]);
+        assert!(
+            warning.contains(&key) && warning.contains(fault),
+            "{warning}"
+        );
+        identity.verify(RSA_TOKEN).unwrap();
+    }
 }
 
 #[test]

@@ -64,8 +64,10 @@ impl Identity {
     /// # Errors
     /// If the file can't be read or contains no usable key.
     pub fn new(config: &IdentityConfig) -> Result<Self, IdentityError> {
+        let keys = Keys::read(config)?;
+        log_new(&keys, &[]);
         Ok(Self {
-            keys: RwLock::new(Keys::read(config)?),
+            keys: RwLock::new(keys),
             config: config.clone(),
         })
     }
@@ -76,8 +78,15 @@ impl Identity {
     /// As [`Identity::new`]. The gate continues with the keys that it has.
     pub fn refresh(&self) -> Result<(), IdentityError> {
         let keys = Keys::read(&self.config)?;
+        log_new(&keys, &self.warnings());
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
         Ok(())
+    }
+
+    /// Names the keys for signatures that the gate can't use, each with the cause and the cure.
+    pub fn warnings(&self) -> Vec<String> {
+        let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
+        keys.warnings().to_vec()
     }
 
     /// Returns the person in a request's identity token; `None` without a token.
@@ -177,6 +186,12 @@ impl Identity {
             Some(nbf) if !is_time(nbf) => Err(IdentityError::NotBefore),
             _ => Ok(claims),
         }
+    }
+}
+
+fn log_new(keys: &Keys, known: &[String]) {
+    for warning in keys.warnings().iter().filter(|it| !known.contains(it)) {
+        tracing::warn!("{warning}");
     }
 }
 
