@@ -47,6 +47,7 @@ mod request_kinds;
 mod restore;
 mod room;
 mod session_api;
+mod session_openapi;
 mod set_ups;
 mod several_gates;
 mod sharing;
