@@ -180,3 +180,19 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} started without {{ $value }} entries that it had.
           runbook: docs/src/how-to/alerts.md#preaudatarolledback
+
+      - alert: PreauHistoryIncomplete
+        expr: preau_history_incomplete == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} loses figures for reports ({{ $labels.reason }}).
+          runbook: docs/src/how-to/alerts.md#preauhistoryincomplete
+
+      - alert: PreauRegionsLeftOut
+        expr: max(preau_regions_left_out) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Regions beyond the first 1,000 have no metrics, and no alerts.
+          runbook: docs/src/how-to/alerts.md#preauregionsleftout

@@ -69,6 +69,12 @@ tests:
         values: 1x60
       - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
         values: 0x60
+      - series: 'preau_history_incomplete{reason="disk_space", instance="node-1.example:9181"}'
+        values: 0x60
+      - series: 'preau_regions_left_out{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 0x60
+      - series: 'preau_regions_left_out{instance="node-2.example:9181", job="preau-nodes"}'
+        values: 0x60
       - series: 'preau_region_symptom{pool="ent", region="normandie", code="no_admission"}'
         values: 0x60
     alert_rule_test:
@@ -113,6 +119,10 @@ tests:
       - alertname: PreauNodeNotReady
         eval_time: 10m
       - alertname: PreauDataRolledBack
+        eval_time: 10m
+      - alertname: PreauHistoryIncomplete
+        eval_time: 10m
+      - alertname: PreauRegionsLeftOut
         eval_time: 10m
 
   - name: every alert fires when its cause lasts
@@ -180,6 +190,12 @@ tests:
         values: 0x60
       - series: 'preau_raft_lost_entries{instance="node-1.example:9181", job="preau-nodes"}'
         values: 7x60
+      - series: 'preau_history_incomplete{reason="disk_space", instance="node-1.example:9181"}'
+        values: 1x60
+      - series: 'preau_regions_left_out{instance="node-1.example:9181", job="preau-nodes"}'
+        values: 1x60
+      - series: 'preau_regions_left_out{instance="node-2.example:9181", job="preau-nodes"}'
+        values: 0x60
       - series: 'preau_region_symptom{pool="ent", region="normandie", code="no_admission"}'
         values: 1x60
       - series: 'preau_region_problem_gates{pool="ent", region="normandie", code="unready"}'
@@ -332,3 +348,17 @@ tests:
             exp_annotations:
               summary: Node node-1.example:9181 started without 7 entries that it had.
               runbook: docs/src/how-to/alerts.md#preaudatarolledback
+      - alertname: PreauHistoryIncomplete
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {instance: "node-1.example:9181", reason: disk_space, severity: warning}
+            exp_annotations:
+              summary: Node node-1.example:9181 loses figures for reports (disk_space).
+              runbook: docs/src/how-to/alerts.md#preauhistoryincomplete
+      - alertname: PreauRegionsLeftOut
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Regions beyond the first 1,000 have no metrics, and no alerts.
+              runbook: docs/src/how-to/alerts.md#preauregionsleftout

@@ -30,6 +30,29 @@ async fn cluster_is_upgraded_from_older_releases_and_taken_back_under_load() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the release"]
+async fn replacing_a_node_of_0_5_0_warns_that_it_hands_no_history_over() {
+    let Some(old) = releases::of("0.5.0") else {
+        return;
+    };
+    let mut cluster = Cluster::start_program(&old.program).await;
+    cluster.upgrade(1, &program(), &[]).await;
+    cluster.add(4);
+    let member = format!("4={}", cluster.address(4));
+    let mut notes = String::new();
+    until("the replacement", async || {
+        let ran = cluster.preau(&["member", "replace", "2", &member]);
+        notes += &ran.err;
+        ran.code == 0
+    })
+    .await;
+    assert!(
+        notes.contains("its release hands none over. To keep it"),
+        "{notes}"
+    );
+}
+
 async fn upgrade(old: &Path) {
     let new = program();
     let mut cluster = Cluster::start_program(old).await;

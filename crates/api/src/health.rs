@@ -7,6 +7,10 @@ pub const MAX_CODE_BYTES: usize = 32;
 /// Longest text of a problem, in bytes.
 pub const MAX_TEXT_BYTES: usize = 512;
 
+/// Most regions with metrics, of all pools together. A region with 16 classes has 70 series, and
+/// Prometheus keeps each one in memory.
+pub const MAX_REGIONS_WITH_METRICS: usize = 1_000;
+
 /// Users wait, none is admitted, and active users don't fill the portal.
 pub const NO_ADMISSION: &str = "no_admission";
 /// Slots are free or held while users wait.

@@ -11,6 +11,7 @@ mod connection;
 mod convert;
 mod gate;
 pub mod health;
+pub mod history;
 mod hold;
 mod layers;
 mod names;

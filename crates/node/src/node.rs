@@ -234,6 +234,7 @@ impl Node {
         // Forecasts and history aren't worth a node: the same input would stop the others too.
         background.spawn(make_forecasts(replica.clone(), history.clone()));
         if let Some(history) = history {
+            background.spawn(history::copy(replica.clone(), Arc::clone(&history)));
             background.spawn(history::record(
                 replica.clone(),
                 history,

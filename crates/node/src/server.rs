@@ -10,6 +10,7 @@ use api::v1::budget_service_server::BudgetServiceServer;
 use api::v1::cluster_service_server::ClusterServiceServer;
 use api::v1::gate_service_server::GateServiceServer;
 use api::v1::gossip_service_server::GossipServiceServer;
+use api::v1::history_copy_service_server::HistoryCopyServiceServer;
 use api::v1::lease_service_server::LeaseServiceServer;
 use api::v1::maintenance_service_server::MaintenanceServiceServer;
 use api::v1::restart_service_server::RestartServiceServer;
@@ -27,7 +28,7 @@ use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::health::Health;
 use crate::services::{
-    Budget, Cluster, Context, CountedCall, Gates, Leases, Maintenance, Restarts,
+    Budget, Cluster, Context, CountedCall, Gates, HistoryCopies, Leases, Maintenance, Restarts,
 };
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
@@ -114,6 +115,7 @@ async fn run(
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
     let gossip = GossipServiceServer::new(context.gossip.clone());
+    let copies = HistoryCopyServiceServer::new(HistoryCopies(context.clone()));
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone(), places.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context.clone()));
     let others = Routes::default()
@@ -122,6 +124,7 @@ async fn run(
         .add_service(cluster.max_decoding_message_size(message_bytes))
         .add_service(maintenance.max_decoding_message_size(message_bytes))
         .add_service(InterceptedService::new(gossip, require_node))
+        .add_service(InterceptedService::new(copies, require_node))
         .add_service(tonic_health::pb::health_server::HealthServer::new(health))
         .add_service(InterceptedService::new(
             reflection().build_v1()?,

@@ -1,5 +1,6 @@
 //! Reads the minutes that the nodes have recorded.
 
+use api::history::returned_users;
 use api::v1;
 use prost::Message as _;
 use tokio::sync::mpsc;
@@ -7,7 +8,7 @@ use tokio::task::JoinSet;
 
 use super::connection::Cluster;
 use super::reads::if_known;
-use super::services::budget;
+use super::services::{budget, maintenance};
 use crate::failure::Failure;
 
 type Page = Result<Vec<v1::RecordedMinute>, Failure>;
@@ -22,6 +23,7 @@ pub struct Minutes {
 
 /// The minutes of one node.
 struct Reader {
+    node_id: u64,
     pages: mpsc::Receiver<Page>,
     page: std::vec::IntoIter<v1::RecordedMinute>,
     failure: Option<Failure>,
@@ -73,6 +75,12 @@ impl Minutes {
         Ok(self.ready.pop())
     }
 
+    /// Returns the nodes whose minutes could not be read so far, each with the reason.
+    pub fn failures(&self) -> impl Iterator<Item = (u64, &Failure)> {
+        let nodes = self.nodes.iter();
+        nodes.filter_map(|it| Some((it.node_id, it.failure.as_ref()?)))
+    }
+
     fn merge(&mut self, unix_s: i64) -> Result<(), Failure> {
         let mut all = Vec::from_iter(self.nodes.iter_mut().map(|it| it.take(unix_s)));
         all.sort_by_key(|it| it.first().map(|it| it.applied_index));
@@ -80,10 +88,9 @@ impl Minutes {
             let figures = v1::PoolMinute::decode(best.figures)
                 .map_err(|why| Failure::operation(format!("a node's history is damaged: {why}")))?;
             let mut sharing = best.sharing.unwrap_or_default();
-            let others = all
-                .iter_mut()
-                .filter_map(|it| it.get_mut(at)?.sharing.take());
-            sharing.returned.extend(others.flat_map(|it| it.returned));
+            let others = all.iter().filter_map(|it| it.get(at)?.sharing.as_ref());
+            sharing.returned = returned_users(others.chain([&sharing]));
+            sharing.copied_returned.clear();
             if sharing.regions.len() != figures.regions.len() {
                 sharing.regions = figures.regions.iter().map(estimate).collect();
             }
@@ -136,6 +143,7 @@ impl Cluster {
                     .send_pages(request.clone(), sender),
             );
             nodes.push(Reader {
+                node_id: member.node_id,
                 pages,
                 page: Default::default(),
                 failure: None,
@@ -146,6 +154,18 @@ impl Cluster {
             ready: Vec::new(),
             _reads: reads,
         })
+    }
+
+    /// Asks one node about its history. Returns `None` if it runs release 0.5.0 or an earlier one.
+    pub async fn describe_history(
+        &self,
+        with_days: bool,
+    ) -> Result<Option<v1::DescribeHistoryResponse>, Failure> {
+        let mut request = v1::DescribeHistoryRequest::default();
+        request.with_days = with_days;
+        let describe =
+            |channel| async move { if_known(maintenance(channel).describe_history(request).await) };
+        self.call(describe).await
     }
 
     async fn send_pages(self, mut range: v1::ListHistoryRequest, to: mpsc::Sender<Page>) {

@@ -27,7 +27,7 @@ pub(super) fn reports(answers: BTreeMap<u64, v1::CheckCertificatesResponse>) -> 
     for (node, answer) in answers {
         if !answer.problem.is_empty() {
             let text = format!("Node {node}: {}.", input::echo::message(&answer.problem));
-            reports.push(report(OF_NODE, text, None));
+            reports.push(Report::of_cluster(OF_NODE, text));
         }
         for it in answer.callers {
             let (last_s, open_s) = ends.entry(it.name).or_insert((i64::MIN, i64::MAX));
@@ -45,19 +45,10 @@ pub(super) fn reports(answers: BTreeMap<u64, v1::CheckCertificatesResponse>) -> 
             days => format!("expires in {}", counted(days.unsigned_abs(), "day")),
         };
         let text = format!("{CALLER_CERTIFICATE} {name:?} {ends}.");
-        reports.push(report(OF_CALLER, text, Some(name)));
+        reports.push(Report {
+            gates: vec![name],
+            ..Report::of_cluster(OF_CALLER, text)
+        });
     }
     reports
-}
-
-fn report(code: &str, text: String, caller: Option<String>) -> Report {
-    Report {
-        code: code.into(),
-        pool: String::new(),
-        region: String::new(),
-        gates: Vec::from_iter(caller),
-        text,
-        urgent: false,
-        cause: None,
-    }
 }

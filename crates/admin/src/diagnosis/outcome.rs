@@ -19,6 +19,9 @@ use crate::output::limits::RegionLimits;
 /// Codes of the reports on certificates, which have no region.
 pub(super) const OF_NODE: &str = "node_certificate";
 pub(super) const OF_CALLER: &str = "caller_certificate";
+/// Codes of the reports on figures that the nodes fail to keep.
+pub(super) const HISTORY_INCOMPLETE: &str = "history_incomplete";
+pub(super) const REGIONS_LEFT_OUT: &str = "regions_left_out";
 
 /// The leader's view of the regions' users.
 #[derive(Debug, Clone, Default)]
@@ -206,6 +209,19 @@ impl Outcome {
 }
 
 impl Report {
+    /// Returns a warning that has no region.
+    pub(super) fn of_cluster(code: &str, text: String) -> Self {
+        Self {
+            code: code.into(),
+            pool: String::new(),
+            region: String::new(),
+            gates: Vec::new(),
+            text,
+            urgent: false,
+            cause: None,
+        }
+    }
+
     fn needs(&self) -> Option<Needs> {
         match &*self.code {
             BELOW_GUARANTEE => Some(Needs::operator(&self.pool, None)),
@@ -250,6 +266,10 @@ impl Report {
                 text.clone(),
                 "Replace its files, without a restart: preau cert new --help".into(),
             ),
+            HISTORY_INCOMPLETE | REGIONS_LEFT_OUT => {
+                let (what, cure) = split_cure(text, "read the nodes' logs");
+                (format!("{what}."), cure)
+            }
             OF_CALLER => (
                 text.clone(),
                 format!(
@@ -297,13 +317,7 @@ impl Report {
             code if self.gates.is_empty() => symptom(code, CAUSES),
             _ => {
                 let gates = if names.len() == 1 { "Gate" } else { "Gates" };
-                let (what, cure) = text
-                    .rsplit_once("; ")
-                    .unwrap_or((text, "read the gate's log"));
-                let mut cure = format!("{cure}.");
-                if let Some(first) = cure.get_mut(..1) {
-                    first.make_ascii_uppercase();
-                }
+                let (what, cure) = split_cure(text, "read the gate's log");
                 (
                     format!("{gates} {} of {place}: {what}.", names.join(", ")),
                     cure,
@@ -319,6 +333,16 @@ impl Report {
             action,
         }
     }
+}
+
+/// Splits a text into the problem, and the cure after its last `; ` as a sentence.
+fn split_cure<'a>(text: &'a str, default: &'a str) -> (&'a str, String) {
+    let (what, cure) = text.rsplit_once("; ").unwrap_or((text, default));
+    let mut cure = format!("{cure}.");
+    if let Some(first) = cure.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    (what, cure)
 }
 
 #[cfg(test)]

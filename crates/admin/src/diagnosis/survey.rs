@@ -9,9 +9,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Code, Response};
 
-use super::certificates;
 use super::outcome::Outcome;
 use super::status::{Node, Status};
+use super::{certificates, records};
 use crate::cluster::{Cluster, DEFAULT_NODES, host_port, maintenance};
 use crate::failure::Failure;
 use crate::output::pools::Pools;
@@ -169,21 +169,27 @@ impl Survey {
     }
 
     /// Returns whether users get in, which only a cluster that commits can tell, and the problems
-    /// of certificates.
+    /// of certificates, history and metrics.
     pub async fn outcome(&self, status: &Status) -> Outcome {
         let mut asked = JoinSet::new();
         for (address, node) in self.nodes.clone() {
             let is_it = |it: &&Node| it.reachable && it.address == host_port(&address);
             if let Some(id) = status.nodes.iter().find(is_it).and_then(|it| it.node_id) {
-                asked.spawn(async move { (id, certificates::ask(&node).await) });
+                asked.spawn(async move {
+                    let (certificates, history) =
+                        tokio::join!(certificates::ask(&node), node.describe_history(false));
+                    let history = history.ok().flatten().unwrap_or_default();
+                    ((id, certificates), (id, history))
+                });
             }
         }
         let mut outcome = match status.commits {
             Some(true) => Outcome::of(&self.cluster).await,
             _ => Outcome::default(),
         };
-        let answers = BTreeMap::from_iter(asked.join_all().await);
+        let (answers, histories) = asked.join_all().await.into_iter().unzip();
         outcome.reports.extend(certificates::reports(answers));
+        outcome.reports.extend(records::reports(status, &histories));
         if self.has_balancer && !outcome.heard_nodes.is_empty() {
             for node in &status.nodes {
                 let is_heard = node

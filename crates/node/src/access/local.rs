@@ -7,7 +7,7 @@ use tonic::codegen::http;
 use super::identity::Identity;
 
 /// The calls of `preau status`, `doctor` and `export`. Any other one is for admins, also a new one.
-const READS: [&str; 11] = [
+const READS: [&str; 12] = [
     "/grpc.health.v1.Health/Check",
     "/preau.v1.BudgetService/ListAccess",
     "/preau.v1.BudgetService/ListHistory",
@@ -17,6 +17,7 @@ const READS: [&str; 11] = [
     "/preau.v1.BudgetService/ListRevisions",
     "/preau.v1.BudgetService/ListPools",
     "/preau.v1.ClusterService/Status",
+    "/preau.v1.MaintenanceService/DescribeHistory",
     "/preau.v1.MaintenanceService/Diagnose",
     "/preau.v1.MaintenanceService/Probe",
 ];

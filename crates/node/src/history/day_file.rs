@@ -9,6 +9,7 @@
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Write as _};
 
+use api::history::returned_users;
 use api::v1;
 use flate2::Compression;
 use flate2::bufread::DeflateDecoder;
@@ -48,7 +49,8 @@ struct Head {
 pub(super) struct Frame<'a> {
     /// Seconds since 1970.
     pub unix_s: i64,
-    compressed: &'a [u8],
+    /// All of the frame.
+    pub bytes: &'a [u8],
     /// Position of the next frame.
     pub end: usize,
 }
@@ -59,7 +61,10 @@ pub fn frame(unix_s: i64, pools: Vec<Minute>) -> io::Result<Vec<u8>> {
         .into_iter()
         .map(|it| (it.0.encode_to_vec().into(), it.1))
         .unzip();
-    let figures = Content { figures, sharing };
+    encode(unix_s, &Content { figures, sharing })
+}
+
+fn encode(unix_s: i64, figures: &Content) -> io::Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(unix_s.to_le_bytes().to_vec(), Compression::default());
     encoder.write_all(&figures.encode_to_vec())?;
     let content = encoder.finish()?;
@@ -68,6 +73,33 @@ pub fn frame(unix_s: i64, pools: Vec<Minute>) -> io::Result<Vec<u8>> {
     frame.extend(crc32c::crc32c(&content).to_le_bytes());
     frame.extend(content);
     Ok(frame)
+}
+
+/// Makes one frame of the frames that several nodes have of a minute. Like a report, it takes the
+/// figures of the node that had applied most. Returns `None` if no frame is readable.
+pub(super) fn merge(copies: Vec<Vec<u8>>) -> Option<Vec<u8>> {
+    let frames = copies.iter().filter_map(|it| next_frame(it, 0));
+    let mut all = Vec::from_iter(frames.filter_map(|it| Some((it.pools(None).ok()?, it))));
+    all.sort_by_key(|(pools, _)| pools.first().map(|it| it.applied_index));
+    let (best, frame) = all.last()?;
+    let mut content = Content::default();
+    for (at, pool) in best.iter().enumerate() {
+        let records = all.iter().filter_map(|it| it.0.get(at)?.sharing.as_ref());
+        let mut sharing = pool.sharing.clone().unwrap_or_default();
+        // As `returned`, a report would add them to the original's.
+        (sharing.returned, sharing.copied_returned) = (Vec::new(), returned_users(records));
+        content.figures.push(pool.figures.clone());
+        content.sharing.push(sharing);
+    }
+    // Compressing takes longer than all the rest.
+    match content
+        .sharing
+        .iter()
+        .all(|it| it.copied_returned.is_empty())
+    {
+        true => Some(frame.bytes.to_vec()),
+        false => encode(frame.unix_s, &content).ok(),
+    }
 }
 
 /// Returns the undamaged frames of a file, in order.
@@ -94,7 +126,9 @@ pub(super) fn read_frame<'a>(
             read => read?,
         }
         let [a, b, c, d, _, _, _, _, unix_s @ ..] = header;
-        let rest = u32::from_le_bytes([a, b, c, d]).saturating_sub(unix_s.len() as u32);
+        let Some(rest) = u32::from_le_bytes([a, b, c, d]).checked_sub(unix_s.len() as u32) else {
+            return Ok(None);
+        };
         if i64::from_le_bytes(unix_s) >= from_s {
             header[..].clone_into(bytes);
             file.take(rest.into()).read_to_end(bytes)?;
@@ -110,20 +144,21 @@ fn next_frame(file: &[u8], at: usize) -> Option<Frame<'_>> {
     let (checksum, rest) = rest.split_first_chunk()?;
     let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
     let content = rest.get(..length)?;
-    let (unix_s, compressed) = content.split_first_chunk()?;
+    let (unix_s, _) = content.split_first_chunk()?;
+    let end = at + HEADER - unix_s.len() + length;
     let is_sound = crc32c::crc32c(content) == u32::from_le_bytes(*checksum);
     is_sound.then_some(Frame {
         unix_s: i64::from_le_bytes(*unix_s),
-        compressed,
-        end: at + HEADER - unix_s.len() + length,
+        bytes: file.get(at..end)?,
+        end,
     })
 }
 
 impl Frame<'_> {
     /// Returns the records of one pool, or of all.
     pub fn pools(&self, pool: Option<&str>) -> io::Result<Vec<v1::RecordedMinute>> {
-        let (mut bytes, mut found) = (Vec::with_capacity(4 * self.compressed.len()), Vec::new());
-        let decoder = DeflateDecoder::new(self.compressed);
+        let (mut bytes, mut found) = (Vec::with_capacity(4 * self.bytes.len()), Vec::new());
+        let decoder = DeflateDecoder::new(&self.bytes[HEADER..]);
         decoder.take(MAX_BYTES).read_to_end(&mut bytes)?;
         let content = Content::decode(Bytes::from(bytes))?;
         let mut sharing = content.sharing.into_iter();
@@ -160,6 +195,30 @@ mod tests {
             assert_eq!(figures.encode_to_vec(), it.figures);
             assert_eq!((figures.capacity, &*figures.regions[0].name), (5, "ecole"));
             assert_eq!(it.sharing.expect("shares").regions[0].guarantee, 5);
+        }
+    }
+
+    #[test]
+    fn copy_has_the_newest_figures_and_the_returned_users_of_all_nodes() {
+        let record = |applied_index, users| {
+            let (mut pools, mut returned) = (pools(applied_index), v1::ReturnedUsers::default());
+            (pools[0].0.applied_index, returned.users) = (applied_index, users);
+            pools[0].1.returned.extend((users > 0).then_some(returned));
+            frame(60, pools).expect("a frame")
+        };
+        assert_eq!(merge(vec![record(9, 0), record(7, 0)]), Some(record(9, 0)));
+        assert_eq!(merge(vec![vec![0; 99]]), None);
+        let copy = merge(vec![record(7, 2), record(9, 0), record(8, 3)]).expect("a copy");
+        let second = merge(vec![copy.clone(), record(8, 3)]).expect("a copy of the copy");
+        for file in [copy, second] {
+            let frame = frames(&file).next().expect("a frame");
+            let it = frame.pools(None).expect("figures").remove(0);
+            let sharing = it.sharing.expect("sharing");
+            assert_eq!((it.unix_s, it.applied_index), (60, 9));
+            assert_eq!(
+                (sharing.returned.len(), sharing.copied_returned[0].users),
+                (0, 5)
+            );
         }
     }
 

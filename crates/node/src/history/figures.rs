@@ -13,29 +13,34 @@ const MAX_REGIONS: usize = MAX_REGIONS_PER_POOL;
 
 /// Returns the figures of every pool. Reads one pool at a time, because no entry is applied meanwhile.
 pub(super) fn pools(replica: &Replica, unix_s: i64) -> Vec<Minute> {
-    let names: Vec<String> =
-        replica.with_state(|state| state.pools().map(|pool| pool.name).collect());
-    let (mut pools, mut regions) = (Vec::new(), 0);
-    for name in names {
-        if let Some((pool, sharing)) =
-            replica.with_state(|state| pool(state, replica.forecasts(), &name, unix_s))
-        {
-            let pool = v1::PoolMinute {
-                applied_index: replica.applied_index(),
-                ..pool
-            };
-            regions += pool.regions.len();
-            if regions > MAX_REGIONS {
-                tracing::warn!(
-                    limit = MAX_REGIONS,
-                    "the budget has too many regions for the history; the last pools are left out"
-                );
-                break;
-            }
-            pools.push((pool, sharing));
-        }
+    let (names, unrecorded) = replica.with_state(split_pools);
+    if !unrecorded.is_empty() {
+        tracing::warn!(
+            limit = MAX_REGIONS,
+            "the budget has too many regions for the history; the last pools are left out"
+        );
     }
-    pools
+    let minutes = names.iter().filter_map(|name| {
+        let (mut pool, sharing) =
+            replica.with_state(|state| pool(state, replica.forecasts(), name, unix_s))?;
+        pool.applied_index = replica.applied_index();
+        Some((pool, sharing))
+    });
+    minutes.collect()
+}
+
+/// Returns the names of the pools for which a minute has no room.
+pub(crate) fn unrecorded_pools(state: &State) -> Vec<String> {
+    split_pools(state).1
+}
+
+/// Returns the names of the pools that a minute has, and those of the others.
+fn split_pools(state: &State) -> (Vec<String>, Vec<String>) {
+    let mut regions = 0;
+    state.pools().map(|pool| pool.name).partition(|name| {
+        regions += state.region_count(name);
+        regions <= MAX_REGIONS
+    })
 }
 
 fn pool(state: &State, forecasts: &Forecasts, name: &str, unix_s: i64) -> Option<Minute> {

@@ -1,10 +1,13 @@
 //! The files of the history: one for each day, in UTC.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
+use std::time::SystemTime;
 
+use api::history::{DAY_S, KEPT_DAYS};
 use api::v1;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -12,12 +15,13 @@ use prost::Message as _;
 use tokio::sync::Mutex;
 
 use super::day_file::{Minute, frame, frames, read_frame};
+use super::room::{max_bytes, too_few_days};
 use crate::raft::blocking;
 
 /// Days that are kept: today and 30 whole ones.
-const MAX_DAYS: usize = 31;
-/// Most bytes of all files. A minute of 18 regions with three classes takes about 700 bytes, and 31 days of them 31 MB.
-const MAX_BYTES: u64 = 1 << 30;
+const MAX_DAYS: usize = KEPT_DAYS as usize + 1;
+/// Name of a day's file while copied minutes go into it.
+const UNFINISHED: &str = "copy.new";
 /// A page ends with the minute that exceeds this size.
 const PAGE_BYTES: usize = 1 << 20;
 
@@ -25,7 +29,20 @@ const PAGE_BYTES: usize = 1 << 20;
 pub(crate) struct History {
     dir: PathBuf,
     /// One read or write at a time, so that readers can't take up all threads.
-    busy: Arc<Mutex<()>>,
+    busy: Arc<Mutex<Listed>>,
+    /// Why the last minute is missing.
+    write_error: std::sync::Mutex<Option<String>>,
+}
+
+/// The minutes in each file, with the time of its last change. Members ask every few seconds.
+type Listed = BTreeMap<PathBuf, (SystemTime, v1::HistoryDay)>;
+
+/// The file of a day.
+struct DayFile {
+    /// Start of the day, in seconds since 1970.
+    unix_s: i64,
+    path: PathBuf,
+    metadata: fs::Metadata,
 }
 
 /// Which minutes to read.
@@ -45,16 +62,96 @@ impl History {
         Self {
             dir,
             busy: Arc::default(),
+            write_error: Default::default(),
         }
     }
 
     /// Adds a minute, unless it or a later one of the same day is there already. Deletes the oldest days if there are too
     /// many.
     pub async fn append(&self, unix_s: i64, pools: Vec<Minute>) -> io::Result<()> {
-        self.with_files(move |dir| {
+        let appended = self.with_files(move |dir| {
             fs::create_dir_all(dir)?;
             append(&dir.join(file_name(unix_s)?), unix_s, pools)?;
-            delete_oldest(dir, MAX_DAYS, MAX_BYTES)
+            let used = day_files(dir)?.iter().map(|it| it.metadata.len()).sum();
+            delete_oldest(dir, MAX_DAYS, max_bytes(dir, used))
+        });
+        let appended = appended.await;
+        let error = appended.as_ref().err().map(ToString::to_string);
+        *self
+            .write_error
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = error;
+        appended
+    }
+
+    /// Says why the last [`History::append`] has failed, if it has.
+    pub fn write_error(&self) -> Option<String> {
+        let error = self.write_error.lock();
+        error.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the whole days that the disk has room for, if they are too few. It waits for no
+    /// other reader, because a scrape of the metrics asks.
+    pub async fn too_few_days(&self) -> Option<u32> {
+        let dir = self.dir.clone();
+        let days = blocking(move || {
+            let sizes = Vec::from_iter(day_files(&dir)?.iter().map(|it| it.metadata.len()));
+            Ok(too_few_days(&sizes, max_bytes(&dir, sizes.iter().sum())))
+        });
+        days.await.ok()?
+    }
+
+    /// Returns the undamaged minutes of each day, oldest first.
+    pub async fn days(&self) -> io::Result<Vec<v1::HistoryDay>> {
+        self.with_listed(|dir, listed| {
+            let mut before = std::mem::take(listed);
+            for file in day_files(dir)? {
+                let changed = file.metadata.modified()?;
+                let day = match before.remove(&file.path) {
+                    Some((at, day)) if (at, day.file_bytes) == (changed, file.metadata.len()) => {
+                        day
+                    }
+                    _ => list(&file)?,
+                };
+                listed.insert(file.path, (changed, day));
+            }
+            Ok(listed.values().map(|it| it.1.clone()).collect())
+        })
+        .await
+    }
+
+    /// Returns a page with the frames of the first wanted minutes.
+    pub async fn read_frames(&self, wanted: v1::HistoryDay) -> io::Result<Vec<u8>> {
+        self.with_files(move |dir| {
+            let times = BTreeSet::from_iter(wanted.times());
+            let from_s = times.first().copied().unwrap_or(i64::MAX);
+            let mut file = BufReader::new(File::open(dir.join(file_name(wanted.unix_s)?))?);
+            let (mut page, mut read) = (Vec::new(), Vec::new());
+            while page.len() < PAGE_BYTES
+                && let Some(frame) = read_frame(&mut file, from_s, &mut read)?
+            {
+                if times.contains(&frame.unix_s) {
+                    page.extend(frame.bytes);
+                }
+            }
+            Ok(page)
+        })
+        .await
+    }
+
+    /// Adds frames to a day, by their minutes. The minutes that it has stay as they are.
+    pub async fn insert(&self, day_s: i64, new: BTreeMap<i64, Vec<u8>>) -> io::Result<()> {
+        self.with_files(move |dir| {
+            let path = dir.join(file_name(day_s)?);
+            let known = read_if_any(&path)?;
+            let mut all = BTreeMap::from_iter(new.iter().map(|(&at, it)| (at, &it[..])));
+            all.extend(frames(&known).map(|it| (it.unix_s, it.bytes)));
+            fs::create_dir_all(dir)?;
+            let mut file = io::BufWriter::new(File::create(dir.join(UNFINISHED))?);
+            all.values().try_for_each(|it| file.write_all(it))?;
+            // Otherwise a power cut could cost the whole day, and not just its end.
+            file.into_inner()?.sync_all()?;
+            fs::rename(dir.join(UNFINISHED), path)
         })
         .await
     }
@@ -68,14 +165,17 @@ impl History {
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let busy = Arc::clone(&self.busy).lock_owned().await;
+        self.with_listed(|dir, _| work(dir)).await
+    }
+
+    async fn with_listed<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path, &mut Listed) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let mut busy = Arc::clone(&self.busy).lock_owned().await;
         let dir = self.dir.clone();
-        blocking(move || {
-            // The thread goes on if the caller gives up, so it has the lock.
-            let _busy = busy;
-            work(&dir)
-        })
-        .await
+        // The thread goes on if the caller gives up, so it has the lock.
+        blocking(move || work(&dir, &mut busy)).await
     }
 }
 
@@ -84,11 +184,26 @@ fn file_name(unix_s: i64) -> io::Result<String> {
     Ok(TimeZone::UTC.to_datetime(time).date().to_string())
 }
 
+fn read_if_any(path: &Path) -> io::Result<Vec<u8>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        read => read,
+    }
+}
+
+fn list(day: &DayFile) -> io::Result<v1::HistoryDay> {
+    let (mut file, mut read) = (BufReader::new(File::open(&day.path)?), Vec::new());
+    let mut times = Vec::new();
+    while let Some(frame) = read_frame(&mut file, i64::MIN, &mut read)? {
+        times.push(frame.unix_s);
+    }
+    let mut listed = v1::HistoryDay::new(day.unix_s, times);
+    listed.file_bytes = day.metadata.len();
+    Ok(listed)
+}
+
 fn append(path: &Path, unix_s: i64, pools: Vec<Minute>) -> io::Result<()> {
-    let known = match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        known => known?,
-    };
+    let known = read_if_any(path)?;
     let last = frames(&known).last();
     if last.as_ref().is_some_and(|last| last.unix_s >= unix_s) {
         return Ok(());
@@ -102,8 +217,8 @@ fn append(path: &Path, unix_s: i64, pools: Vec<Minute>) -> io::Result<()> {
     file.write_all(&frame(unix_s, pools)?)
 }
 
-/// Returns the days and their files, oldest first. Ignores files with other names.
-fn days(dir: &Path) -> io::Result<Vec<(String, PathBuf)>> {
+/// Returns the days' files, oldest first. Ignores files with other names.
+fn day_files(dir: &Path) -> io::Result<Vec<DayFile>> {
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
@@ -111,22 +226,33 @@ fn days(dir: &Path) -> io::Result<Vec<(String, PathBuf)>> {
     let mut days = Vec::new();
     for entry in entries {
         let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if name.parse::<jiff::civil::Date>().is_ok() {
-            days.push((name, entry.path()));
+        let date = entry
+            .file_name()
+            .to_string_lossy()
+            .parse::<jiff::civil::Date>();
+        if let Ok(start) = date.and_then(|it| TimeZone::UTC.to_timestamp(it.at(0, 0, 0, 0))) {
+            days.push(DayFile {
+                unix_s: start.as_second(),
+                metadata: entry.path().metadata()?,
+                path: entry.path(),
+            });
         }
     }
-    days.sort();
+    days.sort_by_key(|it| it.unix_s);
     Ok(days)
 }
 
 fn delete_oldest(dir: &Path, max_days: usize, max_bytes: u64) -> io::Result<()> {
     let (mut kept, mut bytes) = (0, 0);
-    for (_, path) in days(dir)?.into_iter().rev() {
+    for day in day_files(dir)?.into_iter().rev() {
         kept += 1;
-        bytes += path.metadata()?.len();
-        if kept > max_days || bytes > max_bytes && kept > 1 {
-            fs::remove_file(path)?;
+        bytes += day.metadata.len();
+        if kept > max_days {
+            fs::remove_file(day.path)?;
+        } else if bytes > max_bytes && kept > 1 {
+            let file = day.path.display();
+            tracing::warn!(%file, "deleting a day of history early; give the disk more room");
+            fs::remove_file(day.path)?;
         }
     }
     Ok(())
@@ -134,10 +260,9 @@ fn delete_oldest(dir: &Path, max_days: usize, max_bytes: u64) -> io::Result<()> 
 
 fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::RecordedMinute>, Option<i64>)> {
     let (mut minutes, mut bytes) = (Vec::new(), 0);
-    let days = days(dir)?;
-    let first = file_name(range.from_s)?;
-    for (_, path) in days.into_iter().filter(|(day, _)| *day >= first) {
-        let (mut file, mut read) = (BufReader::new(File::open(path)?), Vec::new());
+    let days = day_files(dir)?.into_iter();
+    for day in days.filter(|it| it.unix_s + DAY_S > range.from_s) {
+        let (mut file, mut read) = (BufReader::new(File::open(day.path)?), Vec::new());
         while let Some(frame) = read_frame(&mut file, range.from_s, &mut read)? {
             if frame.unix_s > range.until_s {
                 return Ok((minutes, None));
@@ -157,8 +282,6 @@ fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::RecordedMinute>, Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const DAY_S: i64 = 24 * 60 * 60;
 
     fn minute(unix_s: i64, regions: usize) -> Vec<Minute> {
         ["ent", "exam"]
@@ -259,6 +382,39 @@ mod tests {
         assert!(pages > 2, "{pages} pages");
     }
 
+    #[tokio::test]
+    async fn copied_pages_fill_the_gaps_of_a_day_and_leave_its_own_minutes() {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+        let [from, to] = [0, 1].map(|at| History::new(dirs[at].path().into()));
+        for time in [0, 60, 120, 180] {
+            from.append(time, minute(time, 1)).await.expect("added");
+        }
+        to.append(60, minute(60, 2)).await.expect("added");
+        let times = async || Vec::from_iter(to.days().await.expect("days")[0].times());
+        assert_eq!(times().await, [60]);
+        let page = from.read_frames(v1::HistoryDay::new(0, [0, 60, 180, 240]));
+        let page = page.await.expect("a page");
+        let copies = frames(&page).map(|it| (it.unix_s, it.bytes.to_vec()));
+        to.insert(0, copies.collect()).await.expect("inserted");
+        assert_eq!(times().await, [0, 60, 180]);
+        let (read, _) = to.read(all()).await.expect("minutes");
+        assert_eq!(
+            decoded(read),
+            [minute(0, 1), minute(60, 2), minute(180, 1)].concat()
+        );
+    }
+
+    #[tokio::test]
+    async fn failed_write_is_known_until_one_succeeds() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let history = History::new(dir.path().into());
+        fs::create_dir(dir.path().join("1970-01-01")).expect("an obstacle");
+        for (time, fails) in [(0, true), (DAY_S, false)] {
+            assert_eq!(history.append(time, minute(time, 1)).await.is_err(), fails);
+            assert_eq!(history.write_error().is_some(), fails);
+        }
+    }
+
     #[test]
     fn the_oldest_days_are_deleted_over_the_limits() {
         let dir = tempfile::tempdir().expect("a directory");
@@ -269,8 +425,8 @@ mod tests {
         fs::write(dir.path().join("notes"), "mine").expect("written");
         let left = |max_days, max_bytes| {
             delete_oldest(dir.path(), max_days, max_bytes).expect("deleted");
-            let days = days(dir.path()).expect("days").into_iter();
-            days.map(|(day, _)| day).collect::<Vec<_>>()
+            let days = day_files(dir.path()).expect("days").into_iter();
+            Vec::from_iter(days.map(|it| file_name(it.unix_s).expect("a name")))
         };
         assert_eq!(left(4, 100).len(), 4);
         assert_eq!(left(4, 30), ["1970-01-03", "1970-01-04", "1970-01-05"]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::health::{MAX_PROBLEMS, SYMPTOMS};
+use api::health::{MAX_PROBLEMS, MAX_REGIONS_WITH_METRICS as MAX_REGIONS, SYMPTOMS};
 use api::v1::RegionFinding;
 use monitoring::Metrics;
 use quota::{
@@ -13,10 +13,6 @@ use quota::{
 
 use crate::diagnosis::below_guarantee;
 use crate::forecasts::Forecasts;
-
-/// Most regions with metrics, of all pools together. A region with 16 classes has 70 series, and Prometheus keeps each
-/// one in memory.
-const MAX_REGIONS: usize = 1_000;
 
 const CLASS_LABELS: [&str; 3] = ["pool", "region", "class"];
 
@@ -66,11 +62,11 @@ impl Budget {
         for pool in state.pools() {
             let name: Arc<str> = pool.name.as_str().into();
             let room = MAX_REGIONS - this.regions.len();
+            this.has_more |= state.region_count(&name) > room;
             if room > 0 {
                 let classes = pool.rules.classes.iter();
                 let classes: Arc<[_]> = classes.map(|class| class.name.as_str().into()).collect();
                 let regions = state.regions(&name);
-                this.has_more |= regions.len() > room;
                 let regions = regions
                     .into_iter()
                     .zip(state.region_details(&name))
@@ -86,8 +82,6 @@ impl Budget {
                         health,
                         classes: classes.clone(),
                     }));
-            } else {
-                this.has_more = true;
             }
             this.pools.push(pool);
         }

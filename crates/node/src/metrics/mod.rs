@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::v1;
 use monitoring::{Description, Metrics, Process};
 use quota::State;
 use rustix::fs::{StatVfs, statvfs};
@@ -45,6 +46,7 @@ struct Figures {
     certificate_expires_s: Option<i64>,
     cluster_version: u8,
     lost_entries: u64,
+    history: v1::DescribeHistoryResponse,
     /// Members whose state differs from this node's.
     differing: Vec<u64>,
     /// Empty on a follower: one node's figures are enough, and the leader's are the newest.
@@ -80,6 +82,7 @@ impl Process for Monitored {
         // Both read the disk.
         let read = move || (replica.status(), statvfs(&data_dir).ok());
         let (status, disk) = spawn_blocking(read).await.unwrap_or_default();
+        let history = self.context.history_losses().await;
         let (replica, gossip) = (&self.context.replica, &self.context.gossip);
         let leads = status.role == Role::Leader && is_in_touch && !replica.is_stalled();
         let members = status.members.iter().map(|member| member.node_id);
@@ -95,6 +98,7 @@ impl Process for Monitored {
             certificate_expires_s: self.context.certificate_expires_s(),
             cluster_version: replica.with_state(State::version),
             lost_entries: replica.lost_entries(),
+            history,
             differing: members.filter(|&id| gossip.differs(id)).collect(),
             budget: replica.with_state(|state| match (leads, is_in_touch) {
                 (true, _) => Budget::read(
@@ -219,6 +223,18 @@ impl Figures {
             "disk_size_bytes",
             "Size of the disk with the node's data",
             size,
+        );
+        let losses = [
+            ("disk_space", self.history.room_days.is_some()),
+            ("regions", !self.history.unrecorded_pools.is_empty()),
+            ("write_error", !self.history.write_error.is_empty()),
+        ];
+        to.gauges(
+            "history_incomplete",
+            ["reason"],
+            "1 if the node can't keep 30 days of every pool for reports, else 0; the reasons are \
+             disk_space, regions and write_error",
+            losses.map(|(reason, holds)| ([reason.into()], f64::from(holds))),
         );
         to.gauge(
             "certificate_expiry_timestamp_seconds",

@@ -32,6 +32,7 @@ pub(crate) use error::RequestError;
 pub(crate) use gossip::{Gossip, refuse_diverged};
 pub(crate) use latencies::Latencies;
 pub(crate) use membership::MemberError;
+pub(crate) use network::PeerClient;
 pub(crate) use replica::Replica;
 pub(crate) use status::{Leader, Role, Status};
 pub(crate) use types::Disk;

@@ -12,13 +12,14 @@ use quota::{Outcome, Proposal, State};
 use store::{OpenError, Options, Store};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
+use tonic::metadata::MetadataMap;
 
 use super::blocking::blocking;
 use super::error::RequestError;
 use super::latencies::Latencies;
 use super::membership::Members;
 use super::monitor::monitor;
-use super::network::{PeerCalls, Peers};
+use super::network::{PeerCalls, PeerClient, PeerRole, Peers};
 use super::proposals::{Proposer, ProposerTask};
 use super::read_barrier::ReadBarrier;
 use super::rollback::Rollbacks;
@@ -204,6 +205,27 @@ impl Replica {
     /// Returns the service that the other nodes call.
     pub fn peer_service(&self) -> PeerServiceServer<PeerCalls> {
         self.inner.peer_calls.clone().into_service()
+    }
+
+    /// Returns a client for each other member; none unless this node is a member itself.
+    pub fn other_members(&self) -> Vec<PeerClient> {
+        let (inner, me) = (&self.inner, self.inner.disk.node_id());
+        let members = Arc::clone(&inner.raft.metrics().borrow_watched().membership_config);
+        let is_member = members.get_node(&me).is_some();
+        let others = members.nodes().filter(|(id, _)| is_member && **id != me);
+        others
+            .map(|(&id, node)| inner.peers.member(id, &node.addr))
+            .collect()
+    }
+
+    /// Lets a node's call through only if that node belongs to this cluster.
+    pub async fn require_peer(&self, metadata: &MetadataMap) -> Result<(), tonic::Status> {
+        match self.inner.peer_calls.check_caller(metadata).await? {
+            PeerRole::Stranger => Err(tonic::Status::failed_precondition(
+                "only the nodes of this cluster may make this call",
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Proposes a call at once. The future waits for its outcome.

@@ -1,12 +1,63 @@
-//! Lists the minutes that this node has recorded.
+//! Lists the minutes that this node has, for reports and for the other members.
 
 use api::status::{self, Reason, invalid};
 use api::v1;
+use api::v1::history_copy_service_server::HistoryCopyService;
 use prost::Message as _;
-use tonic::Status;
+use tonic::{Request, Response, Status};
 
+use super::context::Context;
 use super::paging::Position;
-use crate::history::{History, Range};
+use crate::history::{History, Range, unrecorded_pools};
+
+/// `HistoryCopyService`.
+pub(crate) struct HistoryCopies(pub Context);
+
+#[tonic::async_trait]
+impl HistoryCopyService for HistoryCopies {
+    async fn list_days(
+        &self,
+        request: Request<v1::ListDaysRequest>,
+    ) -> Result<Response<v1::ListDaysResponse>, Status> {
+        self.0.replica.require_peer(request.metadata()).await?;
+        let mut response = v1::ListDaysResponse::default();
+        response.days = self.0.history_days().await?;
+        Ok(Response::new(response))
+    }
+
+    async fn read_frames(
+        &self,
+        request: Request<v1::ReadFramesRequest>,
+    ) -> Result<Response<v1::ReadFramesResponse>, Status> {
+        self.0.replica.require_peer(request.metadata()).await?;
+        let mut response = v1::ReadFramesResponse::default();
+        if let Some((history, wanted)) = self.0.history.as_ref().zip(request.into_inner().wanted) {
+            let frames = history.read_frames(wanted).await;
+            response.frames = frames.map_err(unreadable)?.into();
+        }
+        Ok(Response::new(response))
+    }
+}
+
+impl Context {
+    /// Returns why this node loses history, if it does. The answer has no days.
+    pub async fn history_losses(&self) -> v1::DescribeHistoryResponse {
+        let mut it = v1::DescribeHistoryResponse::default();
+        if let Some(history) = &self.history {
+            it.room_days = history.too_few_days().await;
+            it.write_error = history.write_error().unwrap_or_default();
+            it.unrecorded_pools = self.replica.with_state(unrecorded_pools);
+        }
+        it
+    }
+
+    pub(super) async fn history_days(&self) -> Result<Vec<v1::HistoryDay>, Status> {
+        match &self.history {
+            Some(history) => history.days().await.map_err(unreadable),
+            None => Ok(Vec::new()),
+        }
+    }
+}
 
 /// Returns a page of the minutes that the request asks for, without their sharing.
 pub(super) async fn list_history(

@@ -134,6 +134,23 @@ impl MaintenanceService for Maintenance {
         Ok(Response::new(response))
     }
 
+    async fn describe_history(
+        &self,
+        request: Request<v1::DescribeHistoryRequest>,
+    ) -> Result<Response<v1::DescribeHistoryResponse>, Status> {
+        let context = &self.0;
+        let call = context.start_call(&request)?;
+        context.read(&context.caller(&request)?, |_| Ok(()))?;
+        let describe = async {
+            let mut response = context.history_losses().await;
+            if request.get_ref().with_days {
+                response.days = context.history_days().await?;
+            }
+            Ok(response)
+        };
+        Ok(Response::new(call.run(describe).await?))
+    }
+
     async fn list_owned_leases(
         &self,
         request: Request<v1::ListOwnedLeasesRequest>,

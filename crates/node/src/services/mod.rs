@@ -30,6 +30,7 @@ pub(crate) use call_counts::{CallCounts, CountedCall};
 pub(crate) use cluster::Cluster;
 pub(crate) use context::Context;
 pub(crate) use gate::Gates;
+pub(crate) use history::HistoryCopies;
 pub(crate) use lease::Leases;
 pub(crate) use maintenance::Maintenance;
 pub(crate) use restart::Restarts;

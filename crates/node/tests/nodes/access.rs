@@ -13,6 +13,7 @@ use api::v1::change::Change;
 use api::v1::cluster_service_client::ClusterServiceClient as Cluster;
 use api::v1::gate_service_client::GateServiceClient as Gates;
 use api::v1::gossip_service_client::GossipServiceClient as Gossip;
+use api::v1::history_copy_service_client::HistoryCopyServiceClient as Copies;
 use api::v1::hold_request::Request as Held;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
@@ -104,6 +105,8 @@ fn rows(lease_id: u64) -> Vec<Row> {
         report
     };
     let seen = v1::CheckCertificatesRequest::default();
+    let history = v1::DescribeHistoryRequest::default();
+    let (days, frames) = (v1::ListDaysRequest::default(), v1::ReadFramesRequest::default());
     let owned = v1::ListOwnedLeasesRequest::default();
     let diagnose = v1::DiagnoseRequest::default();
     let ask = v1::AskGatesRequest::default();
@@ -182,12 +185,15 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Cluster.remove_member(v1::RemoveMemberRequest { node_id: 99 }), "ClusterService/RemoveMember", "-----x-"),
         row!(Cluster.transfer_leader(v1::TransferLeaderRequest { node_id: 99 }), "ClusterService/TransferLeader", "-----x-"),
         row!(Repair.check_certificates(seen), "MaintenanceService/CheckCertificates", "-xxxxx-"),
+        row!(Repair.describe_history(history), "MaintenanceService/DescribeHistory", "-xxxxx-"),
         row!(Repair.list_owned_leases(owned), "MaintenanceService/ListOwnedLeases", "-----x-"),
         row!(Repair.diagnose(diagnose), "MaintenanceService/Diagnose", "-xxxxx-"),
         row!(Repair.ask_gates(ask), "MaintenanceService/AskGates", "---xxx-"),
         row!(Repair.probe(v1::ProbeRequest {}), "MaintenanceService/Probe", "-xxxxx-"),
         row!(Repair.move_members(no_move), "MaintenanceService/MoveMembers", "-----x-"),
         row!(Gossip.exchange(v1::ExchangeRequest::default()), "GossipService/Exchange", "------x"),
+        row!(Copies.list_days(days), "HistoryCopyService/ListDays", "------x"),
+        row!(Copies.read_frames(frames), "HistoryCopyService/ReadFrames", "------x"),
         row!(Peers.append(stream::iter(Vec::<v1::AppendRequest>::new())), "PeerService/Append", "------x"),
         row!(Peers.vote(no_vote), "PeerService/Vote", "------x"),
         row!(Peers.pre_vote(v1::PreVoteRequest::default()), "PeerService/PreVote", "------x"),

@@ -140,6 +140,12 @@ impl State {
         self.find_pool(name).map(pool_view)
     }
 
+    /// Returns the number of a pool's regions; 0 if there is no such pool.
+    pub fn region_count(&self, pool: &str) -> usize {
+        self.find_pool(pool)
+            .map_or(0, |it| it.regions_by_name().count())
+    }
+
     /// Whether a pool has a region.
     pub fn has_region(&self, pool: &str, region: &str) -> bool {
         let pool = self.find_pool(pool);

@@ -18,6 +18,7 @@ export const LEVELS = {
   portal_fails: 'bad', gate_error: 'bad', gate_warning: 'busy', no_budget: 'note',
   no_answer: 'bad', holder_silent: 'busy', holder_revoked: 'busy', above_target: 'busy',
   node_certificate: 'busy', caller_certificate: 'busy',
+  history_incomplete: 'note', regions_left_out: 'note',
   observing: 'note', stopped: 'note', over_capacity: 'note', fine: 'fine',
 };
 const SIGNS = { bad: '✕', busy: '!', note: 'i', fine: '✓' };

@@ -7,7 +7,9 @@ use std::time::Duration;
 use api::connect::Connection;
 use api::v1;
 use api::v1::gossip_service_client::GossipServiceClient;
+use api::v1::history_copy_service_client::HistoryCopyServiceClient;
 use api::v1::peer_service_client::PeerServiceClient;
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -36,6 +38,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const JOINED_WITHIN: Duration = Duration::from_secs(4);
 /// How long it may take to send a snapshot.
 const SNAPSHOT_WITHIN: Duration = Duration::from_secs(600);
+/// How long it may take to send a page of the history.
+const PAGE_WITHIN: Duration = Duration::from_secs(30);
+/// Most bytes of such a page. It may end with a minute of the largest size.
+const MAX_PAGE: usize = 34 << 20;
 
 /// Three connections to one node, so that neither a long stream of entries nor a snapshot delays a heartbeat or a vote.
 #[derive(Clone)]
@@ -137,6 +143,27 @@ impl PeerClient {
             }),
             Err(status) => Err(status),
         }
+    }
+
+    /// Returns the recorded minutes that a member has.
+    pub async fn list_days(&self) -> Result<Vec<v1::HistoryDay>, Status> {
+        let request = self.caller.request(self.target, Default::default());
+        let answer = within(ANSWER_WITHIN, self.history()?.list_days(request)).await?;
+        Ok(answer.into_inner().days)
+    }
+
+    /// Returns a page with a member's frames of the first wanted minutes.
+    pub async fn read_frames(&self, wanted: v1::HistoryDay) -> Result<Bytes, Status> {
+        let mut message = v1::ReadFramesRequest::default();
+        message.wanted = Some(wanted);
+        let request = self.caller.request(self.target, message);
+        let answer = within(PAGE_WITHIN, self.history()?.read_frames(request)).await?;
+        Ok(answer.into_inner().frames)
+    }
+
+    fn history(&self) -> Result<HistoryCopyServiceClient<Connection>, Status> {
+        let connections = (self.route)().map_err(Status::unavailable)?;
+        Ok(HistoryCopyServiceClient::new(connections.snapshot).max_decoding_message_size(MAX_PAGE))
     }
 
     /// Asks the node who it is. It need not belong to this cluster.

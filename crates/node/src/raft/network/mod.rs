@@ -6,6 +6,7 @@ mod peers;
 mod service;
 mod snapshot_transfer;
 
+pub(crate) use client::PeerClient;
 pub(crate) use metadata::{ANY_NODE, PeerRole};
 pub(crate) use peers::Peers;
 pub(crate) use service::PeerCalls;

@@ -1,6 +1,7 @@
 //! `preau member`: the nodes of a cluster.
 
 mod address;
+mod history;
 mod relocate;
 
 use std::time::Duration;
@@ -90,6 +91,8 @@ struct Promote {
 ///
 /// The new node must run, have an id that was never used, and belong to no cluster. It receives the data first, and then
 /// takes over the old node's vote in one step. If the command is interrupted, run it again.
+///
+/// The command also waits until the new node has copied the history for reports.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -106,6 +109,8 @@ struct Replace {
 }
 
 /// Remove a node from the cluster for good. Its id can't be used again.
+///
+/// If only this node has some history for reports, the command waits until another has a copy.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -172,9 +177,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             };
             let cluster = args.cluster.cluster_to_change().await?;
             let before = cluster.leader_status().await.unwrap_or_default().members;
+            let loss = history::hand_over(&cluster, args.node_id, |_| true).await;
             cluster
                 .call(|channel| async move { service(channel).remove_member(request).await })
                 .await?;
+            loss.inspect(|it| warn(it));
             warn_of_weakness(&before, args.node_id, None);
             done(args.node_id, "removed", output)
         }
@@ -210,6 +217,12 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
             .hint("List the members: preau member list"));
     }
     add(&cluster, &args.new).await?;
+    let loss = history::hand_over(&cluster, old, |id| id == new).await;
+    // A leader that had just been elected has heard of the others by now.
+    let members = cluster
+        .leader_status()
+        .await
+        .map_or(members, |it| it.members);
     let mut reported = String::new();
     while let Err(failure) = promote(&cluster, new, old).await {
         // It still has to catch up.
@@ -226,6 +239,12 @@ async fn replace(args: &Replace, output: Output) -> Result<(), Failure> {
         }
         sleep(RETRY_AFTER).await;
     }
+    // The next replacement may follow at once.
+    let loss = match loss {
+        None => history::fill(&cluster, new).await,
+        loss => loss,
+    };
+    loss.inspect(|it| warn(it));
     warn_of_weakness(&members, old, Some(new));
     output.show(&Replaced { old, new }, |it| {
         format!("node {} replaced by node {}", it.old, it.new)

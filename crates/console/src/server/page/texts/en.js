@@ -144,6 +144,8 @@ export const texts = (f) => {
     caller_certificate: ({ gates }) => [
       `The certificate of ${some(gates)} must be renewed`, 'preau doctor says how.',
     ],
+    history_incomplete: ['Reports lose figures', 'preau doctor says why.'],
+    regions_left_out: ['Some regions have no metrics or alerts', 'preau doctor says which.'],
     gate_error: ofGates('a fault'),
     gate_warning: ofGates('something to check'),
     observing: ({ region, gate, sessions: open }, named) => [

@@ -180,6 +180,12 @@ export const texts = (f) => {
     caller_certificate: ({ gates }) => [
       `Le certificat de ${some(gates)} est à renouveler`, 'La commande preau doctor dit comment.',
     ],
+    history_incomplete: [
+      'Les bilans perdent des relevés', 'La commande preau doctor dit pourquoi.',
+    ],
+    regions_left_out: [
+      'Des régions n’ont ni métriques ni alertes', 'La commande preau doctor dit lesquelles.',
+    ],
     gate_error: ofGates('une panne'),
     gate_warning: ofGates('un point à vérifier'),
     observing: ({ region, gate, sessions: open }, named) => [
