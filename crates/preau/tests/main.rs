@@ -17,6 +17,7 @@ mod config;
 mod console;
 mod doctor;
 mod export;
+mod history;
 mod migrate;
 mod nodes;
 mod plan;

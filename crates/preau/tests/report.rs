@@ -82,9 +82,11 @@ async fn report_says_when_a_region_was_short_and_why() {
     assert!(page.contains("<h3>r001") && !page.contains("<h3>r000"));
     assert!(page.contains("garantie, demande, places utilisées"));
     assert!(csv.starts_with("\u{feff}heure;région;"));
+    assert!(csv.contains(";dues par;fuseau horaire;heure UTC\r\n"));
+    assert_eq!(csv.matches("T08:00:00Z\r\n").count(), 2);
     assert_eq!(csv.lines().count(), 1 + 2 * 1_440);
     assert_eq!(
-        csv.matches(";r001;200;40;100;0;60;160;160;owed;r000\r\n")
+        csv.matches(";r001;200;40;100;0;60;160;160;owed;r000;")
             .count(),
         60
     );
@@ -116,4 +118,39 @@ async fn suggested_lines_make_a_budget_that_protects_the_late_region() {
     for part in ["100 -> 500", "nominal = 360", "nominal = 240"] {
         assert!(text.contains(part), "{text}");
     }
+}
+
+#[tokio::test]
+#[ignore = "long: writes a million rows"]
+async fn csv_that_outgrows_a_spreadsheet_gets_a_warning_and_a_step_that_fits() {
+    let (cluster, today) = (
+        Cluster::start(1).await,
+        Timestamp::now().as_second() / DAY_S,
+    );
+    cluster
+        .preau_with(&["apply", "-f", "-"], &[POOL, REGIONS].concat())
+        .ok();
+    recorded_days::write(&cluster.data(1), today - 1..today, 729);
+    let (csv, end) = (
+        cluster.file("csv"),
+        Timestamp::from_second(today * DAY_S - 1).unwrap(),
+    );
+    let report = |more: &str| {
+        let line = format!("report --from 3d --to {end} --csv {}{more}", csv.display());
+        let ran = cluster.preau(&Vec::from_iter(line.split(' ')));
+        assert_eq!(ran.code, 0, "{ran}");
+        (
+            std::fs::read_to_string(&csv).unwrap().lines().count(),
+            ran.err,
+        )
+    };
+    let (rows, said) = report("");
+    assert_eq!(rows, 1 + 729 * 1_440);
+    assert!(
+        said.contains("has 1,049,761 rows") && said.contains("use --step 5m,"),
+        "{said}"
+    );
+    let (rows, said) = report(" --step 5m");
+    assert_eq!(rows, 1 + 729 * 288);
+    assert!(!said.contains("spreadsheet"), "{said}");
 }

@@ -10,6 +10,7 @@ mod figures;
 mod page;
 mod sharing;
 mod spreadsheet;
+mod step;
 #[cfg(test)]
 mod tests;
 
@@ -22,3 +23,4 @@ pub use figures::Figures;
 pub use page::{html, html_with_sharing};
 pub use sharing::{Period, Shared, Sharing};
 pub use spreadsheet::Spreadsheet;
+pub use step::Step;

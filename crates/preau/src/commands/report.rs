@@ -1,26 +1,38 @@
 //! `preau report`: collects the figures and events of a morning.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use admin::cluster::{self, Cluster};
+use admin::cluster::{self, Cluster, Minutes};
+use admin::diagnosis::history_losses;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_time};
-use admin::output::Output;
+use admin::output::time::zoned_text;
+use admin::output::{Output, counted, warn};
 use api::v1;
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use preau_console::Language;
 use preau_console::report::{
-    Counter, Figures, Shared, Sharing, Spreadsheet, add_class_bookings, baseline,
+    Counter, Figures, Shared, Sharing, Spreadsheet, Step, add_class_bookings, baseline,
     events_with_edits, html_with_sharing,
 };
 use quota::limits::BOOKING_S;
 use serde::Serialize;
 
+/// Time for which the command retries a node that refuses connections.
+const NODE_TIMEOUT: Duration = Duration::from_millis(1_500);
+const FORMER_NODE: &str = "If a former node has them, copy the folder `history` of its data \
+                           directory over that of one member.";
+
 /// Write a report on a morning: who got in, who waited, and why a region was short.
 ///
-/// Nodes keep the figures of every minute for 30 days. The report has them by region and class, the real waits beside the
-/// announced ones, and the changes of operators. It is a single HTML file, which any browser opens and prints.
+/// Nodes keep the figures of every minute for 30 days, if their disks have room. The report has
+/// them by region and class, the real waits beside the announced ones, and the changes of
+/// operators. It is a single HTML file, which any browser opens and prints.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Times are in the zone of TZ, or else this machine's; /etc/preau/timezone can replace its UTC.
@@ -34,7 +46,7 @@ A block holder reports slots and no users, so it adds nothing to the first table
 
 Examples:
   preau report --from \"yesterday 8:00\" --to \"yesterday 10:00\" --region corse
-  preau report --from 30d --csv month.csv
+  preau report --from 30d --csv month.csv --step 15m
   preau report --from 8:00 --to 12:00 -o morning.html
   preau report --from \"2027-04-06 08:00\" --to \"2027-04-06 12:00\" --language en -o morning.html
   preau report --from 2h --output json")]
@@ -51,6 +63,9 @@ pub struct Args {
     /// Write each region's minutes to this file, for a spreadsheet.
     #[arg(long, value_name = "FILE.csv")]
     csv: Option<PathBuf>,
+    /// Time that a row of the CSV file covers, with its peaks: 5m, 1h or 1d [default: 1m].
+    #[arg(long, value_name = "DURATION", requires = "csv")]
+    step: Option<Step>,
     /// Report on this region only.
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
@@ -72,11 +87,59 @@ struct Report {
 }
 
 /// The failure of a period without a recorded minute.
-pub fn no_figures(pool: &str) -> Failure {
+pub async fn no_figures(cluster: &Cluster, minutes: &Minutes, pool: &str) -> Failure {
+    warn_of_losses(cluster, minutes).await;
     Failure::operation(format!(
         "the nodes have no figures of pool {pool:?} in this time; they keep 30 days, from their \
          first full minute on"
     ))
+    .hint(FORMER_NODE)
+}
+
+/// Says how many of the period's minutes have no figures, if some that are past have none.
+fn gaps(figures: &Figures) -> Option<String> {
+    // The nodes may be writing the last one just now.
+    let until_s = figures.until_unix_s.min(Timestamp::now().as_second() - 5);
+    let known = BTreeSet::from_iter(figures.minutes.iter().map(|it| it.unix_s));
+    let (first, last) = (
+        figures.from_unix_s.div_euclid(60) + 1,
+        until_s.div_euclid(60),
+    );
+    let mut missing = (first..=last)
+        .map(|it| it * 60)
+        .filter(|it| !known.contains(it));
+    let from_s = missing.next()?;
+    let to_s = missing.next_back().unwrap_or(from_s);
+    let count = (to_s - from_s) / 60 + 1 - known.range(from_s..=to_s).count() as i64;
+    Some(format!(
+        "the report lacks {} between {} and {}. Nodes keep 30 days, from the pool's first minute \
+         on. {FORMER_NODE}",
+        counted(count.unsigned_abs(), "minute"),
+        zoned_text(from_s),
+        zoned_text(to_s)
+    ))
+}
+
+/// Names the known causes of missing minutes.
+async fn warn_of_losses(cluster: &Cluster, minutes: &Minutes) {
+    for (node, why) in minutes.failures() {
+        let why = why.problem_and_hint().0;
+        warn(&format!(
+            "node {node} may have more figures, but did not send them: {why}"
+        ));
+    }
+    let mut members = cluster.status().await.unwrap_or_default().members;
+    members.retain(|member| minutes.failures().all(|it| it.0 != member.node_id));
+    let answers = members.iter().map(async |member| {
+        let node = cluster.with_nodes([&member.address]).ok()?;
+        let answer = node
+            .with_usual_timeout(NODE_TIMEOUT)
+            .describe_history(false)
+            .await;
+        Some((member.node_id, answer.ok()??))
+    });
+    let answers = BTreeMap::from_iter(join_all(answers).await.into_iter().flatten());
+    history_losses(&answers).iter().for_each(|it| warn(it));
 }
 
 fn unwritable(path: &Path, why: &std::io::Error) -> Failure {
@@ -97,7 +160,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     };
     let period = (args.from.unix_s(), args.to.unix_s());
     let mut minutes = cluster.minutes(&pool, period.0, period.1).await?;
-    let first = minutes.next().await?.ok_or_else(|| no_figures(&pool))?;
+    let Some(first) = minutes.next().await? else {
+        return Err(no_figures(&cluster, &minutes, &pool).await);
+    };
     let region = match &args.region {
         Some(given) => Some(find_region(&cluster, &first.0, given).await?),
         None => None,
@@ -124,10 +189,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     before.regions.retain(is_meant);
 
     let csv_failed = |why| unwritable(&args.csv.clone().unwrap_or_default(), &why);
-    let csv = args
-        .csv
-        .as_ref()
-        .map(|path| Spreadsheet::new(File::create(path)?, args.language));
+    let csv = args.csv.as_ref().map(|path| {
+        let (step, zone) = (args.step.unwrap_or_default(), TimeZone::system());
+        Spreadsheet::with_step(File::create(path)?, args.language, step, zone)
+    });
     let mut csv = csv.transpose().map_err(csv_failed)?;
     let (mut counter, mut sharing) = (Counter::after(&before), Sharing::default());
     let (mut next, mut has_one_region) = (Some(first), true);
@@ -145,10 +210,21 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         }
         next = minutes.next().await?;
     }
+    if let Some((path, why)) = args
+        .csv
+        .as_ref()
+        .zip(csv.as_ref().and_then(Spreadsheet::warning))
+    {
+        warn(&format!("{} {why}", path.display()));
+    }
     csv.map(Spreadsheet::finish)
         .transpose()
         .map_err(csv_failed)?;
     let mut figures = counter.finish(&pool, period);
+    if let Some(gaps) = gaps(&figures) {
+        warn(&gaps);
+        warn_of_losses(&cluster, &minutes).await;
+    }
     // One region's sessions say nothing of the pool's use.
     figures
         .used_while_waiting_percent

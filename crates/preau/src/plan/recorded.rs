@@ -104,7 +104,7 @@ pub async fn run(
         }
     }
     if minutes == 0 {
-        return Err(no_figures(&pool.name));
+        return Err(no_figures(cluster, &recorded, &pool.name).await);
     }
     let [mut present, mut file] = trials.map(Trial::finish);
     let suggestion = suggestion::text(&pool, &demands);
