@@ -42,7 +42,8 @@ public final class Driver {
       case "ready" -> holder.ready().join().status().name();
       case "enter" -> holder.enter(word);
       case "ends_in" -> holder.endsIn(word).map(it -> "" + it.toSeconds()).orElse("none");
-      case "status" -> status.slots() + " " + status.users() + " " + age + " " + status.superseded();
+      case "status" ->
+          status.slots() + " " + status.users() + " " + age + " " + status.superseded();
       case "ended" -> String.join(" ", ENDED);
       case "crowd" -> crowd(Integer.parseInt(word));
       default -> act(verb, word);

@@ -1,4 +1,4 @@
-"""Calls the Python library for each line of stdin, and answers in one line. Driver.java is its twin.
+"""Calls the Python library for each line of stdin, and answers in one line.
 
 `crowd SECONDS` keeps 10,000 users busy, and answers with the share of a core that this took.
 """
@@ -24,7 +24,7 @@ def on_end(user):
 
 def crowd(seconds):
     """Each second, 1,000 users send a request, and 20 are replaced."""
-    while not all([holder.enter(str(user)) for user in range(10_000)]):
+    while sum(holder.enter(str(user)) for user in range(10_000)) < 10_000:
         time.sleep(0.5)
     began, used = time.monotonic(), time.process_time()
     for tick in range(10 * seconds):

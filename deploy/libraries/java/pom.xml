@@ -6,7 +6,7 @@
   <artifactId>preau-lease</artifactId>
   <version>0.5.0</version>
   <name>Préau lease</name>
-  <description>Leases slots from a Préau cluster, and admits a portal's users from them</description>
+  <description>Leases slots from a Préau cluster, and admits users from them</description>
   <licenses>
     <license>
       <name>MIT OR Apache-2.0</name>

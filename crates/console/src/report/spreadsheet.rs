@@ -58,9 +58,9 @@ struct Row {
 }
 
 impl<W: Write> Spreadsheet<W> {
-    /// Begins a file with a row for each minute, in the time zone of this machine.
+    /// Begins a file with a row for each minute, in the operator's time zone.
     pub fn new(file: W, language: Language) -> io::Result<Self> {
-        Self::with_step(file, language, Step::default(), TimeZone::system())
+        Self::with_step(file, language, Step::default(), admin::zone::local())
     }
 
     /// Begins a file whose rows have the peaks of each step.

@@ -14,7 +14,6 @@ use admin::output::{Output, counted, warn};
 use api::v1;
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use preau_console::Language;
 use preau_console::report::{
     Counter, Figures, Shared, Sharing, Spreadsheet, Step, add_class_bookings, baseline,
@@ -190,7 +189,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
     let csv_failed = |why| unwritable(&args.csv.clone().unwrap_or_default(), &why);
     let csv = args.csv.as_ref().map(|path| {
-        let (step, zone) = (args.step.unwrap_or_default(), TimeZone::system());
+        let (step, zone) = (args.step.unwrap_or_default(), admin::zone::local());
         Spreadsheet::with_step(File::create(path)?, args.language, step, zone)
     });
     let mut csv = csv.transpose().map_err(csv_failed)?;

@@ -32,7 +32,7 @@ class Demand:
             self.refused.popitem(last=False)
 
     def spare(self, idle: int, free: int) -> int:
-        """A spare slot can cost another holder's user. Takes free ones, or two for a steady flow."""
+        """A spare slot can keep a user out. Takes free ones, or two for a steady flow."""
         arrivals, self.arrivals = self.arrivals, 0
         self.mean_arrivals += (arrivals - self.mean_arrivals) / 16
         steady = min(2, int(4 * self.mean_arrivals))

@@ -107,4 +107,5 @@ class Nodes:
         except OSError as error:
             given = ", ".join(repr(str(file)) for file in self.tls)
             expected = "PEM files of the authority, and of a key with its certificate"
-            raise ValueError(f"ca, key, cert: {given} given, expected {expected}: {error}") from None
+            why = f"ca, key, cert: {given} given, expected {expected}: {error}"
+            raise ValueError(why) from None

@@ -81,7 +81,7 @@ public final class Holder implements AutoCloseable {
     return renewer.stopped.thenRunAsync(() -> {});
   }
 
-  /** Does the same as {@link #closeAsync}, and waits for it. */
+  /** Does the same as closeAsync, and waits for it. */
   @Override
   public void close() {
     state.close();

@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 public final class Options {
   private static final String ADDRESS = "([\\w.-]+|\\[[0-9a-fA-F:.]+\\]):\\d{1,5}";
 
-  /** Checked options. {@code tls} is empty, or has the authority, the certificate and the key. */
+  /** Checked options. tls is empty, or has the authority, the certificate and the key. */
   record Checked(List<String> nodes, String pool, String region, String name, List<Path> tls,
       String tlsName, String cluster, Consumer<String> onEnd) {}
 

@@ -28,7 +28,7 @@ final class Renewer implements Runnable {
   private static final double TERMS_EVERY_S = 3;
   private static final double RETURN_WITHIN_S = 5;
   private static final long READY_WITHIN_S = 10;
-  /** Only a person can mend these, so {@link #ready} doesn't sit its time out. */
+  /** Only a person can mend these, so the caller doesn't wait any longer. */
   private static final Set<Code> MISTAKES =
       Set.of(Code.INVALID_ARGUMENT, Code.NOT_FOUND, Code.PERMISSION_DENIED);
 

@@ -69,7 +69,7 @@ final class Sessions {
     }
   }
 
-  /** Ends sessions. {@code isShort} chooses those for when_waiting_s by their older sessions. */
+  /** Ends sessions. isShort gets the number of older ones, and says if when_waiting_s applies. */
   void applyLimits(double now, SessionRules rules, LongPredicate isShort, Slots slots) {
     double warning = rules.getWarningS();
     double idle = limit(rules.getIdleS());
