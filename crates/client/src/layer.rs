@@ -121,4 +121,25 @@ mod tests {
         drop(session);
         assert_eq!(send(false).await.status(), 200);
     }
+
+    #[tokio::test]
+    async fn rate_counts_only_the_seats_that_are_kept() {
+        let counter = Arc::new(SeatCounter::default());
+        counter.open(9, crate::clock::now() + Duration::from_secs(3_600));
+        let (seats, mut terms) = (Seats::of(counter), quota::Terms::default());
+        terms.pace = Some(Duration::from_secs(60));
+        seats.block.set_terms(terms);
+        let login = service_fn(async |request: Request<bool>| {
+            let seat = request.extensions().get::<Arc<Seat>>().cloned();
+            Ok::<_, Infallible>(Response::new(seat.filter(|_| *request.body())))
+        });
+        let service = SeatLayer::new(seats.clone()).layer(login);
+        for (keeps, status) in [(false, 200), (false, 200), (true, 200), (true, 503)] {
+            let answer = service.clone().oneshot(Request::new(keeps)).await;
+            assert_eq!(answer.unwrap().status(), status);
+        }
+        assert!(seats.try_seat().is_none());
+        seats.block.settled(Some(1));
+        assert!(seats.try_seat().is_some());
+    }
 }

@@ -169,6 +169,7 @@ impl Sessions {
             1.. if terms.pace.is_some() => 0,
             room => self.demand.refused().saturating_sub(room),
         };
+        let waiting = waiting.saturating_sub(self.ending.len() as u64);
         let unshortened = match terms.shorten {
             0 => u64::MAX,
             debt => self.read.slots.saturating_sub(debt),
@@ -269,8 +270,10 @@ mod tests {
         assert_eq!(portal.ends_in(104), [Some(6), None, None]);
         assert_eq!(portal.tick(110).1, "a");
         assert!(!portal.enter("d", 110) && !portal.enter("a", 110));
+        portal.tick(111);
+        assert_eq!(portal.ends_in(111), [Some(0), None, None], "a slow logout");
         portal.sessions.ended("a");
-        assert!(portal.enter("d", 110));
+        assert!(portal.enter("d", 111));
         assert_eq!(portal.tick(130).1, "");
     }
 

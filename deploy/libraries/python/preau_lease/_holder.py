@@ -227,6 +227,7 @@ class Holder:
         # Each refused user ends one old session, unless only the rate keeps them out.
         is_paced = lease.pace and in_use < lease.target
         waiting = 0 if is_paced else min(refused, in_use + refused - lease.target)
+        waiting -= len(self._sessions.ending)
         whole = range(0) if self._terms.others_wait else range(waiting, self._unshortened)
         first_loss = min((until for _, until in lease.reclaimed), default=math.inf)
         self._sessions.apply_limits(now, self._terms.session, whole, (lease.slots, first_loss))
@@ -298,7 +299,7 @@ class Holder:
         if answer.grant.slots < kept:
             log.warning("the cluster has reclaimed %d slots", kept - answer.grant.slots)
         with self._changed:
-            self._is_ready = self._granted is not None
+            self._is_ready = self._terms_read > -math.inf
             self._granted, self._failure = time.monotonic(), None
             self._changed.notify_all()
             return self._lease.granted(sent, kept, answer.grant)

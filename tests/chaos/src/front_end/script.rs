@@ -250,7 +250,11 @@ impl Script {
             .await?;
 
         self.step("answers get lost under a rate")?;
-        self.await_grant().await?;
+        // Only a front-end with many slots can fill them too fast.
+        self.cluster.operate(&format!("{set_rate} unlimited")).await;
+        self.fill().await?;
+        self.cluster.operate(&format!("{set_rate} 60")).await;
+        self.await_terms().await;
         lock(&self.traffic).answers = Answers::LostUntil(Duration::MAX);
         self.keep_term(RATE, 8, terms::too_fast).await?;
         lock(&self.traffic).answers = Answers::Arrive;

@@ -140,6 +140,8 @@ impl Bench<'_> {
         // The slot is taken until the portal has logged its user out, also if that fails.
         let asked = ["ends_in broken", "enter broken", "enter c"];
         assert_eq!(asked.map(|it| portal.ask(it)), ["0", "false", "false"]);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(portal.ask("ends_in b"), "none");
         portal.ask("go");
         portal.enter("c").await;
 
@@ -158,7 +160,8 @@ impl Bench<'_> {
         first.until("status", |it| it.starts_with("16 0")).await;
         self.cluster.signal(1, Signal::STOP);
         assert!((0..10).all(|it| first.ask(&format!("enter {it}")) == "true"));
-        first.until("status", |it| it.contains(" 10 3 ")).await;
+        let age_s = |status: &str| status.split(' ').nth(2).unwrap().parse::<u64>().unwrap();
+        first.until("status", |it| age_s(it) >= 3).await;
         self.cluster.signal(1, Signal::CONT);
         first.ask("close");
         assert_eq!(first.ask("ended").split(' ').count(), 10);

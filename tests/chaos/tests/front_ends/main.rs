@@ -69,7 +69,7 @@ const MISTAKES: [[&str; 3]; 12] = [
 ];
 
 #[test]
-#[ignore = "long: each check takes 140 s"]
+#[ignore = "long: each check takes 150 s"]
 fn examples_pass_as_the_guide_runs_them() {
     let rust = Path::new(CHAOS).with_file_name("examples/front_end");
     let tree = &Tree::with_python();

@@ -132,7 +132,8 @@ final class Renewer implements Runnable {
       long reclaimed = renew.getKept() - grant.getSlots();
       LOG.log(Level.WARNING, "the cluster has reclaimed " + reclaimed + " slots");
     }
-    if (++grants > 1) {
+    grants++;
+    if (termsRead > -Clock.NEVER) {
       leased.complete(null);
     }
     failure = null;

@@ -77,8 +77,9 @@ final class State {
       // Each refused user ends one old session, unless only the rate keeps them out.
       long over = sessions.inUse() - slots.target;
       long waiting = slots.pace > 0 && over < 0 ? 0 : demand.refused() + Math.min(0, over);
+      long toEnd = waiting - sessions.ending.size();
       sessions.applyLimits(now, terms.getSession(),
-          older -> older < waiting || older >= unshortened || terms.getOthersWait(), slots);
+          older -> older < toEnd || older >= unshortened || terms.getOthersWait(), slots);
     }
     return List.copyOf(sessions.ending);
   }
