@@ -33,7 +33,7 @@ struct Shared {
 }
 
 impl Holder {
-    /// Keeps a session for each user, and does all that a holder owes to other regions. It ends
+    /// Keeps a session for each user, and shares fairly with other regions. It ends
     /// sessions by the pool's limits, counts refused users, and takes only the spare slots that
     /// are free. Take no seats beside it.
     ///

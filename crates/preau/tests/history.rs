@@ -1,4 +1,4 @@
-//! The history outlasts its nodes, and every loss of it or of metrics is told.
+//! The history outlasts its nodes, and the tools name every loss of it or of metrics.
 
 use std::fs::File;
 

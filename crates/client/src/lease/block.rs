@@ -18,7 +18,7 @@ pub struct Block {
     known: Mutex<Known>,
 }
 
-/// What the cluster has said last.
+/// The cluster's last answers.
 #[derive(Debug, Default)]
 pub struct Known {
     pub pace: Pace,

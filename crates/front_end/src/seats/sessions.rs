@@ -17,9 +17,9 @@ const SILENT: Duration = Duration::from_secs(5);
 /// The slots that cover a holder's seats.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Cover {
-    /// Those of the lease, and when they expire.
+    /// The lease's slots, and when they expire.
     pub lease: (u64, Duration),
-    /// The same for those that can't be renewed.
+    /// Slots that can't be renewed, and when they expire.
     pub reclaimed: (u64, Duration),
     /// The lease's target.
     pub target: u64,

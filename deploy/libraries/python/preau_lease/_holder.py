@@ -5,7 +5,6 @@ import logging
 import math
 import os
 import random
-import socket
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -18,7 +17,7 @@ from grpc import StatusCode
 from ._demand import SPARE, Demand
 from ._lease import Lease
 from ._nodes import CallError, Nodes, message
-from ._runs import Run
+from ._runs import Run, place
 from ._sessions import Sessions
 
 log = logging.getLogger("preau")
@@ -197,7 +196,7 @@ class Holder:
         self.close()
 
     def _claim_name(self, name: str | None) -> None:
-        default = f"{self._region}-{socket.gethostname()}"
+        default = f"{self._region}-{place()}"
         self._run: Run | None = None
         self.name = name or f"{default}-pid{os.getpid()}"
         try:

@@ -3,9 +3,20 @@
 import fcntl
 import itertools
 import os
+import re
+import socket
 import tempfile
 from pathlib import Path
 from urllib.parse import quote
+
+SERVICE = re.compile(r"([^/\n]+)\.service$", re.MULTILINE)
+
+
+def place() -> str:
+    """Names the machine, and the service of systemd, which may have its own temporary directory."""
+    groups = Path("/proc/self/cgroup")
+    service = SERVICE.search(groups.read_text()) if groups.exists() else None
+    return socket.gethostname() + (f"-{service[1]}" if service else "")
 
 
 class Run:

@@ -38,7 +38,7 @@ public final class Options {
     return set("REGION", region);
   }
 
-  /** A name that no other process uses. Default: the region, the machine and a number. */
+  /** A name that no other process uses. Default: region, machine, service and a number. */
   public Options name(String name) {
     this.name = Objects.requireNonNull(name, "name");
     return this;

@@ -16,6 +16,7 @@ import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.UUID;
+import java.util.regex.Pattern;
 
 /**
  * Tells whether another run on this machine has a holder's name. Each run shares a lock on a file
@@ -23,6 +24,7 @@ import java.util.UUID;
  */
 final class Run implements AutoCloseable {
   private static final double TOUCH_EVERY_S = 1_000;
+  private static final Pattern SERVICE = Pattern.compile("(?m)([^/\\n]+)\\.service$");
 
   final String name;
   /** Null if there is no lock. */
@@ -42,7 +44,7 @@ final class Run implements AutoCloseable {
       if (!given.isEmpty()) {
         return new Run(given).open(options.pool());
       }
-      String name = options.region() + "-java-" + machine();
+      String name = options.region() + "-java-" + machine() + service();
       for (int number = 1; ; number++) {
         Run run = new Run(number == 1 ? name : name + "-" + number).open(options.pool());
         if (run.file != null && run.check()) {
@@ -121,6 +123,13 @@ final class Run implements AutoCloseable {
       shared = file.lock(0, 1, true);
       turn.release();
     }
+  }
+
+  /** Names the service of systemd, which may have its own temporary directory. */
+  private static String service() throws IOException {
+    Path groups = Path.of("/proc/self/cgroup");
+    var found = SERVICE.matcher(Files.exists(groups) ? Files.readString(groups) : "");
+    return found.find() ? "-" + found.group(1) : "";
   }
 
   private static String machine() throws IOException {
