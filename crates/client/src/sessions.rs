@@ -47,6 +47,8 @@ impl Holder {
             table: Mutex::default(),
             is_closing: AtomicBool::new(false),
         });
+        // Users may come before the task's first turn.
+        shared.apply_limits();
         let own = Arc::clone(&shared);
         // Side by side, so that a slow logout delays no renewal's demand.
         let task = tokio::spawn(async move {
