@@ -145,8 +145,10 @@ lease_file = "/var/lib/preau/lease"
 upstream = {{ toJson $gates.upstream }}
 # Addresses of your Ingress controller, whose X-Forwarded-For the gate believes.
 trusted_proxies = {{ toJson $gates.trustedProxies }}
+{{- if not (regexMatch "(?m)^\\s*(limits\\.)?header_s\\s*=" $gates.settings) }}
 # The Ingress must close an idle connection first. Traefik does so after 90 s.
 limits.header_s = 120
+{{- end }}
 {{- with $gates.settings }}
 
 {{ trim . }}
