@@ -46,7 +46,8 @@ impl v1::RegionSetting {
             Setting::Booking(it) => RegionSetting::Booking(it.known()?),
             Setting::ClassBooking(it) => {
                 let mut booking = it.booking?.known()?;
-                booking.class = Some(BookedClass::new(&it.class, it.on_top));
+                let class = booking.class.insert(BookedClass::new(&it.class, it.on_top));
+                class.is_from_file = it.from_file;
                 RegionSetting::Booking(booking)
             }
             Setting::ClassSlots(it) => {
@@ -92,6 +93,7 @@ fn booking_setting(it: Booking) -> Setting {
             booking: Some(booking),
             class: class.name,
             on_top: class.is_on_top,
+            from_file: class.is_from_file,
         }),
     }
 }

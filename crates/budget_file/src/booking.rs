@@ -63,14 +63,20 @@ pub(super) fn take_all(
 
 fn take_class(table: &mut TomlTable<'_>, classes: &[&str]) -> Result<Option<BookedClass>, String> {
     let class = table.one_of("class", "a class of this pool in the file", classes)?;
+    let stays = table.flag("stays")?;
     match (class, table.flag("on_top")?) {
+        (None, _) if stays => Err(table.missing("class", "a class, to go with stays")),
         (None, false) => Ok(None),
         (None, true) => Err(table.missing("class", "a class, to go with on_top")),
         (Some(_), _) if !table.has("slots") && !table.has("percent") => Err(table.missing(
             "slots",
             "the users of the class who enter at once, or percent",
         )),
-        (Some(at), is_on_top) => Ok(Some(BookedClass::new(classes[at], is_on_top))),
+        (Some(at), is_on_top) => {
+            let mut class = BookedClass::new(classes[at], is_on_top);
+            class.is_from_file = !stays;
+            Ok(Some(class))
+        }
     }
 }
 

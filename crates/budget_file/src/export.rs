@@ -119,6 +119,7 @@ impl File {
             for booking in settings.of(&pool.name, &region.name).bookings {
                 self.table("pool.booking", &booking.name);
                 self.set("region", &*region.name);
+                self.unless("stays", booking.stays(), false);
                 if let Some(class) = &booking.class {
                     self.set("class", &*class.name);
                     self.unless("on_top", class.is_on_top, false);

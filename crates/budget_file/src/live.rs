@@ -58,8 +58,8 @@ impl Budget {
         }
     }
 
-    /// Returns the cluster's bookings for classes that the file lacks, unless they are over. The
-    /// operators of regions make them by commands, so the file's author may not know them.
+    /// Returns the cluster's bookings for classes that operators have made by commands and the file
+    /// lacks, unless they are over.
     pub fn missing_class_bookings(&self, cluster: &Settings) -> MissingBookings {
         let (mut edits, mut names) = (Vec::new(), Vec::new());
         let now_s = Timestamp::now().as_second();
@@ -67,9 +67,7 @@ impl Budget {
             for region in &pool.regions {
                 let own = self.settings.of(&pool.name, &region.name);
                 for it in cluster.of(&pool.name, &region.name).bookings {
-                    if it.class.is_some()
-                        && own.booking(&it.name).is_none()
-                        && !is_over(&it, region, now_s)
+                    if it.stays() && own.booking(&it.name).is_none() && !is_over(&it, region, now_s)
                     {
                         names.push(format!("{:?} of region {:?}", it.name, region.name));
                         let booking = RegionSetting::Booking(it);

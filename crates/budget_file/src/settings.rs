@@ -147,7 +147,9 @@ pub(crate) fn values(setting: &RegionSetting) -> Values {
         RegionSetting::NoBooking(name) => (format!("booking {name:?}"), None),
         RegionSetting::Booking(it) => (
             format!("booking {:?}", it.name),
-            Some(Value::Text(booking::text(it, ""))),
+            Some(Value::Text(
+                booking::text(it, "") + if it.stays() { "; stays" } else { "" },
+            )),
         ),
         RegionSetting::ClassSlots(name, it) => (
             format!("slots of booking {name:?}"),

@@ -321,7 +321,10 @@ impl<'a> Pool<'a> {
             let (guarantee, taken) = (guarantee.min(most), held.within - claim.slots);
             let beside = match taken {
                 0 => String::new(),
-                _ => format!(", of which its classes have {taken} at {when}"),
+                _ => format!(
+                    ", of which its classes have {taken} at {when}, because slots are set aside \
+                     before a booking begins"
+                ),
             };
             return (held.within > guarantee).then(|| {
                 format!(

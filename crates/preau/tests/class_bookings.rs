@@ -158,7 +158,7 @@ async fn file_keeps_the_bookings_of_operators_until_they_are_over() {
     let export = cluster.run(&["export"]);
     for flags in ["", "--keep-overrides", "--keep-overrides --prune"] {
         let said = apply(flags, BUDGET);
-        let note = r#"although the file lacks them: "bac" of region "corse", "greek""#;
+        let note = r#"bookings of operators stay: "bac" of region "corse", "greek""#;
         assert!(said.err.contains(note), "{flags}: {}", said.err);
         assert!(said.ok().contains("nothing to change"), "{flags}");
     }
@@ -180,9 +180,33 @@ async fn file_keeps_the_bookings_of_operators_until_they_are_over() {
     assert_eq!(cluster.run(&["export"]), export);
 
     let said = apply("--prune", BUDGET).err;
-    assert!(said.contains("this removes bookings for classes"), "{said}");
+    assert!(
+        said.contains("this removes bookings of operators"),
+        "{said}"
+    );
     assert!(!cluster.run(&["export"]).contains("latin"));
     cluster.run(&["budget", "undo"]);
+    assert_eq!(cluster.run(&["export"]), export);
+
+    // The file's own bookings follow the file, and only the file.
+    let before = cluster.json(&["budget", "history"])["revision"].to_string();
+    let own = [BUDGET, &TEACHERS.replace("on_top = true\n", "")].concat();
+    apply("", &own).ok();
+    for line in [
+        "booking remove ent corse teachers",
+        "booking set ent corse teachers --class lessons --slots 1 --days sat --time 8h --ends 9h",
+    ] {
+        let refusal = run(&cluster, "corse", line).failed(1);
+        assert!(refusal.contains("booking of the budget file"), "{refusal}");
+    }
+    apply("", &own.replace("teachers", "profs")).ok();
+    let listed = cluster.run(&["booking", "list"]);
+    assert!(listed.contains("profs") && !listed.contains("teachers"));
+    let later =
+        "booking set ent corse later --class lessons --slots 1 --at tomorrow_15:00 --ends 15m";
+    run(&cluster, "corse", later).ok();
+    cluster.run(&["budget", "undo", "--to-revision", &before]);
+    run(&cluster, "corse", "booking remove ent corse later").ok();
     assert_eq!(cluster.run(&["export"]), export);
 
     let brief = "booking set ent corse brief --class lessons --slots 1 --at now --ends 2s";

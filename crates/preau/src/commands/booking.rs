@@ -65,7 +65,7 @@ struct Name {
 /// up one slot, and the unused ones idle until --ends. A region's own operator may book them,
 /// within the region's guarantee. `preau pass add` gives a group that class.
 ///
-/// Times are in the region's time zone. A later `preau apply` keeps a booking for a class, and
+/// Times are in the region's time zone. A later `preau apply` keeps a booking with --class, and
 /// removes any other that its file lacks. Only a file can limit one to school days.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -418,7 +418,7 @@ fn say_what_operators_may(failure: Failure) -> Failure {
     match failure.is(Reason::NotAllowed) {
         true => failure.hint(
             "The operator of a region may set and remove its bookings that have --class, and no \
-             --on-top. She can't take the name of another booking.",
+             --on-top. She can't change a booking of the budget file, or take its name.",
         ),
         false => failure,
     }

@@ -47,7 +47,7 @@ struct History {
 ///
 /// It prints the difference, as `preau apply` does. Leases, overrides, passes and roles stay, and
 /// so does a signal unless `portal_slots` changes. An undo is a change too, so a second one takes
-/// it back.
+/// it back. With --to-revision, operators' bookings for classes stay.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -167,7 +167,8 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         prune: true,
         recover: false,
         keep_overrides: true,
-        keep_bookings: false,
+        // A plain undo may be meant for a booking, but lessons of the meantime are no slip.
+        keep_bookings: args.to_revision.is_some(),
     };
     let mut budget = Budget::of_cluster(&pools, settings);
     budget.allow_lowered();

@@ -126,7 +126,8 @@ impl State {
         let operator = |region| Who::Operator { pool, region };
         let region = self.find_named_region(pool, &edit.region);
         let known = |name: &str| region.and_then(|it| it.settings.booking(name));
-        let is_own = |name: &str| known(name).is_none_or(Booking::is_within_guarantee);
+        let is_regional = |it: &Booking| it.is_within_guarantee() && it.stays();
+        let is_own = |name: &str| known(name).is_none_or(is_regional);
         let has_removed_it = || {
             let records = self.audit.records().into_iter();
             let mut own = records.filter(|it| it.record.caller == caller.name);
@@ -139,13 +140,13 @@ impl State {
             RegionSetting::LendingLimit(_) => (operator(None), "set lending limits"),
             _ if edit.setting.is_derived() => (Who::Cluster, "run bookings"),
             _ if operator(None).includes(caller) => return Ok(()),
-            RegionSetting::Booking(it) if it.is_within_guarantee() && is_own(&it.name) => {
+            RegionSetting::Booking(it) if is_regional(it) && is_own(&it.name) => {
                 let is_checked = !request.changes.iter().any(lowers);
                 (operator(own.filter(|_| is_checked)), "book for a class")
             }
             // The retry of a removal no longer finds its booking.
             RegionSetting::NoBooking(name)
-                if known(name).map_or_else(has_removed_it, Booking::is_within_guarantee) =>
+                if known(name).map_or_else(has_removed_it, is_regional) =>
             {
                 (operator(own), "remove this booking")
             }

@@ -22,7 +22,7 @@ pub use warnings::warn_of_removal;
 /// The calendar is in force at once, as `preau plan --at` shows it.
 ///
 /// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools, regions
-/// and bookings for classes that are not in the file stay as they are, unless you pass --prune.
+/// and operators' bookings for classes that are not in the file stay, unless you pass --prune.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Budget file:
@@ -99,10 +99,10 @@ pub struct Args {
     #[arg(long)]
     dry_run: bool,
     /// Leave the limits of an emergency in force. The file then sets the usual values, to which
-    /// `preau pool reset` goes back. Bookings for classes then stay even with --prune.
+    /// `preau pool reset` goes back. Operators' bookings then stay even with --prune.
     #[arg(long)]
     keep_overrides: bool,
-    /// Remove pools, regions and bookings for classes that are not in the file. If it has
+    /// Remove pools, regions and operators' bookings that are not in the file. If it has
     /// [[access]] tables, remove all other roles too.
     #[arg(long)]
     prune: bool,

@@ -27,7 +27,7 @@ pub struct Update {
     pub prune: bool,
     pub recover: bool,
     pub keep_overrides: bool,
-    /// Whether bookings for classes stay, although the budget lacks them.
+    /// Whether operators' bookings for classes stay, although the budget lacks them.
     pub keep_bookings: bool,
 }
 
@@ -49,10 +49,10 @@ impl Update {
         let missing = budget.missing_class_bookings(cluster);
         let Some(names) = missing.names else { return };
         if !self.keep_bookings {
-            return warn(&format!("this removes bookings for classes: {names}"));
+            return warn(&format!("this removes bookings of operators: {names}"));
         }
         note(&format!(
-            "bookings for classes stay, although the file lacks them: {names}. To remove one: \
+            "the bookings of operators stay: {names}. To remove one: \
              preau booking remove POOL REGION NAME"
         ));
         for edit in missing.edits {

@@ -15,13 +15,20 @@ pub struct BookedClass {
     /// Whether the slots come on top of the region's nominal and its other bookings. Otherwise they
     /// are a part of those.
     pub is_on_top: bool,
+    /// Whether it belongs to the budget file. A file that lacks it then removes it, and a region's
+    /// operator can't. Otherwise it is the other way round.
+    pub is_from_file: bool,
 }
 
 impl BookedClass {
     /// Names a class.
     pub fn new(name: &str, is_on_top: bool) -> Self {
         let name = name.into();
-        Self { name, is_on_top }
+        Self {
+            name,
+            is_on_top,
+            is_from_file: false,
+        }
     }
 }
 

@@ -60,6 +60,11 @@ impl Booking {
     pub fn is_within_guarantee(&self) -> bool {
         self.class.as_ref().is_some_and(|it| !it.is_on_top)
     }
+
+    /// Whether it stays when an admin applies a budget file that lacks it.
+    pub fn stays(&self) -> bool {
+        self.class.as_ref().is_some_and(|it| !it.is_from_file)
+    }
 }
 
 /// One of the [`RegionSettings`] with its value.
