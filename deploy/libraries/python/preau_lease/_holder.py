@@ -1,6 +1,5 @@
 """The holder: one thread renews its lease, and another ends sessions."""
 
-import contextlib
 import logging
 import math
 import os
@@ -26,6 +25,7 @@ TERMS_EVERY_S = 3
 LIMITS_EVERY_S = 0.25
 SILENT_S = 5  # after this time without a grant, users are warned of the lease's end
 RETURN_WITHIN_S = 5
+BACK_WITHIN_S = 60  # after a crash, the slots wait this long for their users
 # Only a person can mend these, so `wait` doesn't sit its time out.
 MISTAKES = (StatusCode.INVALID_ARGUMENT, StatusCode.NOT_FOUND, StatusCode.PERMISSION_DENIED)
 
@@ -96,8 +96,12 @@ class Holder:
         }
         metadata = {key: value for key, value in names.items() if value}
         self._nodes = Nodes([it.strip() for it in addresses], tls, metadata)
-        self._on_end = on_end
+        if on_end is not None and not callable(on_end):
+            raise ValueError(f"on_end: {on_end!r} given, expected a function of one user")
+        self._on_end, self._process = on_end, os.getpid()
         self._claim_name(name)
+        users = self._run.users_before() if self._run and self._run.is_alone() else 0
+        self._inherited = (users, time.monotonic() + BACK_WITHIN_S)
         self._epoch, self._seq, self._leap = time.time_ns() // 1_000_000, 0, 60_000
 
         self._changed = threading.Condition(threading.Lock())  # guards all below
@@ -121,11 +125,16 @@ class Holder:
                 lambda: self._is_ready or self._failure and self._failure.code in MISTAKES, timeout
             )
             if not self._is_ready:
-                raise ConnectError(str(self._failure or f"no node answered within {timeout} s"))
+                why = self._failure or f"no node answered within {timeout} s"
+                raise ConnectError(f"{why}. `preau status` with the same options may say more")
         return self
 
     def enter(self, user: str) -> bool:
         """Admits a user if a slot is free. Call it for each request, or the session turns idle."""
+        if user is None:
+            raise TypeError("user: None given, expected a string that names one user")
+        if os.getpid() != self._process:
+            raise RuntimeError("this holder is the parent process's; make one after the fork")
         with self._changed:
             now, sessions = time.monotonic(), self._sessions
             if session := sessions.open.get(user):
@@ -256,6 +265,8 @@ class Holder:
             pause, failures = 0 if is_first else sent + interval - time.monotonic(), 0
         if not self._is_superseded:
             self._return()
+            if self._run:
+                self._run.note(0)
         self._nodes.close()
         self._is_empty.wait()
         if self._run:
@@ -273,7 +284,13 @@ class Holder:
         self._demand.forget(now, self._sessions.stay, lease.has_room(now, in_use))
         users = in_use + len(self._demand.refused)
         spare = self._demand.spare(max(0, lease.slots - users), self._terms.spare)
-        return in_use if self._is_closing else users + int(min(spare, lease.burst()))
+        wanted = max(users + int(min(spare, lease.burst())), self._expected())
+        return in_use if self._is_closing else wanted
+
+    def _expected(self) -> int:
+        """Returns the users of a crashed run who may still come back."""
+        users, until = self._inherited
+        return users if time.monotonic() < until else 0
 
     def _renew(self, sent: float) -> float:
         """Takes or renews the lease, and returns its time to live."""
@@ -317,9 +334,9 @@ class Holder:
             self._terms, self._terms_read = terms, time.monotonic()
             self._unshortened = self._lease.slots - terms.shorten if terms.shorten else 2**63
             self._lease.set_pace(terms.pace_us / 1_000_000)
-        if self._run and self._seq % 1_000 < TERMS_EVERY_S:
-            with contextlib.suppress(OSError):
-                self._run.touch()
+            users = self._sessions.in_use()
+        if self._run:
+            self._run.note(max(users, self._expected()))
 
     def _failed(self, error: CallError) -> None:
         is_news = not self._failure or self._failure.reason != error.reason

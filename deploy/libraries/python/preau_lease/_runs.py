@@ -1,11 +1,13 @@
 """Tells whether another process of this machine runs under a holder's name."""
 
+import contextlib
 import fcntl
 import itertools
 import os
 import re
 import socket
 import tempfile
+import zlib
 from pathlib import Path
 from urllib.parse import quote
 
@@ -13,10 +15,11 @@ SERVICE = re.compile(r"([^/\n]+)\.service$", re.MULTILINE)
 
 
 def place() -> str:
-    """Names the machine, and the service of systemd, which may have its own temporary directory."""
-    groups = Path("/proc/self/cgroup")
+    """Names the processes that share a temporary directory. A service may have a private one."""
+    groups, folder = Path("/proc/self/cgroup"), tempfile.gettempdir()
     service = SERVICE.search(groups.read_text()) if groups.exists() else None
-    return socket.gethostname() + (f"-{service[1]}" if service else "")
+    checksum = "" if folder == "/tmp" else f"-{zlib.crc32(os.fsencode(folder)):x}"
+    return socket.gethostname() + (f"-{service[1]}" if service else "") + checksum
 
 
 class Run:
@@ -25,7 +28,8 @@ class Run:
     def __init__(self, pool: str, name: str) -> None:
         self.name = name
         file = quote(f"preau-{pool}-{name}.lock", safe="")
-        self.file = os.open(Path(tempfile.gettempdir(), file), os.O_RDONLY | os.O_CREAT, 0o644)
+        flags = os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW
+        self.file = os.open(Path(tempfile.gettempdir(), file), flags, 0o644)
 
     @classmethod
     def first_free(cls, pool: str, name: str) -> "Run":
@@ -46,9 +50,16 @@ class Run:
             fcntl.flock(self.file, fcntl.LOCK_SH)
         return True
 
-    def touch(self) -> None:
-        """Keeps the cleaners of the temporary directory away from the file."""
-        os.utime(self.file)
+    def users_before(self) -> int:
+        """Returns the users of the last run, if it has crashed."""
+        with contextlib.suppress(OSError, ValueError):
+            return max(0, int(os.pread(self.file, 8, 0)))
+        return 0
+
+    def note(self, users: int) -> None:
+        """Each write also keeps the cleaners of the temporary directory away from the file."""
+        with contextlib.suppress(OSError):
+            os.pwrite(self.file, b"%8d" % users, 0)
 
     def close(self) -> None:
         os.close(self.file)

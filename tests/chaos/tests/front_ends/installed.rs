@@ -27,7 +27,8 @@ pub struct Tree(pub TempDir);
 impl Tree {
     pub fn new() -> Self {
         let tree = Self(tempfile::tempdir().unwrap());
-        let copy = "cp -R --parents proto deploy/{libraries,front-ends} tests/libraries";
+        let copy =
+            "cp -R --parents proto deploy/{libraries,front-ends} tests/{connectors,libraries}";
         let (from, to) = (repository(), tree.0.path().display());
         let from = from.display();
         tree.run(&format!("cd '{from}'; {copy} '{to}'")).ok();

@@ -4,8 +4,8 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
-use testkit::{Cluster, Process, Ran, until};
+use rustix::process::{Pid, Signal, kill_process};
+use testkit::{Cluster, Process, Ran, free_port, until};
 use tokio::time::sleep;
 
 use crate::installed::{JAVA, PYTHON, Tree, printed};
@@ -42,8 +42,12 @@ impl Portal {
 
 impl Bench<'_> {
     fn command(&self, file: &str) -> Command {
+        self.exec(&format!("{} {file}", self.language.0))
+    }
+
+    fn exec(&self, line: &str) -> Command {
         let files = tls::Files::in_dir(self.cluster.certs().as_ref(), "portal");
-        let mut command = self.tree.bash(&format!("exec {} {file}", self.language.0));
+        let mut command = self.tree.bash(&format!("exec {line}"));
         command.env("PREAU_NODES", self.cluster.address(1));
         command
             .env("PREAU_POOL", "ent")
@@ -104,11 +108,25 @@ impl Bench<'_> {
         let (mut crashing, name) = self.start("");
         let (mut second, numbered) = self.start("");
         assert_eq!(numbered, format!("{name}-2"));
-        crashing.enter("a").await;
+        for user in 0..30 {
+            crashing.enter(&user.to_string()).await;
+        }
+        let file = self.tree.0.path().join(format!("preau-ent-{name}.lock"));
+        let has_noted = async || std::fs::read_to_string(&file).unwrap().trim() == "30";
+        until("the count of users", has_noted).await;
         drop(crashing);
         let (mut restarted, again) = self.start("");
+        assert!(restarted.ask("status").starts_with("30 0"));
         assert_eq!((again, self.cluster.leases("ent").await.len()), (name, 2));
         restarted.ask("close");
+
+        let apart = self.tree.0.path().join("apart").display().to_string();
+        std::fs::create_dir(&apart).unwrap();
+        let java = format!("-Djava.io.tmpdir={apart}");
+        let mut apart = self.start_with("", &[("TMPDIR", &apart), ("JDK_JAVA_OPTIONS", &java)]);
+        let other = apart.ask("ready");
+        assert!(other.starts_with("corse") && !numbered.starts_with(&other));
+        apart.ask("close");
 
         // While the earlier run lives, its slots stay its own.
         second.enter("b").await;
@@ -185,9 +203,44 @@ impl Bench<'_> {
             sleep(Duration::from_millis(20)).await;
         }
     }
+
+    /// The guide's filter, in a pool of one slot.
+    async fn tomcat(&self) {
+        self.cluster.operate("pool set one --capacity 1").await;
+        self.cluster.operate("region set one corse").await;
+        let filter = printed("connect", "class SlotFilter");
+        std::fs::write(self.tree.0.path().join("SlotFilter.java"), filter).unwrap();
+        let build = "mkdir -p java/WEB-INF; cp -R target/java/lib java/WEB-INF
+            javac -d java/WEB-INF/classes SlotFilter.java tests/libraries/Pages.java \\
+                -cp 'target/java/lib/*:/usr/share/tomcat10/lib/servlet-api.jar'";
+        self.tree.run(build).ok();
+        let (port, log) = (free_port(), self.cluster.file("tomcat.log"));
+        let mut tomcat = self.exec(&format!("tests/connectors/run.sh . java {port}"));
+        let mut tomcat = Process::start(tomcat.env("PREAU_POOL", "one"), &log).unwrap();
+        let get = |user: &str, path: &str| {
+            let curl = format!("curl -s -b {user}.jar -c {user}.jar -w ' %{{http_code}}'");
+            self.tree
+                .run(&format!("{curl} http://127.0.0.1:{port}{path}"))
+                .out
+        };
+        until("Tomcat", async || get("a", "/login") == " 200").await;
+        until("a slot", async || get("a", "/") == "in 200").await;
+        get("b", "/login");
+        assert!(get("b", "/").ends_with("503"));
+        get("a", "/logout");
+        until("the freed slot", async || get("b", "/") == "in 200").await;
+        self.cluster.operate("pool set one --session-max-s 1").await;
+        until("the limit", async || get("b", "/") == "out 200").await;
+
+        kill_process(Pid::from_child(&tomcat.child), Signal::TERM).unwrap();
+        until("Tomcat's end", async || tomcat.check().is_err()).await;
+        assert_eq!(self.cluster.leases("one").await, []);
+        let log = std::fs::read_to_string(log).unwrap();
+        assert!(!log.contains("leak") && !log.contains("SEVERE"), "{log}");
+    }
 }
 
-async fn conforms(tree: &Tree, language: (&str, &str)) {
+async fn conforms<'a>(tree: &'a Tree, language: (&'a str, &'a str)) -> Bench<'a> {
     let cluster = Cluster::start_secure(1).await;
     cluster.operate("pool set ent --capacity 1000").await;
     cluster.operate("region set ent corse").await;
@@ -202,6 +255,7 @@ async fn conforms(tree: &Tree, language: (&str, &str)) {
     bench.names_and_restarts().await;
     bench.limits_and_logouts().await;
     bench.outage_and_rate().await;
+    bench
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -215,6 +269,6 @@ async fn python_library_conforms() {
 async fn java_library_conforms() {
     let tree = Tree::new();
     if tree.add_java() {
-        conforms(&tree, (JAVA, "java")).await;
+        conforms(&tree, (JAVA, "java")).await.tomcat().await;
     }
 }

@@ -17,9 +17,12 @@ import preau.v1.Lease.GetTermsResponse;
  * others.
  */
 public final class Holder implements AutoCloseable {
+  private static final double READY_WITHIN_S = 10;
+
   private final State state = new State();
   private final Consumer<String> onEnd;
   private final Renewer renewer;
+  private final Thread renewing;
   private final Thread ender;
 
   Holder(Options.Checked options) {
@@ -27,7 +30,8 @@ public final class Holder implements AutoCloseable {
     renewer = new Renewer(options, state);
     // Two threads, because a call can hang past the lease's end, and so can onEnd.
     ender = new Thread(this::endSessions, "preau-ends");
-    for (Thread thread : List.of(new Thread(renewer, "preau-lease"), ender)) {
+    renewing = new Thread(renewer, "preau-lease");
+    for (Thread thread : List.of(renewing, ender)) {
       thread.setDaemon(true);
       thread.start();
     }
@@ -40,7 +44,7 @@ public final class Holder implements AutoCloseable {
 
   /**
    * Completes with the first lease. It fails with a {@link ConnectException} if the lease is
-   * refused, or takes over 10 s.
+   * refused, or has not come 10 s after the start.
    */
   public CompletableFuture<Holder> ready() {
     return renewer.ready().thenApply(unused -> this);
@@ -85,13 +89,22 @@ public final class Holder implements AutoCloseable {
   @Override
   public void close() {
     state.close();
-    if (Thread.currentThread() != ender) {
-      renewer.stopped.join();
+    try {
+      if (Thread.currentThread() != ender) {
+        ender.join();
+        renewing.join();
+      }
+    } catch (InterruptedException error) {
+      Thread.currentThread().interrupt();
     }
   }
 
   private void endSessions() {
+    double late = Clock.now() + READY_WITHIN_S;
     while (!state.isClosed()) {
+      if (Clock.now() > late) { // the JDK's own timer would outlive an application of Tomcat
+        renewer.decided.complete(null);
+      }
       List<String> ending = state.ending();
       ending.forEach(this::logOut);
       Thread.interrupted(); // onEnd may have set the flag, and parking would then spin

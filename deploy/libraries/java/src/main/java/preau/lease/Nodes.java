@@ -13,7 +13,6 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status.Code;
-import io.grpc.StatusRuntimeException;
 import io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.MetadataUtils;
@@ -25,6 +24,7 @@ import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslProvider;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import io.netty.util.concurrent.GlobalEventExecutor;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -34,8 +34,13 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
 
 /** Calls the cluster's nodes, one after the other. One thread uses it. */
@@ -75,6 +80,11 @@ final class Nodes implements AutoCloseable {
   private final Options.Checked options;
   private final EventLoopGroup loop =
       new NioEventLoopGroup(1, new DefaultThreadFactory("preau-io", true));
+  /** With gRPC's shared threads, Tomcat would report a leak. */
+  private final ExecutorService lookups =
+      Executors.newCachedThreadPool(new DefaultThreadFactory("preau-dns", true));
+  /** Why the last TLS handshake has failed, which gRPC doesn't learn. */
+  private volatile Throwable handshake;
   private List<String> addresses;
   private String address;
   private List<Object> modified = List.of();
@@ -108,13 +118,15 @@ final class Nodes implements AutoCloseable {
       var connected = ClientInterceptors.intercept(
           connect(), MetadataUtils.newAttachHeadersInterceptor(metadata()));
       var within = CallOptions.DEFAULT.withDeadlineAfter(Clock.nanos(timeout), NANOSECONDS);
-      var answer = ClientCalls.blockingUnaryCall(
-          connected, descriptor, within, request.toByteArray());
+      var call = connected.newCall(descriptor, within);
+      // The deadline alone needs a working thread of Netty.
+      var answer = ClientCalls.futureUnaryCall(call, request.toByteArray())
+          .get(Clock.nanos(timeout + 1), NANOSECONDS);
       answered = now();
       timeout = Math.min(Math.max(SHORTEST_S, 3 * (answered - began)), LONGEST_S);
       return parser.parseFrom(answer);
-    } catch (StatusRuntimeException | InvalidProtocolBufferException
-        | IllegalArgumentException error) {
+    } catch (ExecutionException | TimeoutException | InterruptedException
+        | InvalidProtocolBufferException | IllegalArgumentException error) {
       // The node may be frozen, or far away: the timeout grows after silence.
       timeout = Math.min(Math.max(timeout, 2 * (now() - began)), LONGEST_S);
       Failure failure = failure(error);
@@ -129,7 +141,14 @@ final class Nodes implements AutoCloseable {
   @Override
   public void close() {
     disconnect();
-    loop.shutdownGracefully(0, 1, SECONDS).awaitUninterruptibly();
+    lookups.shutdownNow();
+    if (loop.shutdownGracefully(0, 1, SECONDS).awaitUninterruptibly(2, SECONDS)) {
+      try {
+        GlobalEventExecutor.INSTANCE.awaitInactivity(2, SECONDS);
+      } catch (InterruptedException error) {
+        Thread.currentThread().interrupt();
+      }
+    }
   }
 
   private void disconnect() {
@@ -144,8 +163,8 @@ final class Nodes implements AutoCloseable {
     Metadata trailers = io.grpc.Status.trailersFromThrowable(error);
     String given = trailers == null ? null : trailers.get(key("preau-reason"));
     String reason = Objects.requireNonNullElse(given, status.getCode().name());
-    // A failed handshake has its cause there.
-    String cause = status.getCause() == null ? "" : ": " + status.getCause();
+    Throwable why = handshake instanceof SSLException ? handshake : status.getCause();
+    String cause = why == null ? "" : ": " + why;
     String description = String.valueOf(status.getDescription()).lines().findFirst().orElse("");
     String message = reason + " at " + address + ": " + description + cause;
     return new Failure(status.getCode(), reason, message);
@@ -166,15 +185,17 @@ final class Nodes implements AutoCloseable {
   private ManagedChannel connect() {
     if (channel == null) {
       SslContext context = tls;
+      handshake = null;
       String host = address.substring(0, address.lastIndexOf(':')).replaceAll("[\\[\\]]", "");
       channel = NettyChannelBuilder.forTarget("dns:///" + address).proxyDetector(it -> null)
+          .directExecutor().offloadExecutor(lookups)
           .eventLoopGroup(loop).channelFactory(() -> socket(context, host)).usePlaintext().build();
     }
     return channel;
   }
 
   /** Puts the JDK's TLS below gRPC. With Debian's Netty, gRPC's own needs a native library. */
-  private static NioSocketChannel socket(SslContext tls, String host) {
+  private NioSocketChannel socket(SslContext tls, String host) {
     NioSocketChannel socket = new NioSocketChannel();
     if (tls != null) {
       SSLEngine engine = tls.newEngine(socket.alloc(), host, -1);
@@ -182,7 +203,9 @@ final class Nodes implements AutoCloseable {
       parameters.setEndpointIdentificationAlgorithm("HTTPS");
       parameters.setApplicationProtocols(new String[] {"h2"});
       engine.setSSLParameters(parameters);
-      socket.pipeline().addFirst(new SslHandler(engine));
+      SslHandler handler = new SslHandler(engine);
+      handler.handshakeFuture().addListener(done -> handshake = done.cause());
+      socket.pipeline().addFirst(handler);
     }
     return socket;
   }

@@ -1,7 +1,6 @@
 package preau.lease;
 
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
-import static java.util.concurrent.TimeUnit.SECONDS;
 import static preau.lease.Clock.now;
 
 import io.grpc.Status.Code;
@@ -27,7 +26,6 @@ final class Renewer implements Runnable {
   static final System.Logger LOG = System.getLogger("preau");
   private static final double TERMS_EVERY_S = 3;
   private static final double RETURN_WITHIN_S = 5;
-  private static final long READY_WITHIN_S = 10;
   /** Only a person can mend these, so the caller doesn't wait any longer. */
   private static final Set<Code> MISTAKES =
       Set.of(Code.INVALID_ARGUMENT, Code.NOT_FOUND, Code.PERMISSION_DENIED);
@@ -35,12 +33,13 @@ final class Renewer implements Runnable {
   /** Opens once the holder is closed, and its users are out. */
   final CountDownLatch stop = new CountDownLatch(1);
   final CompletableFuture<Void> stopped = new CompletableFuture<>();
+  /** Completes with the first lease, or when it makes no sense to wait for it any longer. */
+  final CompletableFuture<Void> decided = new CompletableFuture<>();
   volatile String name;
 
   private final Options.Checked options;
   private final State state;
-  private final CompletableFuture<Void> leased = new CompletableFuture<>();
-  private final CompletableFuture<Void> mistaken = new CompletableFuture<>();
+  private volatile boolean isLeased;
   private volatile Failure failure;
   private long epoch = System.currentTimeMillis();
   private long leap = 60_000;
@@ -55,11 +54,11 @@ final class Renewer implements Runnable {
   }
 
   CompletableFuture<Void> ready() {
-    var decided = CompletableFuture.anyOf(leased, mistaken, stopped);
-    return decided.completeOnTimeout(null, READY_WITHIN_S, SECONDS).thenRunAsync(() -> {
+    return decided.thenRunAsync(() -> {
       Failure last = failure;
-      if (!leased.isDone()) {
-        throw new ConnectException(last == null ? "no node has answered" : last.getMessage());
+      if (!isLeased) {
+        throw new ConnectException((last == null ? "no node has answered" : last.getMessage())
+            + ". `preau status` with the same options may say more");
       }
     });
   }
@@ -68,13 +67,18 @@ final class Renewer implements Runnable {
   public void run() {
     try (Run run = Run.claim(options); Nodes nodes = new Nodes(options)) {
       name = run.name;
+      state.inherit(run.usersBefore());
       keep(run, nodes);
       stop.await();
       giveBack(nodes);
+      if (!state.status(name).superseded()) {
+        run.note(0);
+      }
     } catch (InterruptedException | RuntimeException | LinkageError error) {
       failure = new Failure(Code.INTERNAL, "", "the holder has stopped: " + error);
       LOG.log(Level.ERROR, failure.getMessage(), error);
     } finally {
+      decided.complete(null);
       stopped.complete(null);
     }
   }
@@ -86,8 +90,7 @@ final class Renewer implements Runnable {
       double sent = now();
       try {
         Grant grant = renew(run, nodes, sent);
-        readTerms(nodes, grant);
-        run.touch();
+        readTerms(run, nodes, grant);
         failures = 0;
         // The first terms say how many spare slots are free.
         pause = grants == 1 ? 0 : sent + Math.min(1, grant.getTtlMs() / 5e3) - now();
@@ -134,13 +137,14 @@ final class Renewer implements Runnable {
     }
     grants++;
     if (termsRead > -Clock.NEVER) {
-      leased.complete(null);
+      isLeased = true;
+      decided.complete(null);
     }
     failure = null;
     return grant;
   }
 
-  private void readTerms(Nodes nodes, Grant grant) {
+  private void readTerms(Run run, Nodes nodes, Grant grant) {
     if (now() < termsRead + TERMS_EVERY_S) {
       return;
     }
@@ -155,6 +159,7 @@ final class Renewer implements Runnable {
       state.setTerms(GetTermsResponse.newBuilder().setSpare(Demand.SPARE).build()); // up to 0.4.0
     }
     termsRead = now();
+    run.note(state.expected());
   }
 
   private void failed(Failure error) {
@@ -163,7 +168,7 @@ final class Renewer implements Runnable {
     failure = error;
     state.failed(error.reason);
     if (MISTAKES.contains(error.code)) {
-      mistaken.complete(null);
+      decided.complete(null);
     } else if (error.reason.equals("STALE_EPOCH") && grants == 0) {
       epoch += leap; // the wall clock was set back
       leap *= 2;

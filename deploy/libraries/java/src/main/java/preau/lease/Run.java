@@ -14,7 +14,9 @@ import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.util.Locale;
 import java.util.UUID;
 import java.util.regex.Pattern;
 
@@ -23,7 +25,6 @@ import java.util.regex.Pattern;
  * of that name, which the kernel frees after a crash.
  */
 final class Run implements AutoCloseable {
-  private static final double TOUCH_EVERY_S = 1_000;
   private static final Pattern SERVICE = Pattern.compile("(?m)([^/\\n]+)\\.service$");
 
   final String name;
@@ -31,7 +32,6 @@ final class Run implements AutoCloseable {
   private FileChannel file;
   private FileLock shared;
   private String property;
-  private double touched;
 
   private Run(String name) {
     this.name = name;
@@ -44,7 +44,7 @@ final class Run implements AutoCloseable {
       if (!given.isEmpty()) {
         return new Run(given).open(options.pool());
       }
-      String name = options.region() + "-java-" + machine() + service();
+      String name = options.region() + "-java-" + machine() + service() + folder();
       for (int number = 1; ; number++) {
         Run run = new Run(number == 1 ? name : name + "-" + number).open(options.pool());
         if (run.file != null && run.check()) {
@@ -66,15 +66,26 @@ final class Run implements AutoCloseable {
     }
   }
 
-  /** Keeps the cleaners of the temporary directory away from the file. */
-  void touch() {
-    if (file != null && Clock.now() > touched + TOUCH_EVERY_S) {
-      touched = Clock.now();
-      try {
-        file.write(ByteBuffer.allocate(1), 2);
-      } catch (IOException error) {
-        Renewer.LOG.log(Level.DEBUG, "can't touch the lock file: " + error);
+  /** Returns the users of the last run, if it has crashed. */
+  long usersBefore() {
+    ByteBuffer text = ByteBuffer.allocate(8);
+    try {
+      return isAlone() && file.read(text, 0) == text.capacity()
+          ? Math.max(0, Long.parseLong(new String(text.array(), UTF_8).strip()))
+          : 0;
+    } catch (IOException | NumberFormatException error) {
+      return 0;
+    }
+  }
+
+  /** Each write also keeps the cleaners of the temporary directory away from the file. */
+  void note(long users) {
+    try {
+      if (file != null) {
+        file.write(UTF_8.encode(String.format(Locale.ROOT, "%8d", users)), 0);
       }
+    } catch (IOException error) {
+      Renewer.LOG.log(Level.DEBUG, "can't write to the lock file: " + error);
     }
   }
 
@@ -98,7 +109,7 @@ final class Run implements AutoCloseable {
     if (System.getProperties().putIfAbsent(property, "open") == null) {
       try {
         Path path = Path.of(System.getProperty("java.io.tmpdir"), base);
-        file = FileChannel.open(path, CREATE, READ, WRITE);
+        file = FileChannel.open(path, CREATE, READ, WRITE, LinkOption.NOFOLLOW_LINKS);
       } catch (IOException error) {
         System.clearProperty(property);
         throw error;
@@ -130,6 +141,12 @@ final class Run implements AutoCloseable {
     Path groups = Path.of("/proc/self/cgroup");
     var found = SERVICE.matcher(Files.exists(groups) ? Files.readString(groups) : "");
     return found.find() ? "-" + found.group(1) : "";
+  }
+
+  /** Tells a temporary directory from the machine's, as each Tomcat has its own. */
+  private static String folder() {
+    String folder = Path.of(System.getProperty("java.io.tmpdir")).toAbsolutePath().toString();
+    return folder.equals("/tmp") ? "" : "-" + Integer.toHexString(folder.hashCode());
   }
 
   private static String machine() throws IOException {

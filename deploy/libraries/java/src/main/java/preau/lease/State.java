@@ -15,6 +15,8 @@ final class State {
   /** After this time without a grant, users are warned of the lease's end. */
   private static final double SILENT_S = 5;
   private static final double LIMITS_EVERY_S = 0.25;
+  /** After a crash, the slots wait this long for their users. */
+  private static final double BACK_WITHIN_S = 60;
 
   private final Slots slots = new Slots();
   private final Sessions sessions = new Sessions();
@@ -25,6 +27,8 @@ final class State {
   private long unshortened = Long.MAX_VALUE;
   private double granted = NEVER;
   private double nextLimits;
+  private long inherited;
+  private double inheritedUntil;
   private boolean isClosing;
   private boolean isSuperseded;
 
@@ -100,13 +104,23 @@ final class State {
     return isClosing && sessions.inUse() == 0;
   }
 
+  synchronized void inherit(long users) {
+    inherited = users;
+    inheritedUntil = now() + BACK_WITHIN_S;
+  }
+
+  /** Returns the users who are in, or those of a crashed run if they are more. */
+  synchronized long expected() {
+    return Math.max(sessions.inUse(), now() < inheritedUntil ? inherited : 0);
+  }
+
   /** Returns the next request. From now on, the slots that it doesn't keep are gone. */
   synchronized RenewRequest.Builder renewal(double now) {
     long inUse = sessions.inUse();
     demand.forget(now, sessions.stay, slots.hasRoom(now, inUse));
     long users = inUse + demand.refused();
     long spare = demand.spare(Math.max(0, slots.count - users), terms.getSpare());
-    long wanted = isClosing ? inUse : users + Math.min(spare, slots.burst());
+    long wanted = isClosing ? inUse : Math.max(users + Math.min(spare, slots.burst()), expected());
     long kept = slots.keep(now, inUse, wanted);
     return RenewRequest.newBuilder().setLeaseId(slots.leaseId).setKept(kept).setWanted(wanted);
   }
