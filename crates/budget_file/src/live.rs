@@ -14,14 +14,16 @@ use super::pool::Pool;
 use super::region::Region;
 use super::settings::Settings;
 
-/// Bookings that a cluster has and a file lacks.
+/// Bookings of operators that a file lacks, or has otherwise.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct MissingBookings {
-    /// The edits that add them to the file's settings.
+pub struct OperatorBookings {
+    /// The edits that put them into the file's settings.
     pub edits: Vec<EditRegion>,
-    /// The first few in words, or `None` if there is none.
+    /// The first few of these in words, or `None` if there is none.
     pub names: Option<String>,
+    /// The same for the others, whose names the file uses for bookings of its own.
+    pub taken: Option<String>,
 }
 
 impl Budget {
@@ -58,26 +60,36 @@ impl Budget {
         }
     }
 
-    /// Returns the cluster's bookings for classes that operators have made by commands and the file
-    /// lacks, unless they are over.
-    pub fn missing_class_bookings(&self, cluster: &Settings) -> MissingBookings {
-        let (mut edits, mut names) = (Vec::new(), Vec::new());
+    /// Returns the cluster's bookings that operators have made, unless they are over or the file
+    /// has the same ones.
+    pub fn bookings_of_operators(&self, cluster: &Settings) -> OperatorBookings {
+        let (mut edits, mut kept, mut taken) = (Vec::new(), Vec::new(), Vec::new());
         let now_s = Timestamp::now().as_second();
         for pool in &self.pools {
             for region in &pool.regions {
                 let own = self.settings.of(&pool.name, &region.name);
-                for it in cluster.of(&pool.name, &region.name).bookings {
-                    if it.stays() && own.booking(&it.name).is_none() && !is_over(&it, region, now_s)
-                    {
-                        names.push(format!("{:?} of region {:?}", it.name, region.name));
-                        let booking = RegionSetting::Booking(it);
-                        edits.push(EditRegion::new(&pool.name, &region.name, booking));
+                let all = cluster.of(&pool.name, &region.name).bookings.into_iter();
+                for it in all.filter(|it| it.stays() && !is_over(it, region, now_s)) {
+                    let name = format!("{:?} of region {:?}", it.name, region.name);
+                    match own.booking(&it.name) {
+                        Some(own) if *own == it => {}
+                        Some(own) if !own.stays() => taken.push(name),
+                        // An export or an earlier revision may be older than the operator's change.
+                        _ => {
+                            kept.push(name);
+                            let booking = RegionSetting::Booking(it);
+                            edits.push(EditRegion::new(&pool.name, &region.name, booking));
+                        }
                     }
                 }
             }
         }
-        let names = listed(names);
-        MissingBookings { edits, names }
+        let (names, taken) = (listed(kept), listed(taken));
+        OperatorBookings {
+            edits,
+            names,
+            taken,
+        }
     }
 }
 

@@ -181,7 +181,7 @@ async fn file_keeps_the_bookings_of_operators_until_they_are_over() {
 
     let said = apply("--prune", BUDGET).err;
     assert!(
-        said.contains("this removes bookings of operators"),
+        said.contains("removes or changes bookings of operators"),
         "{said}"
     );
     assert!(!cluster.run(&["export"]).contains("latin"));
@@ -205,7 +205,14 @@ async fn file_keeps_the_bookings_of_operators_until_they_are_over() {
     let later =
         "booking set ent corse later --class lessons --slots 1 --at tomorrow_15:00 --ends 15m";
     run(&cluster, "corse", later).ok();
+    let said = apply("--dry-run", &own.replace("teachers", "later")).err;
+    assert!(said.contains(r#"uses their names: "later""#), "{said}");
+    let greek = "booking set ent corse greek --class lessons --days sat --time 14h --ends 15h";
+    run(&cluster, "corse", &format!("{greek} --slots 6")).ok();
     cluster.run(&["budget", "undo", "--to-revision", &before]);
+    assert!(apply("", &export).ok().contains("nothing to change"));
+    assert!(cluster.run(&["export"]).contains("slots = 6"));
+    run(&cluster, "corse", &format!("{greek} --slots 5")).ok();
     run(&cluster, "corse", "booking remove ent corse later").ok();
     assert_eq!(cluster.run(&["export"]), export);
 

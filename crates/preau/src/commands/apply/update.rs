@@ -46,16 +46,23 @@ struct Applied<'a> {
 
 impl Update {
     fn settle_class_bookings(self, budget: &mut Budget, cluster: &Settings) {
-        let missing = budget.missing_class_bookings(cluster);
-        let Some(names) = missing.names else { return };
+        let theirs = budget.bookings_of_operators(cluster);
+        if let Some(names) = theirs.taken {
+            warn(&format!(
+                "this replaces bookings of operators, because the file uses their names: {names}"
+            ));
+        }
+        let Some(names) = theirs.names else { return };
         if !self.keep_bookings {
-            return warn(&format!("this removes bookings of operators: {names}"));
+            return warn(&format!(
+                "this removes or changes bookings of operators: {names}"
+            ));
         }
         note(&format!(
             "the bookings of operators stay: {names}. To remove one: \
              preau booking remove POOL REGION NAME"
         ));
-        for edit in missing.edits {
+        for edit in theirs.edits {
             budget.settings.set(edit);
         }
     }
