@@ -1,5 +1,6 @@
 //! Bookings for classes and their passes, as an admin and the operators of two regions set them.
 
+use jiff::civil::Weekday;
 use testkit::{Cluster, Ran, preau_with, until};
 
 const BUDGET: &str = r#"
@@ -56,7 +57,17 @@ async fn with_operators() -> Cluster {
 #[tokio::test]
 async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
     let cluster = with_operators().await;
+    // On the day itself, a time that has passed would mean the next week, and a later one today.
+    let today = jiff::Timestamp::now()
+        .in_tz("Indian/Reunion")
+        .unwrap()
+        .weekday();
+    let (day, shown, since_thursday) = match today {
+        Weekday::Tuesday => ("mercredi", "Wed", 6),
+        _ => ("mardi", "Tue", 5),
+    };
     let book = |caller, what: &str| {
+        let what = what.replace("mardi", day);
         run(
             &cluster,
             caller,
@@ -65,7 +76,7 @@ async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
     };
     let said = book("corse", "latin --slots 30 --at mardi_8h --ends 15m").ok();
     assert!(
-        said.contains(r#"30 slots for class "lessons", Tue "#),
+        said.contains(&format!(r#"30 slots for class "lessons", {shown} "#)),
         "{said}"
     );
     assert!(
@@ -93,7 +104,7 @@ async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
     assert!(refusal.contains("exists already: 30 slots"), "{refusal}");
     let said = book("corse", "greek --slots 9 --at mardi_9h --ends 9h10").err;
     assert!(said.contains(r#"replaces booking "greek": 50"#), "{said}");
-    let pass = "pass add latin --class lessons --until mardi_8h15 --most 30";
+    let pass = &format!("pass add latin --class lessons --until {day}_8h15 --most 30");
     let refusal = run(&cluster, "corse", pass).failed(1);
     assert!(refusal.contains("adds --region"), "{refusal}");
     let pass = run(
@@ -102,9 +113,9 @@ async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
         &format!("{pass} --region corse --output json"),
     )
     .json();
-    // Tuesday, 8:15 in La Réunion, whatever this machine's zone.
+    // 8:15 in La Réunion, whatever this machine's zone.
     let of_week_s = pass["until_unix_s"].as_i64().unwrap() % (7 * 86_400);
-    assert_eq!(of_week_s, 5 * 86_400 + 4 * 3_600 + 15 * 60);
+    assert_eq!(of_week_s, since_thursday * 86_400 + 4 * 3_600 + 15 * 60);
     book("admin", "bac --slots 20 --on-top --at jeudi_8h --ends 9h").ok();
     for (name, code) in [("bac", 1), ("day", 1), ("greek", 0)] {
         assert_eq!(
