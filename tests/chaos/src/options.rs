@@ -18,7 +18,8 @@ pub struct Cli {
 pub enum Command {
     /// Start a cluster, inject faults under load, and report whether it kept its guarantees.
     Run(Options),
-    /// Check that your own front-end keeps the protocol's five rules, the rate and the session limits.
+    /// Check that your own front-end keeps the protocol's five rules, the rate and the session
+    /// limits.
     FrontEnd(FrontEndOptions),
 }
 

@@ -21,8 +21,9 @@ pub use warnings::warn_of_removal;
 ///
 /// The calendar is in force at once, as `preau plan --at` shows it.
 ///
-/// A pool or region in the file gets exactly the fields that the file sets, and defaults for the rest. Pools, regions
-/// and operators' bookings for classes that are not in the file stay, unless you pass --prune.
+/// A pool or region in the file gets exactly the fields that the file sets, and defaults for the
+/// rest. Pools, regions and operators' bookings for classes that are not in the file stay, unless
+/// you pass --prune.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Budget file:
