@@ -31,7 +31,7 @@ const HEADINGS: [(&str, &str); 13] = [
 /// Beginnings of the months' names.
 const MONTHS: &str = "jan fev feb mar avr apr mai may jui jun jul aou aug sep oct nov dec";
 
-/// Rows of a sheet in Excel and LibreOffice Calc. They drop those that follow.
+/// Rows of a sheet in Excel and LibreOffice Calc. Both drop all further rows.
 const SHEET_ROWS: u64 = 1 << 20;
 
 /// Writes one row for each step and region.

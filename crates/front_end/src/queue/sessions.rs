@@ -7,12 +7,10 @@ use quota::QueueGrant;
 use super::records::{End, Record};
 use super::slab::{Entry, NONE, State};
 use super::{EndReason, Event, Hold, Queue};
+use crate::seats::IDLE_WARNING_S;
 
 /// No answer of the same cluster makes its time advance by this much at once.
 const JUMP: Duration = Duration::from_secs(10);
-
-/// Least time before an idle end at which users are warned, in seconds.
-const IDLE_WARNING_S: u32 = 60;
 
 impl Queue {
     /// Seats a user who has a slot. If the session began at another front-end, it continues.

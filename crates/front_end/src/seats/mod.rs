@@ -13,6 +13,7 @@ use std::time::Duration;
 
 pub use counter::{MAX_SEATS, SeatCounter, Usage};
 pub use pace::Pace;
+pub(crate) use sessions::IDLE_WARNING_S;
 pub use sessions::{Cover, ReadTerms, Sessions};
 
 /// One user's session, using one slot of a holder's lease. Dropping it, on any thread, frees the slot.

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use quota::limits::STALE_MS;
+
 /// A region saves up its rate for this long.
-const BURST: Duration = Duration::from_secs(3);
+const BURST: Duration = Duration::from_millis(STALE_MS);
 
 /// Decides whether the rate allows a new user.
 ///

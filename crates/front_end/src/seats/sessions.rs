@@ -10,7 +10,8 @@ use super::by_age::ByAge;
 use super::demand::Demand;
 
 const NEVER: Duration = Duration::MAX;
-const IDLE_WARNING: Duration = Duration::from_secs(60);
+/// Least time before an idle end at which users are warned, in seconds.
+pub const IDLE_WARNING_S: u32 = 60;
 /// After this time without a grant, users are warned of the lease's end.
 const SILENT: Duration = Duration::from_secs(5);
 
@@ -119,7 +120,8 @@ impl Sessions {
         let (warning, idle) = (limit(Some(rules.warning_s)), limit(rules.idle_s));
         let near = |end: Duration, notice| Some(end).filter(|it| it.saturating_sub(now) <= notice);
         let idles = session.seen.saturating_add(idle);
-        let idles = near(idles, warning.max(IDLE_WARNING).min(idle / 2));
+        let notice = limit(Some(rules.warning_s.max(IDLE_WARNING_S)));
+        let idles = near(idles, notice.min(idle / 2));
         let expires = near(self.cover.lease.1, warning);
         let expires = expires.filter(|_| now > self.cover.granted + SILENT);
         let ends = session.ends.min(session.loses_slot);

@@ -86,7 +86,7 @@ pub(super) fn merge(copies: Vec<Vec<u8>>) -> Option<Vec<u8>> {
     for (at, pool) in best.iter().enumerate() {
         let records = all.iter().filter_map(|it| it.0.get(at)?.sharing.as_ref());
         let mut sharing = pool.sharing.clone().unwrap_or_default();
-        // As `returned`, a report would add them to the original's.
+        // A report adds up `returned`, so it would count these users twice there.
         (sharing.returned, sharing.copied_returned) = (Vec::new(), returned_users(records));
         content.figures.push(pool.figures.clone());
         content.sharing.push(sharing);
