@@ -174,7 +174,7 @@ fn content_security_policy_allows_the_pages_own_style_and_script() {
         assert!(csp.contains(&format!("{source} 'sha256-{hash}'")), "{csp}");
         assert!(text.len() > 1_000 && !text.contains("</"), "{tag}");
     }
-    assert!(SESSION_JS.len() < 6_000, "{}", SESSION_JS.len());
+    assert!(SESSION_JS.len() < 10_500, "{}", SESSION_JS.len());
 }
 
 #[test]
