@@ -97,7 +97,7 @@ const CASES = {
     await pupil.click('.preau-stay');
     await banner(pupil, 'You are in the queue');
     await leave(next);
-    await pupil.waitForSelector('.preau-banner', { state: 'detached' });
+    await banner(pupil, 'You can save your work now');
     await save(pupil, 'a draft');
   },
 

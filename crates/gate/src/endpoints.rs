@@ -20,7 +20,7 @@ use crate::metrics::EntryPoint;
 use crate::problems::Level::Urgent;
 use crate::proxy::{Admitted, Downstream, Proxy, close_if_offered, make_private};
 use crate::request::{
-    MAX_LOGOUT_BYTES, RequestKind, Target, host, is_from_balancer, is_speculation, peer,
+    Content, MAX_SHORT_BYTES, RequestKind, Target, host, is_from_balancer, is_speculation, peer,
 };
 use crate::routes::{self, auth, browser};
 use crate::server::{Handler, discard_body};
@@ -116,6 +116,18 @@ async fn pass_on(
 ) -> Response {
     let (parts, mut body) = request.into_parts();
     let headers = &parts.headers;
+    let incomplete = || (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
+    let short;
+    let content = match Content::unread(&parts.method, headers, &body) {
+        Some(content) => content,
+        None => {
+            let Ok(read) = Box::pin(to_bytes(body, MAX_SHORT_BYTES)).await else {
+                return incomplete();
+            };
+            (body, short) = (read.clone().into(), read);
+            Content::new(headers, &short)
+        }
+    };
     let target = Target {
         method: parts.method.clone(),
         host: host(headers),
@@ -124,32 +136,21 @@ async fn pass_on(
             .path_and_query()
             .map_or("/", |it| it.as_str())
             .as_bytes(),
+        content,
     };
-    let (mut user, mut wanted) =
+    let (mut user, wanted) =
         room.portal_request(EntryPoint::Proxy, peer(&parts), Some(&target), headers);
     if wanted.kind == RequestKind::Page {
         room.watch_balancer(peer(&parts), headers);
     }
     let is_unknown = user.tokens.is_empty() && user.credential.is_none();
     let (reader, _memory);
-    let incomplete = || (StatusCode::BAD_REQUEST, "The form is incomplete.").into_response();
     if is_unknown && room.requests.load().credentials.may_be_in(headers, &body) {
         reader = room.requests.load_full();
         let Some(read) = Box::pin(reader.credentials.in_form(body)).await else {
             return incomplete();
         };
         (body, user.credential, _memory) = read;
-    } else if wanted.is_submission
-        && (room.requests.load()).may_be_logout((&user, &wanted), &target, (headers, &body))
-    {
-        let Ok(form) = Box::pin(to_bytes(body, MAX_LOGOUT_BYTES)).await else {
-            return incomplete();
-        };
-        let reader = room.requests.load();
-        if reader.read_logout((&mut user, &mut wanted), &target, (headers, &form)) {
-            room.admission.allow_logout(&user, &mut wanted, false);
-        }
-        body = form.into();
     }
 
     let reply = room.decide(EntryPoint::Proxy, &mut user, &wanted).await;

@@ -8,8 +8,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::tokens::{Kind, MAX_TOKEN_CHARS};
 use gate::fuzzing::{
-    AcquireRequest, Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, ReleaseRequest,
-    TouchRequest, TrustedProxies, local_path, plain_path, read_call, truncated,
+    AcquireRequest, Content, Cookies, Identity, IdentityConfig, MAX_PATH_BYTES, ReleaseRequest,
+    TouchRequest, TrustedProxies, is_named_poll, local_path, operation, plain_path, read_call,
+    truncated,
 };
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderValue, Uri};
@@ -76,6 +77,18 @@ pub fn headers(data: &[u8]) {
         assert!(
             Kind::of(&token).is_some() && token.len() <= MAX_TOKEN_CHARS,
             "{token:?}"
+        );
+    }
+    for content in [Content::Form(data), Content::Other(data)] {
+        let (uri, is_form) = (text(data).unwrap_or("/"), content == Content::Form(data));
+        assert!(is_form || !(content.has_password() || content.is_confirmation()));
+        let named = operation(uri, content).unwrap_or_default();
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._=".contains(it);
+        assert!(named.chars().all(is_plain), "{named:?}");
+        let _ = (
+            content.has_password(),
+            content.has_text(),
+            is_named_poll(uri, Some(&named)),
         );
     }
     if let Some(path) = plain_path(data) {

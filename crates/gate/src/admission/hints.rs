@@ -1,6 +1,6 @@
 //! Small facts about recent requests, in a fixed amount of memory and without locks.
 
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, Hasher, RandomState};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -34,6 +34,12 @@ pub enum Hint<'a> {
     HealthCheck { device: u64, path: &'a str },
     /// The second in which the session with this id last opened a page.
     Page { id: u64 },
+    /// The second in which `session.js` last said that a session's tabs of one host are unused.
+    Unused { id: u64, tabs: u64 },
+    /// The fingerprint of the last submission on a line: one session, path and operation.
+    Sent { line: u64 },
+    /// The id that a page had before its user queued again.
+    Former { id: u64 },
 }
 
 impl Hint<'_> {
@@ -81,6 +87,11 @@ impl Hints {
         let value = value.load(Relaxed);
         let taken = check.compare_exchange(value ^ hash, value, Relaxed, Relaxed);
         taken.is_ok().then_some(value)
+    }
+
+    /// Returns a hasher with this process's own key.
+    pub fn hasher(&self) -> impl Hasher {
+        self.hasher.build_hasher()
     }
 
     fn cell(&self, hint: Hint<'_>) -> (&[AtomicU64; 2], u64) {

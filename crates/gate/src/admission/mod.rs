@@ -86,6 +86,8 @@ pub struct Admission {
     successors: TokenMap,
     /// The ended seat that each such ticket has replaced, by the new id.
     ended_seats: TokenMap,
+    /// The tokens that have logged out without a session, by their id.
+    logouts: TokenMap,
     /// The token of each app, by the hash of its credential.
     by_credential: TokenMap,
     unseen: UnseenPlaces,
@@ -181,6 +183,7 @@ impl Admission {
             logout_links: LogoutLinks::default(),
             successors: TokenMap::default(),
             ended_seats: TokenMap::default(),
+            logouts: TokenMap::default(),
             by_credential: TokenMap::default(),
             unseen: UnseenPlaces::default(),
             hints: Hints::default(),

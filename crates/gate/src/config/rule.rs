@@ -44,7 +44,7 @@ pub struct Rule {
     /// A path, which includes the paths below it.
     pub path: Option<String>,
     /// One parameter of the query, as `name=value`, as `name` with any value, or as `!name` if it
-    /// must be missing.
+    /// must be missing. A gate with an `upstream` also looks at the fields of a short form.
     pub query: Option<String>,
     /// Methods, of which the request must have one.
     pub methods: Option<Vec<String>>,
@@ -93,12 +93,6 @@ impl Rule {
     pub(crate) fn takes_any_token(&self) -> bool {
         let is_name = |query: &String| !query.contains(['=', '!']);
         self.path.is_some() && self.query.as_ref().is_some_and(is_name)
-    }
-
-    /// Returns the `name=value` of a `logout` rule. A name alone could be any form's field.
-    pub(crate) fn logout_field(&self) -> Option<&str> {
-        let query = self.query.as_deref();
-        query.filter(|it| self.action == Action::Logout && it.contains('='))
     }
 
     pub(super) fn validate(&self) -> Result<(), ConfigError> {

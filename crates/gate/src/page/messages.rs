@@ -103,12 +103,13 @@ impl Page {
         text.more = None;
     }
 
-    /// Returns the message for a user who is idle or no longer in. `idle` has the seconds that an
-    /// idle user has left, and whether to warn them.
+    /// Returns the message for a user who is idle, no longer in, or in again. `idle` has the
+    /// seconds that an idle user has left, and whether to warn them.
     pub(crate) fn banner(
         &self,
         state: State,
         idle: Option<(u32, bool)>,
+        was_out: bool,
         language: &Language,
     ) -> Option<Banner> {
         let translator = self.translator(language);
@@ -122,6 +123,7 @@ impl Page {
                     Some("idle-stay"),
                 )
             }
+            (State::Seated, _) if was_out => ("back-title", text("back-what"), None),
             _ if state.is_gone() => ("over-title", text("unsaved"), Some("again")),
             _ if state.is_queued_here() => ("waiting-title", text("unsaved"), None),
             _ => return None,

@@ -35,7 +35,11 @@ pub use outage::Unanswered;
 pub use status_text::StatusText;
 
 /// Script for the portal's own pages. It shows a message when the session ends soon or is over.
-pub static SESSION_JS: LazyLock<String> = LazyLock::new(|| minified(include_str!("session.js")));
+pub static SESSION_JS: LazyLock<String> = LazyLock::new(|| {
+    let parts = [include_str!("placement.js"), include_str!("session.js")].map(minified);
+    // The portal's own scripts must meet none of its names.
+    format!("(function () {{\n{}\n}}());", parts.join("\n"))
+});
 
 /// Shortest interval at which the page reloads itself if the browser runs no scripts, in seconds. After each reload,
 /// users have to start reading again.

@@ -7,7 +7,11 @@
   var banner = null;
   var shown = '';
   var closed = '';
-  var wasIn = false;
+  var place;
+  // Whether the page has a user: it had a session, or they typed a text into it.
+  var hasUser = false;
+  var wasOut = false;
+  var backAt = 0;
   var failures = 0;
   var due = 0;
   var asking = false;
@@ -31,7 +35,7 @@
     return element;
   }
   function button(name, words, action) {
-    var element = make('button', 'min-height:44px;min-width:44px;margin-left:8px;' +
+    var element = make('button', 'min-height:44px;min-width:44px;margin:2px 4px;' +
       'padding:8px 12px;cursor:pointer;border:1px solid #a9c3ff;border-radius:6px;' +
       'background:transparent;color:#fff;font:inherit', words);
     element.className = name;
@@ -44,23 +48,31 @@
     banner = null;
     shown = '';
   }
+  function close(state) {
+    closed = state;
+    wasOut = wasOut && state !== 'back';
+    clear();
+  }
   function show(state, words, lang) {
     if (closed === state) return;
     if (!banner) {
-      banner = make('div', 'all:initial;position:fixed;left:0;right:0;bottom:0;z-index:2147483647;' +
-        'box-sizing:border-box;padding:6px 12px;background:#16213a;color:#fff;border-top:3px solid #a9c3ff;' +
-        'font:16px/1.5 system-ui,sans-serif;text-align:center');
+      banner = make('div', 'all:initial;position:fixed;left:8px;top:8px;z-index:2147483647;' +
+        'width:480px;max-width:calc(100vw - 16px);box-sizing:border-box;padding:8px 12px;' +
+        'background:#16213a;color:#fff;border:2px solid #a9c3ff;border-radius:8px;' +
+        'font:16px/1.4 system-ui,sans-serif;text-align:center');
       banner.className = 'preau-banner';
       banner.setAttribute('role', 'alert');
       banner.lang = lang;
       document.body.appendChild(banner);
+      place = keepClear(banner);
     }
     // Otherwise only the time changes, so that the focus stays.
-    if (shown !== state) {
+    var isNew = shown !== state;
+    if (isNew) {
       shown = state;
       banner.textContent = '';
       var title = make('strong', 'font-weight:bold', words.title);
-      var left = make('span', 'margin:0 8px');
+      var left = make('span', 'display:block;margin-bottom:4px');
       left.className = 'preau-left';
       left.setAttribute('aria-live', 'off');
       var parts = [title, left];
@@ -71,26 +83,35 @@
         more.href = '/preau/session?&at=' + location.pathname + location.search;
         parts.push(more);
       }
-      parts.push(button('preau-close', words.close, function () { closed = state; clear(); }));
+      parts.push(button('preau-close', words.close, function () { close(state); }));
       parts.forEach(function (part) { banner.appendChild(part); });
     }
     banner.querySelector('.preau-left').textContent = words.text || words.left;
+    if (isNew) place();
   }
 
   function answered(turn) {
     var isIn = turn.state === 'seated' || turn.state === 'ending';
     var isGone = turn.state === 'over' || turn.state === 'lost';
     var words = turn.state === 'ending' ? turn.page : turn.banner;
-    wasIn = wasIn || isIn;
+    var isIdle = turn.state === 'seated' && words && words.stay;
+    var isBack = turn.state === 'seated' && words && !isIdle;
+    hasUser = hasUser || isIn;
+    wasOut = wasOut || Boolean(hasUser && words && !isIn);
     isOut = !isIn;
     failures = 0;
-    warnedAt = turn.state === 'seated' && words ? warnedAt || Date.now() : 0;
+    warnedAt = isIdle ? warnedAt || Date.now() : 0;
+    backAt = isBack ? backAt || Date.now() : 0;
     // The limit has passed, so even a user who has closed the warning must see this.
     var kind = turn.state === 'ending' && !words.more ? 'last-page' : turn.state;
-    if (words && wasIn) show(kind, words, turn.page.lang);
+    // A user who has gone on working for a while has read that they are in again.
+    if (isBack && usedAt - backAt > 30000) close('back');
+    else if (words && hasUser) show(isBack ? 'back' : kind, words, turn.page.lang);
     else { clear(); closed = ''; }
     var soonest = Math.min(turn.left_s || 180, turn.idle_left_s || (warnedAt ? 15 : 180));
     if (isIn) later(Math.max(1, Math.min(turn.ask_in_s || 60, soonest / 3)));
+    // Polls from the page after a logout would keep the place of a user who has left.
+    else if (!hasUser && turn.banner && !isGone) due = 0;
     // The user asked for a place without leaving this page, and it is their turn.
     else if (turn.state === 'called' && !document.hidden) stay();
     // While there is room, the page's own requests may begin another session.
@@ -124,17 +145,32 @@
 
   function stay() { typed = true; used(); ask(); }
   // Usually the next poll reports the activity.
-  function active() {
+  function active(event) {
+    // A key or a check box may only confirm a logout. A text is from the computer's next user.
+    var isNext = !hasUser && Boolean(event.inputType);
+    hasUser = hasUser || isNext;
     typed = true;
     used();
     var isUrgent = !askedAt || isOut || shown === 'seated';
-    if (isUrgent && Date.now() - askedAt > (isOut ? 5000 : 500)) ask();
+    if (isNext || isUrgent && Date.now() - askedAt > (isOut ? 5000 : 500)) ask();
+  }
+  // Tells the gate that a form is a login, which must not wait in this tab.
+  function submitted(event) {
+    var fields = [].slice.call(event.target.elements || []);
+    function has(type, text) {
+      return fields.some(function (it) { return it.type === type && text.test(it.value); });
+    }
+    var isLogin = has('password', /./) && !has('textarea', /\S\s+\S/);
+    document.cookie = 'preau-password=1;Path=/;SameSite=Lax;Max-Age=' + (isLogin ? 5 : 0);
   }
   // Editors such as TinyMCE keep their text in a frame. Frames of other sites throw.
   function listen(frame) {
     try {
       frame.document.addEventListener('keydown', active, true);
       frame.document.addEventListener('input', active, true);
+      // A script that sends a form raises only the second event.
+      frame.document.addEventListener('submit', submitted, true);
+      frame.document.addEventListener('formdata', submitted, true);
       ['mousedown', 'mousemove', 'touchstart', 'wheel'].forEach(function (name) {
         frame.document.addEventListener(name, used, { capture: true, passive: true });
       });
@@ -152,8 +188,10 @@
     asking = true;
     var request = new XMLHttpRequest();
     var lang = encodeURIComponent(document.documentElement.lang || '');
-    var how = typed && wasIn ? 'join=1&' : typed || !askedAt ? '' : 'look=1&';
-    request.open('GET', '/preau/turn?' + how + 'banner=1&lang=' + lang, true);
+    var joins = typed && hasUser;
+    var how = joins ? 'join=1&' : typed || !askedAt ? '' : 'look=1&';
+    var from = wasOut ? 'out' : '1';
+    request.open('GET', '/preau/turn?' + how + 'banner=' + from + '&lang=' + lang, true);
     tellUse(request);
     typed = false;
     askedAt = Date.now();
@@ -164,7 +202,12 @@
       asking = false;
       var turn = null;
       try { turn = JSON.parse(request.responseText); } catch (none) { turn = null; }
-      if (turn && turn.state) { answered(turn); return; }
+      if (turn && turn.state) {
+        answered(turn);
+        // The user began to type while this poll was on its way.
+        if (isOut && typed && hasUser && !joins) ask();
+        return;
+      }
       failures += 1;
       later(Math.min(300, 30 * failures) * (0.75 + Math.random() / 2));
     };

@@ -145,7 +145,8 @@ fn every_built_in_text_is_used() {
         assert!(html.contains("data-every=\"5\""), "{html}");
     }
     for state in State::ALL {
-        page.banner(state, Some((60, true)), language);
+        page.banner(state, Some((60, true)), false, language);
+        page.banner(state, None, true, language);
     }
     let local = Page::new(&PageConfig::default(), 120).unwrap();
     for (_, status) in statuses::statuses() {

@@ -105,7 +105,10 @@ fn keep_active(request: Admitted) -> (CancellationToken, DropGuard) {
             if is_of_script {
                 room.watch_script(&user, &wanted);
             }
-            let (wanted, explains) = (wanted.clone(), false);
+            let (mut wanted, explains) = (wanted.clone(), false);
+            if is_of_script && room.admission.is_unattended(&user, &wanted) {
+                wanted.action = Some(Action::Background);
+            }
             let question = Question::Decide { wanted, explains };
             let decision = Box::pin(room.region.ask(&mut user, question)).await;
             if !decision.answer.is_in() {

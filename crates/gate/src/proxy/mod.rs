@@ -111,7 +111,10 @@ impl Proxy {
         // A page that needs no slot, such as a public one, has no session to speak of.
         let is_free = matches!(admitted.basis, Basis::Bypass);
         let hides_page = is_free && admitted.wanted.hides_page;
-        let gets_script = self.room.adds_script && !is_free && script::prepare(&mut parts);
+        // The computer's next user may log in on the page that a logout shows.
+        let is_of_user = !is_free || admitted.wanted.is_logout_page;
+        let gets_script = self.room.adds_script && is_of_user && script::prepare(&mut parts);
+        let (sent, is_login) = (admitted.wanted.sent, admitted.wanted.is_login);
         let turn = downstream.turn(&parts, kind).await;
         let upstream = self.upstream.load();
         let (timer, timeout) = (UpstreamTimer::start(), upstream.timeout);
@@ -144,6 +147,11 @@ impl Proxy {
             Ok(_) | Err(Failure::Refused(_)) => None,
             Err(failure) => Some(failure.explain()),
         });
+        if let Some(sent) = sent.filter(|_| session.is_some())
+            && answer.as_ref().is_ok_and(|it| it.status().is_success())
+        {
+            admission.note_sent(sent);
+        }
         match answer {
             Ok(answer) if hides_page => without_page(&answer),
             Ok(Answer::Plain(mut answer)) => {
@@ -168,7 +176,7 @@ impl Proxy {
                 }
                 answer.map(|()| Body::empty())
             }
-            Err(failure) => self.explain(&failure, &parts),
+            Err(failure) => self.explain(&failure, &parts, is_login),
         }
     }
 
@@ -177,7 +185,7 @@ impl Proxy {
     }
 
     /// Returns the gate's answer to a request that the portal hasn't answered.
-    fn explain(&self, failure: &Failure, request: &Parts) -> Response {
+    fn explain(&self, failure: &Failure, request: &Parts, is_login: bool) -> Response {
         let (status, headers) = (failure.status(), &request.headers);
         let is_portals_fault = !matches!(failure, Failure::Refused(_));
         let now_s = self.started.elapsed().as_secs();
@@ -197,6 +205,10 @@ impl Proxy {
         };
         let reason = status.canonical_reason().unwrap_or_default();
         let mut response = match unanswered {
+            // The page would keep the password in its tab.
+            Some(_) if is_login && wanted.kind == RequestKind::Form => {
+                see_other(wanted.login_page())
+            }
             Some(unanswered) => self.room.outage(status, unanswered, headers),
             None => no_store((status, reason).into_response()),
         };

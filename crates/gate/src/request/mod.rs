@@ -1,11 +1,12 @@
 //! Reads requests: who makes them, and for what. Only this module decides which headers the gate believes.
 
 mod browser_headers;
+mod content;
 mod cookies;
 mod credentials;
 mod health_checks;
 pub mod identity;
-mod logout_forms;
+mod operation;
 mod portal_request;
 mod robots;
 mod rules;
@@ -25,9 +26,10 @@ use front_end::queue::Step;
 pub use browser_headers::{
     accepted_languages, is_browser, is_cross_origin, is_office, is_speculation, opens_document,
 };
+pub use content::{Content, MAX_SHORT_BYTES};
 pub use cookies::{Cookies, across_sites, cookie_values};
 pub use health_checks::CheckSign;
-pub use logout_forms::MAX_LOGOUT_BYTES;
+pub use operation::{is_named_poll, operation};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use robots::Robot;
 pub use rules::{Target, plain_path};
@@ -42,6 +44,8 @@ use sister_hosts::SisterHosts;
 
 /// Header in which an app sends its token with requests to the portal.
 static TOKEN_HEADER: HeaderName = HeaderName::from_static("x-preau-ticket");
+/// Cookie by which `session.js` says, for some seconds, that a form with a password is on its way.
+const PASSWORD_COOKIE: &str = "preau-password";
 /// Header with the addresses that a request has come by.
 pub const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 /// Header with the host that the user has named.
@@ -177,8 +181,15 @@ impl RequestReader {
         };
         let mut wanted = PortalRequest::new(&target.method, target.uri, headers);
         if let Some(rule) = target.rule(&self.rules, user.address) {
-            self.apply(rule, (&mut user, &mut wanted), headers);
+            wanted.apply(rule, headers);
+            let at = self.rules.iter().position(|it| std::ptr::eq(it, rule));
+            wanted.rule = at.map(|at| (at + 1, rule.action));
         }
+        if wanted.is_submission {
+            let is_marked = cookie_values(headers, PASSWORD_COOKIE).next().is_some();
+            wanted.read_content(target.content, is_marked, headers);
+        }
+        user.drops_pass = wanted.step == Some(Step::Logout) && user.pass.is_some();
         user.class = self.class_at(target.host, &wanted.path);
         user.skip_cookie |= wanted.is_speculation;
         if let Some(hosts) = self.sister_hosts.as_ref().filter(|_| wanted.step.is_some())
@@ -190,18 +201,6 @@ impl RequestReader {
             );
         }
         (user, wanted)
-    }
-
-    fn apply(
-        &self,
-        rule: &Rule,
-        (user, wanted): (&mut User, &mut PortalRequest),
-        headers: &HeaderMap,
-    ) {
-        wanted.apply(rule, headers);
-        let at = self.rules.iter().position(|it| std::ptr::eq(it, rule));
-        wanted.rule = at.map(|at| (at + 1, rule.action));
-        user.drops_pass = wanted.step == Some(Step::Logout) && user.pass.is_some();
     }
 
     /// Returns how much a request looks like a balancer's health check.
@@ -231,6 +230,7 @@ impl RequestReader {
         // A rule for any token holds at its very path, so a path below that is no logout link.
         rule.is_some_and(|it| it.action == Action::Logout && !it.takes_any_token())
             && !wanted.is_logout_page
+            && !wanted.is_login
     }
 
     /// Whether a user who opens this path logs out.
@@ -239,6 +239,7 @@ impl RequestReader {
             method: Method::GET,
             host: text(headers, &X_FORWARDED_HOST).unwrap_or_else(|| host(headers)),
             uri: path.as_bytes(),
+            content: Content::Unseen,
         };
         let rule = target.rule(&self.rules, None);
         rule.is_some_and(|rule| rule.action == Action::Logout)
@@ -260,6 +261,7 @@ impl RequestReader {
             method: method.unwrap_or(Method::GET),
             host: text(headers, &names.host).unwrap_or_else(|| host(headers)),
             uri: headers.get(&names.uri)?.as_bytes(),
+            content: Content::Unseen,
         })
     }
 }

@@ -8,11 +8,12 @@ use axum::http::{HeaderMap, Method};
 use front_end::queue::Step;
 use serde::{Deserialize, Serialize};
 
-use super::Robot;
 use super::browser_headers::{
-    FETCH_SITE, is_anonymous_part, is_browser, is_cross_site, is_embedded, is_navigation,
-    is_same_origin, is_speculation, is_typed,
+    FETCH_SITE, is_anonymous_part, is_browser, is_cross_origin, is_cross_site, is_embedded,
+    is_navigation, is_same_origin, is_speculation, is_typed,
 };
+use super::content::is_submission;
+use super::{Content, Robot, operation};
 use crate::config::{Action, Rule};
 
 /// Longest path with query to which the gate sends a browser back, in bytes.
@@ -30,7 +31,7 @@ pub struct PortalRequest {
     pub action: Option<Action>,
     /// Whether the request is for a page that does nothing but log its user out.
     pub is_logout_page: bool,
-    /// Whether the method may change something, so that the request can contain a user's work.
+    /// Whether the request can contain a user's work: its method changes things, and it is no poll.
     pub is_submission: bool,
     /// Whether one of the portal's own pages made the request.
     pub is_same_origin: bool,
@@ -41,7 +42,7 @@ pub struct PortalRequest {
     /// Effect of the request on the limits of its session.
     #[serde(default)]
     pub step: Option<Step>,
-    /// Whether the request brings a password or an identity provider's answer, by a rule.
+    /// Whether the request brings a password or an identity provider's answer.
     #[serde(default)]
     pub is_login: bool,
     /// Whether the request starts the clock of some work, by a rule.
@@ -53,7 +54,8 @@ pub struct PortalRequest {
     /// Set if the client's name is that of a robot.
     #[serde(default)]
     pub robot: Option<Robot>,
-    /// Whether the user opens a page by its address, and no other page leads them there.
+    /// Whether a computer's next user could begin with the request: a page that is opened by its
+    /// address, or a form that may be a login.
     #[serde(default)]
     pub is_by_user: bool,
     /// Whether the browser makes the request on speculation.
@@ -68,6 +70,15 @@ pub struct PortalRequest {
     /// Whether the user may get the portal's page only with a slot, although the request needs none.
     #[serde(skip)]
     pub hides_page: bool,
+    /// The parameter or field by which a script's submission names its function.
+    #[serde(skip)]
+    pub operation: Option<String>,
+    /// For a script's short submission: hashes of its session and address, and of its content.
+    #[serde(skip)]
+    pub sent: Option<(u64, u64)>,
+    /// Set if `session.js` may speak for the request: a hash of its browser and its host.
+    #[serde(skip)]
+    pub tabs: Option<u64>,
     /// Kind of client and request, in metrics.
     #[serde(skip)]
     pub label: &'static str,
@@ -103,6 +114,9 @@ impl PortalRequest {
             is_start: false,
             rule: None,
             hides_page: false,
+            operation: None,
+            sent: None,
+            tabs: None,
             is_browser: Some(is_browser(headers)),
             robot: Robot::of(headers),
             is_by_user: opens_page && !is_cross_site && is_typed(headers),
@@ -112,10 +126,7 @@ impl PortalRequest {
             kind,
             action: is_speculation.then_some(Action::Background),
             is_logout_page: false,
-            is_submission: matches!(
-                *method,
-                Method::POST | Method::PUT | Method::PATCH | Method::DELETE
-            ),
+            is_submission: is_submission(method),
             is_same_origin: is_same_origin(headers),
             is_cross_site,
             is_anonymous_part: is_read && kind == RequestKind::Other && is_anonymous_part(headers),
@@ -147,6 +158,31 @@ impl PortalRequest {
         self.is_start = rule.action == Action::Start;
     }
 
+    /// Applies what a submission holds. `is_marked` is whether `session.js` has seen a password.
+    pub fn read_content(&mut self, content: Content<'_>, is_marked: bool, headers: &HeaderMap) {
+        let is_form = self.kind == RequestKind::Form;
+        let action = self.rule.map(|it| it.1);
+        // A quiz may have a password too. The page after a logout may post a login to itself.
+        let may_log_in = matches!(action, None | Some(Action::Background | Action::Logout));
+        if may_log_in && (is_form && is_marked || content.has_password()) {
+            (self.action, self.step) = (None, None);
+            (self.is_login, self.is_logout_page) = (true, false);
+        }
+        self.is_by_user = is_form
+            && action.is_none()
+            && !is_cross_origin(headers)
+            && !content.has_text()
+            && !content.is_confirmation();
+        if self.is_script() {
+            self.operation = operation(&self.path, content);
+        }
+    }
+
+    /// Whether a browser makes the request for a page, and shows no answer to it.
+    pub fn is_script(&self) -> bool {
+        self.kind == RequestKind::Other && self.is_browser == Some(true)
+    }
+
     /// Whether the request is no page, no form and no part of a page.
     pub fn is_program(&self) -> bool {
         self.label == PROGRAM
@@ -155,9 +191,7 @@ impl PortalRequest {
     /// Returns the path at which a new login begins, if the request brings the answer to one.
     pub fn new_login(&self) -> Option<String> {
         if self.is_login {
-            // A form with a password has the address of its own page.
-            let is_own_form = self.kind == RequestKind::Form && self.is_same_origin;
-            return Some(if is_own_form { &self.path } else { "/" }.into());
+            return Some(self.login_page().into());
         }
         // A CAS server adds its ticket to any page's address.
         let (path, query) = self.path.split_once('?')?;
@@ -166,6 +200,18 @@ impl PortalRequest {
         let mark = if others.is_empty() { "" } else { "?" };
         let is_answer = self.kind == RequestKind::Page && !tickets.is_empty();
         is_answer.then(|| format!("{path}{mark}{}", others.join("&")))
+    }
+
+    /// Returns the path at which the user of a dropped login can log in again.
+    pub fn login_page(&self) -> &str {
+        // A form with a password has the address of its own page.
+        let is_own_form = self.kind == RequestKind::Form && self.is_same_origin;
+        let logs_out = self.rule.is_some_and(|it| it.1 == Action::Logout);
+        if is_own_form && !logs_out {
+            &self.path
+        } else {
+            "/"
+        }
     }
 }
 

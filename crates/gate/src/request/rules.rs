@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use axum::http::Method;
 use percent_encoding::percent_decode;
 
-use crate::config::Rule;
+use super::Content;
+use crate::config::{Action, Rule};
 
 /// Method and URL of a request to the portal, as its client sent them.
 #[derive(Debug, Clone)]
@@ -17,6 +18,8 @@ pub struct Target<'a> {
     pub host: &'a str,
     /// Path and query.
     pub uri: &'a [u8],
+    /// The body.
+    pub content: Content<'a>,
 }
 
 impl Target<'_> {
@@ -49,7 +52,8 @@ impl Target<'_> {
                 .as_ref()
                 .is_none_or(|own| own.eq_ignore_ascii_case(host))
                 && rule.path.as_deref().is_none_or(is_path)
-                && rule.query.as_ref().is_none_or(|it| self.has_query(it))
+                && (rule.query.as_ref())
+                    .is_none_or(|it| self.has_query(it) || self.has_field(it, rule.action))
                 && rule
                     .methods
                     .as_ref()
@@ -71,6 +75,22 @@ impl Target<'_> {
             let mut values = self.parameter(&name).peekable();
             values.peek().is_some() && values.all(|value| value == wanted)
         })
+    }
+
+    /// Portals read a form's fields like parameters. A name alone could be any form's field, so it
+    /// lets no request pass without a slot.
+    fn has_field(&self, pair: &str, action: Action) -> bool {
+        if !pair.contains('=') {
+            let needs_slot = !matches!(action, Action::Bypass | Action::Logout);
+            return needs_slot && self.content.fields().any(|it| it.0 == pair);
+        }
+        matches!(self.content, Content::Form(_))
+            && form_urlencoded::parse(pair.as_bytes()).all(|(name, wanted)| {
+                let fields = self.content.fields().filter(|it| it.0 == name);
+                let mut values = fields.map(|it| it.1).peekable();
+                values.peek().is_some()
+                    && values.chain(self.parameter(&name)).all(|it| it == wanted)
+            })
     }
 }
 
@@ -97,7 +117,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::config::Action;
+
+    fn target<'a>(method: Method, host: &'a str, uri: &'a str) -> Target<'a> {
+        Target {
+            method,
+            host,
+            uri: uri.as_bytes(),
+            content: Content::Unseen,
+        }
+    }
 
     fn action(method: Method, host: &str, uri: &str, from: &str) -> Option<Action> {
         let rules = json!([
@@ -109,8 +137,7 @@ mod tests {
             { "action": "bypass", "host": "cdn.example", "networks": ["10.0.0.0/8", "::1"] },
         ]);
         let rules: Vec<Rule> = serde_json::from_value(rules).unwrap();
-        let uri = uri.as_bytes();
-        Target { method, host, uri }
+        target(method, host, uri)
             .rule(&rules, from.parse().ok())
             .map(|rule| rule.action)
     }
@@ -143,6 +170,31 @@ mod tests {
     }
 
     #[test]
+    fn query_matches_the_fields_of_a_form_in_the_order_of_the_rules() {
+        let rules = json!([
+            { "action": "background", "query": "ping=1" },
+            { "action": "background", "query": "peek" },
+            { "action": "logout", "query": "logout" },
+            { "action": "logout", "query": "do=logout" },
+            { "action": "login", "methods": ["POST"] },
+        ]);
+        let rules: Vec<Rule> = serde_json::from_value(rules).unwrap();
+        for (uri, form, action) in [
+            ("/", "a=b&ping=1", Action::Background),
+            ("/", "peek=", Action::Background),
+            ("/", "do=logout", Action::Logout),
+            ("/?do=logout", "do=edit", Action::Logout),
+            ("/?do=edit", "do=logout", Action::Login),
+            ("/", "ping=1&ping=2", Action::Login),
+            ("/", "logout=0&text=ping%3D1", Action::Login),
+        ] {
+            let mut target = target(Method::POST, "a", uri);
+            target.content = Content::Form(form.as_bytes());
+            assert_eq!(target.rule(&rules, None).unwrap().action, action, "{form}");
+        }
+    }
+
+    #[test]
     fn paths_that_may_leave_a_folder_match_no_rule_for_it() {
         let ways = r"../ %2e%2E/ .%2e/ ..%2f %252e%252e/ ..;a/ ..%3b/ ..\ ..%5c ..%20/ ..%00/
             %c0%ae%c0%ae/ %u002e%u002e/ a/../../ .../ ..# ..%09/";
@@ -168,8 +220,7 @@ mod tests {
         let rows = include_str!("../../../../tests/gate/moodle_requests.txt").lines();
         for row in rows.filter(|it| !it.is_empty() && !it.starts_with('#')) {
             let cells = Vec::from_iter(row.split(" | "));
-            let (method, host, uri) = (cells[1].parse().unwrap(), "a", cells[2].as_bytes());
-            let rule = Target { method, host, uri }.rule(&rules, None);
+            let rule = target(cells[1].parse().unwrap(), "a", cells[2]).rule(&rules, None);
             assert_eq!(
                 rule.map_or(json!("none"), |it| json!(it.action)),
                 cells[0],

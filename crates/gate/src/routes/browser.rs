@@ -10,6 +10,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use client::tokens::unverified_id;
 use front_end::queue::Step;
 use serde::Serialize;
 
@@ -18,7 +19,7 @@ use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
 use crate::page::{Banner, SESSION_JS, StatusText};
-use crate::request::{User, accepted_languages, is_cross_origin, is_office, is_speculation};
+use crate::request::{User, accepted_languages, host, is_cross_origin, is_office, is_speculation};
 use crate::responses::{
     ENTER_PATH, enter_queue, no_store, open_in_browser, refuse_speculation, repeat_request,
     see_other,
@@ -167,12 +168,13 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
         false => Question::Check(activity),
     };
     let mut reply = link::ask(&room, parameters.to(), &mut user, question).await;
-    if let Some(idle) = unused_left(&room, &user, &reply, &parts.headers) {
-        reply.idle = Some(idle);
-        // Others may have only just begun to wait, and the user must have been asked.
-        if idle.0 == 0 && parts.headers.contains_key(WARNED) {
-            reply = room.region.ask(&mut user, Question::Leave).await;
-        }
+    let former = user.tokens.first().and_then(|it| unverified_id(it));
+    let ids = former.zip(reply.answer.id_of(&user));
+    if let Some((former, id)) = ids.filter(|it| joins && it.0 != it.1) {
+        room.admission.note_rejoined(former, id);
+    }
+    if room.adds_script {
+        hear_script(&room, &mut user, &mut reply, &parts.headers).await;
     }
     let Reply { answer, idle, .. } = reply;
     room.record(EntryPoint::Page, &answer, &user);
@@ -188,7 +190,17 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
     }
     let accepted = accepted_languages(&parts.headers);
     let page = room.page.load();
-    let language = page.language(parameters.lang.as_deref(), accepted);
+    let (lang, banner) = (parameters.lang.as_deref(), parameters.banner.as_deref());
+    // Many templates declare English, whatever their page's language is.
+    let is_english = |tag: &str| {
+        tag.split('-')
+            .next()
+            .is_some_and(|it| it.eq_ignore_ascii_case("en"))
+    };
+    let language = match lang.filter(|it| banner.is_some() && is_english(it)) {
+        Some(_) => page.language(None, &format!("{accepted},en")),
+        None => page.language(lang, accepted),
+    };
     let mut text = page.status_text_in(parameters.zone.as_deref(), &status, language);
     if room.admission.is_on_last_page(&status, answer.id_of(&user)) {
         page.say_last_page(&mut text, &status, language);
@@ -199,29 +211,37 @@ pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -
         left_s: status.left_s,
         idle_left_s: idle.map(|(left_s, _)| left_s),
         page: text,
-        banner: parameters
-            .banner
-            .and_then(|_| page.banner(status.state, idle, language)),
+        banner: banner.and_then(|it| page.banner(status.state, idle, it == "out", language)),
     };
     let mut response = Json(body).into_response();
     room.set_cookie(&mut response, &answer, &user);
     no_store(response)
 }
 
-/// Returns the idle time that is left by the word of `session.js`, if that sees all of a session's
-/// use. It sees neither a person's other devices, nor the tabs of another host.
-fn unused_left(
-    room: &WaitingRoom,
-    user: &User,
-    reply: &Reply,
-    headers: &HeaderMap,
-) -> Option<(u32, bool)> {
-    if !room.adds_script || user.is_named() || room.requests.load().cookies.has_domain() {
-        return None;
+/// Applies the word of `session.js` on how long its tabs have been unused.
+async fn hear_script(room: &WaitingRoom, user: &mut User, reply: &mut Reply, headers: &HeaderMap) {
+    let unused_s = headers
+        .get(UNUSED)
+        .and_then(|it| it.to_str().ok()?.parse().ok());
+    let (Some(unused_s), Some(id), Some((left_s, _))) =
+        (unused_s, reply.answer.id_of(user), reply.idle)
+    else {
+        return;
+    };
+    let question = match room.some_tabs(user, host(headers)) {
+        Some(tabs) => (room.admission.note_unused((id, tabs), left_s, unused_s))
+            .then_some(Question::Check(Activity::User)),
+        None => {
+            let idle = room.admission.unused_left(id, left_s, unused_s);
+            reply.idle = idle.or(reply.idle);
+            // Others may have only just begun to wait, and the user must have been asked.
+            let is_over = idle.is_some_and(|it| it.0 == 0) && headers.contains_key(WARNED);
+            is_over.then_some(Question::Leave)
+        }
+    };
+    if let Some(question) = question {
+        *reply = Box::pin(room.region.ask(user, question)).await;
     }
-    let unused_s = headers.get(UNUSED)?.to_str().ok()?.parse().ok()?;
-    room.admission
-        .unused_left(reply.answer.id_of(user)?, reply.idle?.0, unused_s)
 }
 
 /// Gives up the user's place or session.

@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status};
 
 use crate::address::truncated;
 use crate::metrics::EntryPoint;
-use crate::request::Target;
+use crate::request::{Content, Target};
 use crate::server::{MAX_CANCELLED, TimedStream};
 use crate::trials::TRIAL;
 use crate::waiting_room::WaitingRoom;
@@ -159,6 +159,7 @@ impl Authorization for ExtAuthz {
             method: http.method.parse().unwrap_or(Method::GET),
             host: &http.host,
             uri: http.path.as_bytes(),
+            content: Content::Unseen,
         };
         let peer = peer.map(|ip| (ip, 0).into());
         let (mut user, wanted) =

@@ -19,7 +19,7 @@ pub struct Parameters {
     /// Present if a user without a place should get one, because the page can't be left. It is
     /// `elsewhere` if the page keeps the form of another site.
     pub join: Option<String>,
-    /// Present if `session.js` polls.
+    /// Present if `session.js` polls. It is `out` if the page has been without a session.
     pub banner: Option<String>,
     /// Proof of work for the invitation.
     pub work: Option<String>,

@@ -2,6 +2,7 @@
 
 mod balancer;
 mod polled_paths;
+mod scripts;
 mod stamp;
 mod watch;
 
@@ -142,6 +143,8 @@ impl WaitingRoom {
             let has_others =
                 entry == EntryPoint::Proxy && reader.cookies.has_others(headers, user.over_https);
             admission.allow_logout(&user, &mut wanted, has_others);
+        } else if let Some(target) = target.filter(|_| wanted.is_script()) {
+            self.mark_script(&user, &mut wanted, target);
         } else if let Some(sign) = target.and_then(|_| reader.check_sign(&user, &wanted, headers))
             && admission.passes_as_check(&user, &wanted, sign)
             && self.can_serve().is_ok()
@@ -283,7 +286,12 @@ impl WaitingRoom {
         }
         // If the browser has hidden its cookie, it would do so after a new login too.
         let shows_cookie = !user.skip_cookie || user.cookie_crosses_sites;
-        let new_login = wanted.new_login().filter(|_| shows_cookie);
+        let follows_logout = reply.is_logged_out && wanted.kind == RequestKind::Form;
+        let next_login = || follows_logout.then(|| wanted.login_page().to_owned());
+        let new_login = wanted
+            .new_login()
+            .or_else(next_login)
+            .filter(|_| shows_cookie);
         let page = |status: &UserStatus, submission| {
             let page = self.page.load();
             let language = page.language(None, accepted_languages(headers));

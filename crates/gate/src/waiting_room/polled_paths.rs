@@ -1,6 +1,7 @@
 //! Finds the paths that pages poll by themselves, so that the operator can give them a rule.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -8,8 +9,9 @@ use client::tokens::unverified_id;
 use tokio::time::Instant;
 
 use super::WaitingRoom;
+use crate::config::Action;
 use crate::path_log::without_secrets;
-use crate::request::{PortalRequest, User};
+use crate::request::{Content, PortalRequest, User, operation};
 
 /// No user repeats a request this often at a steady pace.
 const BEATS: u16 = 4;
@@ -20,21 +22,35 @@ const LISTED_FOR: Duration = Duration::from_secs(600);
 const MAX_PATHS: usize = 4;
 const MAX_PATH_BYTES: usize = 48;
 
+/// A path, and the `query` that tells its polls from other requests.
+type Polled = (String, Option<String>);
+
 /// The paths, and when each was last polled.
 #[derive(Debug, Default)]
-pub struct PolledPaths(Mutex<BTreeMap<String, Instant>>);
+pub struct PolledPaths(Mutex<BTreeMap<Polled, Instant>>);
 
 impl PolledPaths {
     /// Names the paths and their cure, if there are any.
     pub fn problem(&self) -> Option<String> {
         let mut paths = self.lock();
         paths.retain(|_, at| at.elapsed() < LISTED_FOR);
-        let first = paths.keys().next()?;
+        let conditions = match paths.keys().next()? {
+            (path, Some(query)) => format!(", path = \"{path}\" and query = \"{query}\""),
+            // A path includes those below it.
+            (path, None) if path == "/" => " and a `query` that only the polls have".into(),
+            (path, None) => format!(
+                " and path = \"{path}\", and a `query` or `methods` if users' own requests go \
+                 there too"
+            ),
+        };
+        let names = paths.keys().map(|(path, query)| match query {
+            Some(query) => format!("{path} ({query})"),
+            None => path.clone(),
+        });
         Some(format!(
             "pages poll {} by themselves, so a forgotten tab looks active; give each path a \
-             [[rules]] with action = \"background\" and path = \"{first}\", and a `query` or \
-             `methods` if users' own requests go there too",
-            Vec::from_iter(paths.keys().cloned()).join(", ")
+             [[rules]] with action = \"background\"{conditions}",
+            Vec::from_iter(names).join(", ")
         ))
     }
 
@@ -43,16 +59,19 @@ impl PolledPaths {
         self.lock().clear();
     }
 
-    fn add(&self, path: &str) {
+    fn add(&self, path: &str, query: Option<String>) {
         let mut paths = self.lock();
-        if let Some(path) =
-            for_rule(path).filter(|it| paths.len() < MAX_PATHS || paths.contains_key(it))
+        let polled = for_rule(path).map(|path| {
+            let query = query.filter(|it| path.len() + it.len() < MAX_PATH_BYTES);
+            (path, query.filter(|it| without_secrets(it) == *it))
+        });
+        if let Some(polled) = polled.filter(|it| paths.len() < MAX_PATHS || paths.contains_key(it))
         {
-            paths.insert(path, Instant::now());
+            paths.insert(polled, Instant::now());
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Instant>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Polled, Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -60,8 +79,9 @@ impl PolledPaths {
 impl WaitingRoom {
     /// Notes a request that passes and is no page, or one that is still open.
     pub(crate) fn watch_script(&self, user: &User, wanted: &PortalRequest) {
-        let is_script =
-            wanted.is_browser == Some(true) && wanted.rule.is_none() && !user.skip_cookie;
+        // A `login` rule for all of a host's forms also matches its polls.
+        let lacks_rule = wanted.rule.is_none_or(|it| it.1 == Action::Login);
+        let is_script = wanted.is_browser == Some(true) && lacks_rule && !user.skip_cookie;
         let Some(id) = user
             .tokens
             .first()
@@ -71,18 +91,24 @@ impl WaitingRoom {
             return;
         };
         let path = wanted.path.split('?').next().unwrap_or_default();
-        let rhythm = self.admission.rhythm(id, path);
+        let query = (wanted.operation.clone()).or_else(|| operation(&wanted.path, Content::Unseen));
+        // Where all requests have one path, the user's own would break the rhythm of the polls.
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let rhythm = self.admission.rhythm(hasher.hash_one((id, &query)), path);
         if rhythm.beats >= BEATS
             && let Some(idle_s) = self.admission.front_end().and_then(|it| it.idle_s())
             && rhythm.lasted() >= LASTS.min(Duration::from_secs(idle_s.into()))
         {
-            self.polled_paths.add(path);
+            self.polled_paths.add(path, query);
         }
     }
 }
 
 /// Returns the plain segments with which a path begins. The rest may be a user's own.
 fn for_rule(path: &str) -> Option<String> {
+    if path == "/" {
+        return Some(path.into());
+    }
     let is_plain = |part: &&str| {
         part.contains(|c: char| c.is_ascii_alphabetic())
             && part
@@ -112,6 +138,32 @@ mod tests {
         let kernel = "/api/kernels/123e4567-e89b-12d3-a456-426614174000/channels";
         assert_eq!(for_rule(kernel).unwrap(), "/api/kernels");
         assert_eq!(for_rule("/chat/\",a=\"/b").unwrap(), "/chat");
-        assert_eq!(["/", "/7/a", "/../a"].map(for_rule), [None, None, None]);
+        assert_eq!(["/7/a", "/../a"].map(for_rule), [None, None]);
+        let polled = PolledPaths::default();
+        polled.add("/", None);
+        let said = polled.problem().unwrap();
+        assert!(
+            said.contains("poll / by") && !said.contains("path ="),
+            "{said}"
+        );
+    }
+
+    #[test]
+    fn longest_list_fits_into_a_problem() {
+        for query in [None, Some("do=".to_owned() + &"a.".repeat(10))] {
+            let polled = PolledPaths::default();
+            let length = MAX_PATH_BYTES - 4 - query.as_ref().map_or(0, String::len);
+            for first in 'a'..='z' {
+                polled.add(
+                    &format!("/{first}{}", &".a".repeat(30)[..length]),
+                    query.clone(),
+                );
+            }
+            let said = polled.problem().unwrap();
+            assert!(
+                (300..=api::health::MAX_TEXT_BYTES).contains(&said.len()),
+                "{said}"
+            );
+        }
     }
 }

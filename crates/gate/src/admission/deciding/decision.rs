@@ -240,12 +240,13 @@ impl Admission {
         }
         // A pupil who can't log out leaves their account open on a shared computer.
         if wanted.is_logout_page {
-            if let Some(hint) = Hint::logout_of(user) {
-                self.hints.set(hint, 1);
-            }
+            self.note_logout(user, logs_out(wanted));
             return Decision::pass(Basis::Bypass);
         }
         if let Some(slot) = self.lend_late(front_end, user, wanted, deadline).await {
+            if logs_out(wanted) {
+                self.note_logout(user, true);
+            }
             return Decision::pass(Basis::Loan(slot));
         }
         // The browser keeps a form until its user's turn, so the user needs a place.
@@ -323,11 +324,7 @@ impl Admission {
 
 /// A script goes on when its user has left, so only a page or `session.js` may queue for them.
 fn is_script(user: &User, wanted: &PortalRequest) -> bool {
-    wanted.kind == RequestKind::Other
-        && wanted.is_browser == Some(true)
-        && !wanted.is_cross_site
-        && !user.skip_cookie
-        && user.shows_seat()
+    wanted.is_script() && !wanted.is_cross_site && !user.skip_cookie && user.shows_seat()
 }
 
 /// Another site must not send a user back to the queue.

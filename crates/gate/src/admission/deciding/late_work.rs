@@ -36,6 +36,10 @@ impl Admission {
     /// Lets a user's new ticket stand for their ended seat with this id: who joins the queue again
     /// from a page may still save that page.
     pub(in crate::admission) fn pass_on_late_seat(&self, user: &User, id: u64, ticket: &str) {
+        // `session.js` has seen them type, so their next form may be work although it is short.
+        if user.step.is_some() && self.has_logged_out(user) {
+            return;
+        }
         let mut seats = user
             .tokens
             .iter()
@@ -85,10 +89,15 @@ impl Admission {
             .action
             .map_or(wanted.is_submission, |action| action == Action::Logout);
         // Only a rule can tell a start from a hand-in: a quiz may be open in another tab.
-        if !is_urgent || wanted.is_start {
+        if !is_urgent || wanted.is_start || wanted.is_login {
             return None;
         }
-        self.last_seat(user)
+        // After a logout there is no work to save. But the user may have cancelled it, and written.
+        let may_be_work = wanted.action.is_some()
+            || wanted.step.is_some()
+            || wanted.kind == RequestKind::Form && !wanted.is_by_user;
+        let seat = self.last_seat(user)?;
+        (may_be_work || !self.has_logged_out(user)).then_some(seat)
     }
 
     pub(super) fn last_seat(&self, user: &User) -> Option<String> {

@@ -2,17 +2,16 @@
 
 use client::FrontEnd;
 use client::tokens::unverified_id;
-use front_end::queue::{LOGOUT_PAGE_S, Phase, Step};
+use front_end::queue::{Phase, Step};
 
+use super::next_users::is_next_visit;
 use crate::admission::hints::Hint;
-use crate::admission::{Activity, Admission, Answer, Found};
+use crate::admission::{Activity, Admission, Found};
 use crate::request::{PortalRequest, RequestKind, User};
 use crate::user_status::{State, UserStatus};
 
 /// Time for the further redirects from a form to the page that answers it, in seconds.
 const REDIRECTS_S: u64 = 3;
-/// Pause after which a page is no redirect of a logout any more, in seconds.
-const LOGOUT_PAUSE_S: u32 = 5;
 
 impl Admission {
     /// Finds the place of a user who asks for the portal. A session that has had its time
@@ -27,16 +26,11 @@ impl Admission {
         let Some((front_end, id)) = self.front_end.get().zip(found.session_id()) else {
             return found;
         };
-        let has_ended =
-            if is_next_visit(wanted, &found) && front_end.phase(id) == Some(Phase::LoggingOut) {
-                self.has_news.notify_waiters();
-                front_end.peers().with(|gate, now| gate.leave(now, id))
-            } else {
-                wanted.step == Some(Step::Page)
-                    && front_end.take_step(id, Step::Page) == Some(Phase::Overtime)
-                    && !self.answers_form(id)
-                    && front_end.end_overtime(id)
-            };
+        let has_ended = is_next_visit(wanted, &found) && self.end_logout(front_end, id)
+            || wanted.step == Some(Step::Page)
+                && front_end.take_step(id, Step::Page) == Some(Phase::Overtime)
+                && !self.answers_form(id)
+                && front_end.end_overtime(id);
         match has_ended {
             true => self.find_place(user, activity).await,
             false => found,
@@ -89,43 +83,15 @@ impl Admission {
         }
         until_s.is_some()
     }
-
-    /// Tells a user who has logged out that their session is over. Only the portal's pages go on.
-    pub(in crate::admission) fn hide_logout(&self, found: Found) -> Found {
-        let is_ending =
-            matches!(&found, Found::Place(Answer::Status(it, _), _) if it.state == State::Ending);
-        let ending = self
-            .front_end
-            .get()
-            .zip(found.session_id())
-            .filter(|_| is_ending);
-        match ending.filter(|&(front_end, id)| front_end.phase(id) == Some(Phase::LoggingOut)) {
-            Some((_, id)) => Found::Gone(UserStatus::new(State::Over).into(), Some(id)),
-            None => found,
-        }
-    }
 }
 
 impl Found {
-    fn session_id(&self) -> Option<u64> {
+    pub(super) fn session_id(&self) -> Option<u64> {
         match self {
             Self::Place(answer, token) if answer.is_in() => unverified_id(token),
             _ => None,
         }
     }
-}
-
-/// Whether a request after a logout is from the computer's next user. They need a session of their
-/// own, because this one would end while they type. A link may confirm or cancel the logout.
-fn is_next_visit(wanted: &PortalRequest, found: &Found) -> bool {
-    let Found::Place(Answer::Status(status, _), _) = found else {
-        return false;
-    };
-    let has_paused = status
-        .left_s
-        .is_some_and(|it| it < LOGOUT_PAGE_S - LOGOUT_PAUSE_S);
-    let opens_page = wanted.is_by_user && wanted.step == Some(Step::Page);
-    status.state == State::Ending && (opens_page && has_paused || wanted.new_login().is_some())
 }
 
 /// Whether any gate may let a request pass on a session. Near the limit, one gate has to see both a

@@ -60,7 +60,7 @@ pub struct Reply {
     pub repeats_late: Option<bool>,
     /// Whether the user has yet to learn that their form reached the portal after their session.
     pub is_delivered: bool,
-    /// The same for their logout.
+    /// The same for their logout. For a form: whether it follows a logout, and so is a login.
     #[serde(default)]
     pub is_logged_out: bool,
     /// Seconds until the session ends if the user stays idle, and whether to warn them.
@@ -146,6 +146,7 @@ impl Admission {
                     let logout = Hint::logout_of(user).and_then(|it| self.hints.take(it));
                     reply.is_logged_out = logout.is_some();
                 }
+                (RequestKind::Form, _) => reply.is_logged_out = self.is_next_login(user, wanted),
                 _ => {}
             }
         }
@@ -210,6 +211,12 @@ impl Admission {
             Question::Arrive => self.check_or_arrive(user).await,
             Question::Enter => self.check_or_enter(user).await,
             Question::Rejoin { form_path } => {
+                let seat = user.tokens.first().filter(|_| user.shows_seat());
+                if let Some((front_end, seat)) = self.front_end.get().zip(seat)
+                    && let Ok(id) = front_end.id(seat)
+                {
+                    self.end_logout(front_end, id);
+                }
                 let answer = self.check_or_rejoin(user).await;
                 if let Some(path) = form_path {
                     self.expect_form(user, &answer, path);
