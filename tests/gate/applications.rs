@@ -11,7 +11,8 @@ use crate::grace::{LOGOUT, fill, post, status};
 use crate::site::Site;
 use crate::user::{BROWSER, User};
 
-const SCRIPT: &[(&str, &str)] = &[
+const EDITOR: &str = "application.mjs";
+pub const SCRIPT: &[(&str, &str)] = &[
     ("sec-fetch-site", "same-origin"),
     ("sec-fetch-mode", "cors"),
 ];
@@ -155,8 +156,8 @@ async fn doctor_names_a_polled_path_that_has_no_rule() {
     polls.abort();
 }
 
-/// Runs a case of `application.mjs`, which is the portal too.
-async fn in_chromium(case: &str, session: &str) {
+/// Runs a case of a script that is the portal too.
+pub async fn in_chromium(script: &str, case: &str, session: &str, settings: &str) {
     let Some(scripts) = browser_scripts().await else {
         return;
     };
@@ -164,28 +165,29 @@ async fn in_chromium(case: &str, session: &str) {
         format!("[pool.session]\n{session}"),
         free_port().to_string(),
     );
-    let mut site = Site::prepare(Cluster::start(1).await, &pool, "add_script = true", 1, 1).await;
+    let settings = format!("add_script = true\n{settings}");
+    let mut site = Site::prepare(Cluster::start(1).await, &pool, &settings, 1, 1).await;
     site.set_upstream(0, &format!("http://127.0.0.1:{portal}"));
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
     let gate = site.gate(0).port.to_string();
-    run_script(&scripts, "application.mjs", &[case, &gate, &portal], &[]).await;
+    run_script(&scripts, script, &[case, &gate, &portal], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for a time limit in Chromium"]
 async fn chromium_reads_that_the_next_page_ends_the_session() {
-    in_chromium("limit", "max_s = 25\nwarning_s = 20\nmin_s = 5").await;
+    in_chromium(EDITOR, "limit", "max_s = 25\nwarning_s = 20\nmin_s = 5", "").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: waits for the idle limit in Chromium"]
 async fn chromium_frees_the_slot_of_a_forgotten_tab_and_keeps_its_text() {
-    in_chromium("forgotten", "idle_s = 15").await;
+    in_chromium(EDITOR, "forgotten", "idle_s = 15", "").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: pages reload themselves in Chromium"]
 async fn chromium_enters_and_leaves_under_a_sites_own_policies() {
-    in_chromium("policies", "").await;
+    in_chromium(EDITOR, "policies", "", "").await;
 }

@@ -30,6 +30,7 @@ mod like_nginx;
 mod lone_gate;
 mod mistakes;
 mod monitoring;
+mod one_address;
 mod operating;
 mod orchestrator;
 mod overseas;

@@ -5,11 +5,9 @@
 
 /** @typedef {{left: number, top: number, right: number, bottom: number}} Box */
 
-/**
- * Moves a banner to where it hides no control, for as long as it is in the page.
- * @param {HTMLElement} banner
- * @returns {() => void} Places the banner anew, after its text has changed.
- */
+// Moves a banner to where it hides no control, for as long as it is in the page. Call the result
+// when the banner has a new text. Each comment has one line, because the gate strips them by line.
+/** @type {(banner: HTMLElement) => () => void} */
 function keepClear(banner) {
   var CONTROLS = 'a[href],button,input,select,textarea,summary,iframe,frame,[onclick],' +
     '[tabindex],[contenteditable],[role=button],[role=link],[role=tab],[role=menuitem]';
@@ -60,7 +58,9 @@ function keepClear(banner) {
     var all = controls(document, view, []);
     var fits = isNew || now.right <= view.right && now.bottom <= view.bottom;
     looks = isNew || fits && harm(now, all) < 1 ? 0 : looks + 1;
-    if (!isNew && (!looks || banner.querySelector('a:hover,button:hover,:focus'))) return;
+    // The user may be about to click. But a pointer may also just rest there.
+    var isAimedAt = looks < 2 * LOOKS && banner.querySelector('a:hover,button:hover');
+    if (!isNew && (!looks || fits && isAimedAt)) return;
     var best = { harm: Infinity, left: MARGIN, top: MARGIN };
     var room = Math.max(0, view.right - now.width - 2 * MARGIN);
     for (var top = view.bottom - now.height - MARGIN; top >= 0; top -= 2 * MARGIN) {
