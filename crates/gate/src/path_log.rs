@@ -17,6 +17,8 @@ const SECRET_CHARS: usize = 16;
 
 /// Parts of the paths that servers call for a login or a logout.
 const LOGIN_WORDS: &str = "validate /token userinfo introspect jwks openid metadata backchannel";
+/// Scripts behind which an application has all of its pages, without their extension.
+const FRONT_SCRIPTS: [&str; 4] = ["index", "default", "doku", "app"];
 
 /// The paths that the log has named lately.
 #[derive(Debug, Default)]
@@ -40,10 +42,21 @@ impl PathLog {
 /// full portal also refuses scanners and monitors, and should. `sender` is set for a submission:
 /// monitors only read.
 pub fn path_of_server(path: &str, sender: Option<IpAddr>) -> Option<String> {
-    let path = path.split('?').next().unwrap_or_default();
+    let path = path.split(['?', ';']).next().unwrap_or_default();
     let lower = path.to_ascii_lowercase();
     let is_login = LOGIN_WORDS.split(' ').any(|word| lower.contains(word));
     (is_login || sender.is_some_and(is_near) && path != "/").then(|| without_secrets(path))
+}
+
+/// Says how a server that calls a path can reach a full portal. A rule includes the paths below its
+/// own, so one for a folder or for `index.php` would let every user past the queue.
+pub fn cure_for_server(path: &str) -> &'static str {
+    let last = path.rsplit('/').next().unwrap_or_default();
+    let stem = last.split('.').next().unwrap_or_default();
+    match stem.is_empty() || FRONT_SCRIPTS.iter().any(|it| it.eq_ignore_ascii_case(stem)) {
+        true => "let it call the portal's own address, because users' pages are there too",
+        false => "give it a bypass rule, with the server's `networks` if users open the path too",
+    }
 }
 
 /// Drops the query and path parameters, and masks the segments that look like tokens.
@@ -92,6 +105,25 @@ mod tests {
         let is_own = |path, from: &str| path_of_server(path, from.parse().ok()).is_some();
         assert!(is_own("/cas/serviceValidate", "192.0.2.1") && is_own("/cron.php", "10.0.0.1"));
         assert!(!is_own("/wp-admin?token", "192.0.2.1") && !is_own("/?a", "10.0.0.1"));
+    }
+
+    #[test]
+    fn no_rule_is_advised_for_a_path_with_the_users_pages() {
+        let has_rule = |path| cure_for_server(&without_secrets(path)).contains("rule");
+        for path in [
+            "/",
+            "/?_task=mail",
+            "/;a=1",
+            "/.//",
+            "/mail/",
+            "/Index.php?a",
+            "/doku.php",
+        ] {
+            assert!(!has_rule(path), "{path}");
+        }
+        for path in ["/cas/serviceValidate", "/cron.php", "/index.php/api/token"] {
+            assert!(has_rule(path), "{path}");
+        }
     }
 
     #[test]

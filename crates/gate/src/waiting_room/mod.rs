@@ -29,7 +29,7 @@ use crate::config::{Action, Config, Options};
 use crate::metrics::{AnswerCounts, EntryPoint};
 use crate::newcomers::Newcomers;
 use crate::page::{Page, Submission, Unanswered};
-use crate::path_log::{PathLog, path_of_server};
+use crate::path_log::{PathLog, cure_for_server, path_of_server};
 use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
@@ -353,19 +353,20 @@ impl WaitingRoom {
 
     fn log_refused(&self, path: &str, sender: Option<IpAddr>) {
         if let Some(path) = path_of_server(path, sender) {
+            let cure = cure_for_server(&path);
             let text = format!(
                 "a program without cookies is refused at {path}; if a server of yours calls this \
-                 path, give it a bypass rule"
+                 path, {cure}"
             );
             self.admission
                 .problems
                 .note(Warning, "program_refused", text);
         }
         if let Some(path) = self.refused_paths.due(path, self.started.elapsed()) {
+            let cure = cure_for_server(&path);
             tracing::warn!(
                 path,
-                "refused a program without cookies; if a server of yours calls this path, give it \
-                 a bypass rule"
+                "refused a program without cookies; if a server of yours calls this path, {cure}"
             );
         }
     }
