@@ -71,6 +71,11 @@ impl Trials {
             .find_map(|it| self.open(it))
     }
 
+    /// Whether a request has the secret of an open trial.
+    pub fn is_shown(&self, headers: &HeaderMap) -> bool {
+        self.of(headers).is_some()
+    }
+
     /// Notes a fault of a trial's request, and returns the trial's first one.
     pub fn keep_fault(&self, secret: u64, new: Option<String>) -> Option<String> {
         let all = self.0.load();

@@ -188,7 +188,9 @@ impl WaitingRoom {
     }
 
     fn note_decision(&self, entry: EntryPoint, user: &User, wanted: &PortalRequest, reply: &Reply) {
-        self.watch_page(wanted, reply);
+        if !user.is_trial {
+            self.watch_page(wanted, reply);
+        }
         if reply.answer.is_in() && wanted.kind == RequestKind::Other {
             self.watch_script(user, wanted);
         } else if self.adds_script
@@ -278,7 +280,8 @@ impl WaitingRoom {
             };
         }
         let is_program = wanted.is_program() || !has_browser_name(headers);
-        if is_program && user.tokens.is_empty() && user.credential.is_none() && !answer.is_in() {
+        let is_stranger = user.tokens.is_empty() && user.credential.is_none() && !user.is_trial;
+        if is_program && is_stranger && !answer.is_in() {
             let sender = user
                 .address
                 .filter(|_| wanted.is_program() && wanted.is_submission);

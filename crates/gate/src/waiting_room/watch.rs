@@ -42,6 +42,9 @@ impl WaitingRoom {
     pub(crate) fn watch_balancer(&self, peer: Option<SocketAddr>, headers: &HeaderMap) {
         let balancer = peer.filter(|it| is_from_balancer(headers) && is_near(it.ip()));
         let untrusted = balancer.and_then(|it| self.untrusted(Some(it)));
+        if untrusted.is_some() && self.trials.is_shown(headers) {
+            return;
+        }
         if self.admission.problems.untrusted.count(untrusted.is_some())
             && let Some(untrusted) = untrusted
         {
