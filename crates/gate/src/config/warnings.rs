@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use axum::http::Uri;
 
-use super::{Action, ClassRule, Config, Options, Rule};
+use super::{Action, ClassRule, Config, Network, Options, Rule};
 
 /// Values of `access_log` that mean something else in other servers.
 const NO_FILES: [&str; 9] = [
@@ -174,14 +174,11 @@ fn is_at(url: &str, listen: SocketAddr) -> bool {
 
 fn rule_warning(rules: &[Rule], at: usize) -> Option<String> {
     let (rule, nth) = (&rules[at], at + 1);
-    let has_pages = |all: &Vec<String>| all.iter().any(|it| it.eq_ignore_ascii_case("GET"));
-    let is_for_all = (rule.host.is_none() && rule.query.is_none() && rule.networks.is_none())
-        && rule.path.as_deref().is_none_or(|it| it == "/")
-        && rule.methods.as_ref().is_none_or(has_pages);
-    if rule.action == Action::Bypass && is_for_all {
+    if let Some(what) = whole_portal(rule) {
+        let harm = rule.action.harm();
         return Some(format!(
-            "rules: rule {nth} lets every page bypass the gate, because a path includes those \
-             below it; give it a longer path, or a host"
+            "rules: rule {nth} covers every {what}, so {harm}; give it a `path` longer than \"/\", \
+             which includes all others, or a `query`"
         ));
     }
     let first = rules[..at].iter().position(|it| covers(it, rule))?;
@@ -189,6 +186,37 @@ fn rule_warning(rules: &[Rule], at: usize) -> Option<String> {
         let first = first + 1;
         format!("rules: rule {nth} never applies, because rule {first} comes first; swap them")
     })
+}
+
+/// Returns the kind of request of which a rule leaves out next to none, on any host.
+fn whole_portal(rule: &Rule) -> Option<&'static str> {
+    let has_everyone = |all: &Vec<Network>| all.iter().any(|it| it.0.prefix_len() == 0);
+    let is_for_all = rule.host.is_none()
+        && rule.path.as_deref().is_none_or(|it| it == "/")
+        && rule.query.as_ref().is_none_or(|it| it.starts_with('!'))
+        && rule.networks.as_ref().is_none_or(has_everyone);
+    let has = |method| {
+        let is_it = |it: &String| it.eq_ignore_ascii_case(method);
+        is_for_all && rule.methods.as_ref().is_none_or(|it| it.iter().any(is_it))
+    };
+    // A gate may stand before nothing but a login, all of whose forms have passwords.
+    let has_forms = has("POST") && rule.action != Action::Login;
+    has("GET").then_some("page").or(has_forms.then_some("form"))
+}
+
+impl Action {
+    /// Says what happens if a rule with this action covers ordinary pages or forms.
+    #[doc(hidden)]
+    pub fn harm(self) -> &'static str {
+        match self {
+            Self::Bypass => "users get past the queue",
+            Self::Background => "users begin no session there, and count as idle",
+            Self::Logout => "users lose their sessions there",
+            Self::Work | Self::Start => "no limit ends a session for up to `work_s`",
+            Self::Finish => "a second tab ends the protection of a quiz",
+            Self::Login => "users who wait lose their address or their form",
+        }
+    }
 }
 
 /// Whether a rule applies to every request of another one.

@@ -207,6 +207,19 @@ fn gate_check_warns_of_settings_that_cannot_work() {
         ("advertise = '0.0.0.0:8080'", "leads no other gate here"),
         ("trusted_proxies = ['0.0.0.0/0']", "any user"),
         ("rules = [{ action = 'bypass', path = '/' }]", "every page"),
+        ("rules = [{ action = 'work', path = '/' }]", "every page"),
+        (
+            "rules = [{ action = 'logout', query = '!id' }]",
+            "every page",
+        ),
+        (
+            "rules = [{ action = 'bypass', networks = ['0.0.0.0/0'] }]",
+            "every page",
+        ),
+        (
+            "rules = [{ action = 'bypass', methods = ['post'] }]",
+            "every form",
+        ),
         ("access_log = 'off'", "makes a file of that name"),
         ("fencing = false\nsite = 'rouen'", "without effect"),
         (&rules("path = '/quiz'", "path = '/quiz/start'"), hidden),
@@ -230,6 +243,8 @@ fn gate_check_warns_of_settings_that_cannot_work() {
         &shipped,
         "cookie.name = '__Host-a'\nupstream = 'http://user:a@[::1]:8000'",
         "rules = [{ action = 'bypass', path = '/', host = 'cdn.example' }]",
+        "rules = [{ action = 'login', methods = ['POST'] }]",
+        "rules = [{ action = 'bypass', methods = ['POST'], networks = ['192.0.2.10'] }]",
         &rules("path = '/quiz'", "path = '/quizzes'"),
         &rules("path = '/quiz', methods = ['GET']", "path = '/quiz'"),
     ] {
