@@ -94,4 +94,6 @@ pub use page::{Page, Submission};
 #[doc(hidden)]
 pub use proxy::connector::{Connector, connector};
 pub use routes::api::document;
+#[doc(hidden)]
+pub use trials::{trial_proof, trial_tag};
 pub use user_status::{PassForm, State, UserStatus};

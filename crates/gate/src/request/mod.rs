@@ -155,6 +155,11 @@ impl RequestReader {
         self.class_at(host(headers), path)
     }
 
+    /// Returns the operator's rules, in their order.
+    pub fn rules(&self) -> &[Rule] {
+        &self.rules
+    }
+
     /// Whether a rule or a class depends on the host.
     pub fn tells_hosts_apart(&self) -> bool {
         self.rules.iter().any(|it| it.host.is_some())

@@ -1,6 +1,7 @@
 //! Everything that the endpoints share: admission, the waiting page, and the answers to users who aren't in.
 
 mod balancer;
+mod inspection;
 mod polled_paths;
 mod scripts;
 mod stamp;
@@ -38,6 +39,7 @@ use crate::request::{
     has_browser_name, is_office, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
+use crate::routes::browser::POLL_PATH;
 use crate::server::HangUp;
 use crate::trials::Trials;
 use crate::user_status::{State, UserStatus};
@@ -118,6 +120,11 @@ impl WaitingRoom {
     pub fn user(&self, parts: &request::Parts) -> User {
         let mut user = self.requests.load().user(peer(parts), &parts.headers);
         self.trials.mark(&mut user, &parts.headers, None);
+        // Any host may have got a trial's tag, so it marks only a poll that takes no place.
+        user.is_trial |= user.tokens.is_empty()
+            && parts.uri.path() == POLL_PATH
+            && parts.uri.query().is_none()
+            && self.trials.of(&parts.headers).is_some();
         user
     }
 

@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, HeaderValue};
 use super::WaitingRoom;
 use crate::admission::HOLD;
 use crate::request::{TargetHeaders, host, is_from_balancer};
-use crate::trials::TRIAL;
+use crate::trials::{TRIAL, trial_proof};
 
 impl WaitingRoom {
     /// Returns the header for the answer to a request of a trial. `question` names the headers that
@@ -19,6 +19,9 @@ impl WaitingRoom {
         question: Option<&TargetHeaders>,
     ) -> Option<HeaderValue> {
         let secret = self.trials.of(headers)?;
+        if self.trials.shown(headers).is_none() {
+            return format!("proof={}", trial_proof(secret)).try_into().ok();
+        }
         // The visit names the host that it has opened, and may ask for the longest hold.
         let visit = headers.get(TRIAL).and_then(|it| it.to_str().ok());
         let (opened, wish) = visit.and_then(|it| it.split_once(' ')).unwrap_or_default();
@@ -41,6 +44,7 @@ impl WaitingRoom {
             .extend_pairs(sessions.map(|it| ("sessions", it.to_string())))
             .append_pair("nonce", &fastrand::u64(..).to_string())
             .extend_pairs(fault.map(|it| ("fault", it)))
+            .extend_pairs(self.inspect(peer, headers, opened))
             .extend_keys_only::<_, &str>(is_from_balancer(headers).then_some("forwarded"))
             .extend_keys_only::<_, &str>(question.map(|_| "asked"));
         stamp.finish().try_into().ok()

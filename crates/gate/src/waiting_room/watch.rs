@@ -42,7 +42,7 @@ impl WaitingRoom {
     pub(crate) fn watch_balancer(&self, peer: Option<SocketAddr>, headers: &HeaderMap) {
         let balancer = peer.filter(|it| is_from_balancer(headers) && is_near(it.ip()));
         let untrusted = balancer.and_then(|it| self.untrusted(Some(it)));
-        if untrusted.is_some() && self.trials.is_shown(headers) {
+        if untrusted.is_some() && self.trials.shown(headers).is_some() {
             return;
         }
         if self.admission.problems.untrusted.count(untrusted.is_some())
