@@ -59,6 +59,7 @@ mod slow_portal;
 mod sso;
 mod transparency;
 mod trial;
+mod trial_slips;
 mod turnover;
 mod upgrade;
 mod upgraded_gates;

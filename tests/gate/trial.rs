@@ -38,6 +38,7 @@ async fn trial_meets_every_gate_behind_each_proxy() {
         let said = trial(&site, running.port, "/").unwrap();
         assert!(said.contains("through 3 gates"), "{proxy:?}: {said}");
         assert!(!said.contains("visit enters"), "{proxy:?}: {said}");
+        assert!(!said.contains("the rules ("), "{proxy:?}: {said}");
     }
     assert!(site.portal.requests().max_concurrent() <= 1);
     site.wait_for_sum("in_use_slots", 0).await;

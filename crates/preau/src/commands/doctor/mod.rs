@@ -39,7 +39,7 @@ use crate::service;
 /// room, polls, enters and leaves, until it has met every gate. Only an operator may do so.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-The exit code is 0 if all is well, and 1 if something is wrong.
+The exit code is 1 if something is wrong, and otherwise 0, also after advice on a doubtful setting.
 
 Examples:
   preau doctor
@@ -69,6 +69,9 @@ pub struct Args {
 struct Report {
     /// Worst first.
     findings: Vec<Finding>,
+    /// Settings that are mistakes at most portals, and meant at some. They don't fail the command.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    advice: Vec<Finding>,
     /// Completed checks, with their figures.
     checked: Vec<String>,
     /// Checks that were not possible, and why.
@@ -182,19 +185,20 @@ impl Report {
     }
 
     fn verdict(&self) -> String {
+        let all = self.findings.iter().chain(&self.advice);
+        let mut text = Vec::from_iter(all.map(|it| it.text() + "\n")).join("\n");
         if self.findings.is_empty() {
-            let verdict = match self.is_incomplete {
-                true => "No problem found",
-                false => "All is well",
+            let verdict = match (self.advice.is_empty(), self.is_incomplete) {
+                (false, _) => "\nNo step failed, but read the warnings above",
+                (true, true) => "No problem found",
+                (true, false) => "All is well",
             };
-            let mut line = format!("{verdict}. Checked: {}.", self.checked.join(", "));
+            let mut line = format!("{text}{verdict}. Checked: {}.", self.checked.join(", "));
             if !self.not_checked.is_empty() {
                 line += &format!(" Not checked: {}.", self.not_checked.join(", "));
             }
             return line;
         }
-        let findings = self.findings.iter().map(|finding| finding.text() + "\n");
-        let mut text: String = findings.collect::<Vec<_>>().join("\n");
         for what in &self.not_checked {
             text += &format!("\nNot checked: {what}");
         }

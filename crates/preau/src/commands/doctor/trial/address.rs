@@ -1,5 +1,7 @@
 //! Reads the addresses that operators type, and those to which portals redirect.
 
+use std::net::IpAddr;
+
 use axum::http::Uri;
 
 /// Parameters by which a login elsewhere learns where to send its user back.
@@ -57,6 +59,12 @@ pub fn join(page: &Uri, target: &str) -> Option<Uri> {
 pub fn is_login(url: &Uri) -> bool {
     let mut pairs = form_urlencoded::parse(url.query().unwrap_or_default().as_bytes());
     pairs.any(|(name, _)| WAYS_BACK.split(' ').any(|it| name.eq_ignore_ascii_case(it)))
+}
+
+/// Whether an address names a machine, and is probably not the one that users open.
+pub fn is_inner(url: &Uri) -> bool {
+    let host = url.host().unwrap_or_default();
+    !host.contains('.') || host.parse::<IpAddr>().is_ok()
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ const MAX_RETRY_S: u64 = 15;
 
 /// The kind of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fetch {
+pub enum Fetch<'a> {
     Page,
     /// A page whose answer the gate holds back for as long as it ever does.
     HeldPage,
@@ -47,6 +47,10 @@ pub enum Fetch {
     FirstPage,
     /// A page of another site, which must not learn the secret.
     Foreign,
+    /// A poll of another site. It has only the secret's tag, by which a gate knows the trial.
+    ForeignPoll,
+    /// A poll that asks the gate about its settings, by a header with this name and value.
+    Question(&'static str, &'a str),
 }
 
 #[derive(Debug)]
@@ -66,14 +70,16 @@ impl Answer {
             .filter_map(|it| std::str::from_utf8(it.as_bytes()).ok())
     }
 
+    /// Returns the gate's cookie.
+    pub fn cookie(&self) -> Option<Cookie<'_>> {
+        self.all("set-cookie")
+            .filter_map(|it| Cookie::parse(it).ok())
+            .find(|it| Kind::of(it.value()).is_some())
+    }
+
     /// Returns the value of the gate's cookie.
     pub fn token(&self) -> Option<String> {
-        let cookies = self
-            .all("set-cookie")
-            .filter_map(|it| Cookie::parse(it).ok());
-        cookies
-            .map(|it| it.value().to_owned())
-            .find(|it| Kind::of(it).is_some())
+        self.cookie().map(|it| it.value().to_owned())
     }
 
     /// Whether a rate limit before the gates may have sent it. The limit of nginx answers 503.
@@ -117,7 +123,7 @@ impl Browser {
     }
 
     /// Like [`Browser::send_once`], but slows down and repeats the request at a rate limit.
-    pub async fn send(&self, fetch: Fetch, url: &Uri) -> Result<Answer, String> {
+    pub async fn send(&self, fetch: Fetch<'_>, url: &Uri) -> Result<Answer, String> {
         loop {
             let answer = self.send_once(fetch, url).await?;
             let slower = |it| Some(it + 1).filter(|&it| it < PAUSES_MS.len());
@@ -141,7 +147,7 @@ impl Browser {
     }
 
     /// Returns the answer, or the reason why there is none. It stores no cookie.
-    pub async fn send_once(&self, fetch: Fetch, url: &Uri) -> Result<Answer, String> {
+    pub async fn send_once(&self, fetch: Fetch<'_>, url: &Uri) -> Result<Answer, String> {
         sleep(Duration::from_millis(PAUSES_MS[self.pace.load(Relaxed)])).await;
         let is_https = url.scheme_str() == Some("https");
         let client = self.clients[usize::from(is_https)].get_or_init(|| {
@@ -169,7 +175,7 @@ impl Browser {
         timeout(TIMEOUT, exchange).await.map_err(late)?
     }
 
-    fn request(&self, fetch: Fetch, url: &Uri) -> axum::http::Result<Request<Body>> {
+    fn request(&self, fetch: Fetch<'_>, url: &Uri) -> axum::http::Result<Request<Body>> {
         let own = format!("{TRIAL}={:x}", self.secret);
         let cookies = Vec::from_iter(self.jar.pairs(url.path()).chain([own]));
         let wish = if fetch == Fetch::HeldPage {
@@ -177,9 +183,13 @@ impl Browser {
         } else {
             "answer"
         };
-        let (accept, mode, dest) = match fetch {
-            Fetch::Poll => ("application/json", "cors", "empty"),
-            _ => ("text/html,*/*;q=0.8", "navigate", "document"),
+        let is_poll = matches!(
+            fetch,
+            Fetch::Poll | Fetch::ForeignPoll | Fetch::Question(..)
+        );
+        let (accept, mode, dest) = match is_poll {
+            true => ("application/json", "cors", "empty"),
+            false => ("text/html,*/*;q=0.8", "navigate", "document"),
         };
         let mut request = Request::get(url)
             .header(
@@ -191,11 +201,13 @@ impl Browser {
             .header(TRIAL, format!("{} {wish}", url.host().unwrap_or_default()));
         request = match fetch {
             Fetch::Foreign => request,
+            Fetch::ForeignPoll => request.header("preau-trial-tag", gate::trial_tag(self.secret)),
             Fetch::FirstPage => request.header("preau-trial-key", format!("{:x}", self.secret)),
             _ => request.header("cookie", cookies.join("; ")),
         };
         request = match fetch {
-            Fetch::Poll => request,
+            Fetch::Question(name, value) => request.header(name, value),
+            _ if is_poll => request,
             Fetch::Prefetch => request.header("sec-purpose", "prefetch"),
             _ => request.header("upgrade-insecure-requests", "1"),
         };

@@ -63,7 +63,7 @@ impl Jar {
 
 /// Whether a host may set a cookie for a domain. Of the public suffixes, this knows only the
 /// top-level domains, and the one that French schools might try.
-fn covers(domain: &str, host: &str) -> bool {
+pub fn covers(domain: &str, host: &str) -> bool {
     let is_address = host.starts_with('[') || host.parse::<std::net::Ipv4Addr>().is_ok();
     let is_public = !domain.contains('.') || domain == "gouv.fr";
     host == domain || !is_address && !is_public && host.ends_with(&format!(".{domain}"))

@@ -4,13 +4,16 @@
 //! - `browser`: its requests
 //! - `jar`: a browser's rules for cookies
 //! - `address`: those for addresses
+//! - `policy`: those for a Content-Security-Policy
 
 mod address;
 mod browser;
 mod jar;
+mod policy;
 mod visit;
 
 use admin::cluster::Cluster;
+use admin::diagnosis::{Finding, Severity};
 use admin::output::counted;
 use api::v1::gate_question::Kind;
 use axum::http::Uri;
@@ -67,6 +70,12 @@ pub async fn check(cluster: &Cluster, url: &Uri, report: &mut Report) -> Option<
             "a trial visit at {names} (silent, or of 0.3.0 or older)"
         ));
     }
+    let advice = visitor.advice.iter().map(|(what, cure)| Finding {
+        severity: Severity::Warning,
+        problem: input::echo::message(&format!("The trial visit finds that {what}.")),
+        action: input::echo::message(cure),
+    });
+    report.advice.extend(advice);
     match ended {
         Err(Fault { step, what, cure }) => {
             let problem = format!("The trial visit fails at the step \"{step}\": {what}.");
@@ -111,6 +120,7 @@ async fn visit_all(visitor: &mut Visitor, gates: &[api::v1::AskedGate]) -> Resul
     if origin(visitor.url()) != first {
         visitor.check_balancer().await?;
     }
+    visitor.check_rules().await?;
     let gates = gates
         .iter()
         .filter(|it| it.answer.is_some() && visitor.may_be_at(&it.pool, &it.region));

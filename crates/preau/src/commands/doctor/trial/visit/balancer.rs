@@ -90,7 +90,7 @@ impl Visitor {
     }
 
     /// Returns `false` if a rate limit keeps it from sending enough requests.
-    async fn be_refused(&self, fetch: Fetch, url: &Uri) -> Result<bool, Fault> {
+    async fn be_refused(&self, fetch: Fetch<'_>, url: &Uri) -> Result<bool, Fault> {
         let began = Instant::now();
         let send = async || {
             self.browser

@@ -1,7 +1,9 @@
 //! The steps of a trial visit. Each judges what a user would get, and names the likely cause.
 
 mod balancer;
+mod other_hosts;
 mod portal;
+mod rules;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -15,6 +17,7 @@ use tokio::time::sleep;
 use super::address::{is_login, join, origin};
 use super::browser::{Answer, Browser, Fetch};
 use super::jar::Jar;
+use super::policy::blocks_inline_script;
 
 const ENTER: &str = "/preau/enter?";
 const POLL: &str = "/preau/turn";
@@ -45,6 +48,8 @@ pub struct Fault {
 
 pub struct Visitor {
     url: Uri,
+    /// Whether the operator has given the front page, which is an ordinary one at every portal.
+    is_front_page: bool,
     browser: Browser,
     step: &'static str,
     /// The pool and region of the gates that it has met.
@@ -60,6 +65,8 @@ pub struct Visitor {
     /// Checks that it could not make. `remarks` has the ones that the verdict doesn't need.
     pub unchecked: BTreeSet<String>,
     pub remarks: BTreeSet<String>,
+    /// Likely mistakes that some portals make on purpose, each with its cure.
+    pub advice: BTreeSet<(String, String)>,
     begun: BTreeSet<&'static str>,
     /// The most sessions that a gate has had. Gates of 0.4.0 don't say.
     sessions: Option<u64>,
@@ -68,6 +75,7 @@ pub struct Visitor {
 impl Visitor {
     pub fn new(url: Uri, secret: u64) -> Self {
         Self {
+            is_front_page: url.path() == "/" && url.query().is_none(),
             url,
             browser: Browser::new(secret),
             step: "",
@@ -79,6 +87,7 @@ impl Visitor {
             kept_out: None,
             unchecked: BTreeSet::new(),
             remarks: BTreeSet::new(),
+            advice: BTreeSet::new(),
             begun: BTreeSet::new(),
             sessions: Some(0),
         }
@@ -148,7 +157,7 @@ impl Visitor {
             else {
                 break;
             };
-            if next.host() != self.url.host() && (is_login(&next) || !self.has_gate(&next).await) {
+            if next.host() != self.url.host() && (is_login(&next) || !self.is_own(&next).await) {
                 break;
             }
             self.url = next;
@@ -212,13 +221,22 @@ impl Visitor {
             }
             (true, _) if !answer.stamp.is_empty() => "Check the gate's `limits`, and its /readyz.",
             (true, _) => PASS_ANSWER,
+            (false, _)
+                if answer
+                    .location()
+                    .is_some_and(|it| self.resolve(it).is_none()) =>
+            {
+                "If the portal is at that other host, give its address to --url. Otherwise users \
+                 get past the gate: look for a `bypass` rule, and check that the proxy asks it."
+            }
             (false, true) => {
                 "Users get past the gate. Look for a `bypass` rule that covers this address, and \
                  check that the proxy asks the gate about it, with the user's cookies."
             }
             (false, false) => {
                 "Users get past the gate. Check that the balancer and the proxy go through it, \
-                 with the user's cookies, and that it serves a region of yours."
+                 with the user's cookies, that it serves a region of yours, and that it doesn't \
+                 `observe`."
             }
         };
         self.fault(what, cure)
@@ -271,7 +289,7 @@ impl Visitor {
         // Without its script the page reloads itself, except in a sandbox and at a gate of 0.4.0.
         let needs_script = answer.body.contains("<noscript><meta");
         let stops_page = |it: &str| {
-            needs_script && blocks_script(it)
+            needs_script && blocks_inline_script(it)
                 || it.contains("sandbox") && !it.contains("allow-scripts")
         };
         if answer.all("content-security-policy").any(stops_page) {
@@ -319,24 +337,6 @@ impl Visitor {
         }
     }
 
-    /// Sends a small form without a seat. The gate must keep it, and the portal never gets it.
-    pub async fn send_form(&mut self) -> Result<(), Fault> {
-        self.begin("send a form while it waits");
-        self.browser.jar = Jar::default();
-        let answer = self.send(Fetch::Form, &self.url.clone()).await?;
-        if answer.body.contains("id=\"kept\"") {
-            return Ok(());
-        }
-        let what = format!(
-            "it gets {}, and not the page that keeps the form",
-            answer.status
-        );
-        Err(self.fault(
-            what,
-            "Let the proxy ask the gate with the method and without Content-Length. Check `rules`.",
-        ))
-    }
-
     /// Has the gate hold two requests, as it does while a slot is on its way.
     pub async fn wait_for_slot(&mut self) -> Result<(), Fault> {
         self.begin("wait 4 s for a slot");
@@ -358,7 +358,7 @@ impl Visitor {
     }
 
     /// Requests a path below `/preau/`, which only a gate can answer.
-    async fn ask_gate(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
+    async fn ask_gate(&mut self, fetch: Fetch<'_>, url: &Uri) -> Result<Answer, Fault> {
         let answer = self.send(fetch, url).await?;
         let Some(gate) = answer
             .stamp
@@ -387,7 +387,7 @@ impl Visitor {
     }
 
     /// Makes a request, and fails on what the gate says of it.
-    async fn send(&mut self, fetch: Fetch, url: &Uri) -> Result<Answer, Fault> {
+    async fn send(&mut self, fetch: Fetch<'_>, url: &Uri) -> Result<Answer, Fault> {
         let answer = self
             .browser
             .send(fetch, url)
@@ -449,15 +449,6 @@ impl Visitor {
         Ok(has_token)
     }
 
-    /// Whether a gate serves another origin. The request carries no secret.
-    async fn has_gate(&self, url: &Uri) -> bool {
-        let Some(poll) = join(url, POLL) else {
-            return false;
-        };
-        let answer = self.browser.send_once(Fetch::Foreign, &poll).await;
-        answer.is_ok_and(|it| it.body.contains("\"ask_in_s\""))
-    }
-
     /// Shows the progress, and returns whether the step is new.
     fn begin(&mut self, step: &'static str) -> bool {
         self.step = step;
@@ -466,6 +457,10 @@ impl Visitor {
             note(&format!("trial visit: {step}"));
         }
         is_new
+    }
+
+    fn advise(&mut self, what: impl Into<String>, cure: impl Into<String>) {
+        self.advice.insert((what.into(), cure.into()));
     }
 
     fn no_answer(&self, url: &Uri, why: &str) -> Fault {
@@ -498,17 +493,4 @@ impl Visitor {
             cure: cure.into(),
         }
     }
-}
-
-/// Whether a policy forbids a script in the page. The gate's own names that script by its hash.
-fn blocks_script(policy: &str) -> bool {
-    let directive = |name| {
-        policy
-            .split(';')
-            .find(|it| it.trim_start().starts_with(name))
-    };
-    let scripts = directive("script-src").or_else(|| directive("default-src"));
-    scripts.is_some_and(|it| {
-        !it.contains("'sha256-") && (it.contains("'nonce-") || !it.contains("'unsafe-inline'"))
-    })
 }

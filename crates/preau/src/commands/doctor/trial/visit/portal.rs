@@ -1,13 +1,13 @@
 //! The steps of a visit that has its seat: they judge where a browser lands.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use axum::http::{StatusCode, Uri};
+use cookie::Cookie;
 
-use super::{
-    Answer, ENTER, Fault, Fetch, MAX_REDIRECTS, PASS_COOKIES, Visitor, is_login, join, origin,
-};
+use super::super::address::is_inner;
+use super::super::policy::blocks_session_script;
+use super::{Answer, ENTER, Fault, Fetch, MAX_REDIRECTS, PASS_COOKIES, Visitor, join, origin};
 
 /// Most pages for each gate, until the portal has answered through all of them.
 const PAGES_PER_GATE: usize = 8;
@@ -99,8 +99,13 @@ impl Visitor {
     async fn follow(&mut self, mut answer: Answer) -> Result<Option<Uri>, Fault> {
         self.begin("follow the portal's redirects");
         let (home, mut url) = (origin(&self.url), self.url.clone());
+        let seat = answer.cookie().map(Cookie::into_owned);
         for _ in 0..MAX_REDIRECTS {
-            let Some(next) = answer.location().and_then(|it| join(&url, it)) else {
+            let next = answer.location().and_then(|it| join(&url, it));
+            if origin(&url) == home && url != self.url {
+                self.check_rules_of(&url, next.is_none()).await?;
+            }
+            let Some(next) = next else {
                 return match origin(&url) == home {
                     true => Ok(self.land(url, &answer)),
                     false => self.land_elsewhere(&url).map(|()| None),
@@ -109,16 +114,7 @@ impl Visitor {
             url = next;
             answer = if origin(&url) == home {
                 self.open(&url).await?
-            } else if is_login(&url) {
-                self.remarks
-                    .insert(format!("the login at {}", origin(&url)));
-                return Ok(None);
-            } else if self.has_gate(&url).await {
-                let what = format!(
-                    "{}, where the portal sends users (try it too)",
-                    origin(&url)
-                );
-                self.unchecked.insert(what);
+            } else if self.ends_at_other_host(&url, seat.as_ref()).await? {
                 return Ok(None);
             } else if let Ok(answer) = self.browser.send_once(Fetch::Foreign, &url).await {
                 answer
@@ -147,14 +143,22 @@ impl Visitor {
                 url.path()
             ));
         }
+        let policies = page.all("content-security-policy");
+        if let Some(directive) = blocks_session_script(policies, &page.body, &url) {
+            let what = format!(
+                "the Content-Security-Policy of {} blocks session.js, so users get no warning of \
+                 a session's end",
+                url.path()
+            );
+            self.advise(what, format!("Let the policy's {directive}."));
+        }
         Some(url)
     }
 
     /// Fails if an address without a gate seems to be the portal's own.
     fn land_elsewhere(&mut self, url: &Uri) -> Result<(), Fault> {
-        let (host, there) = (url.host().unwrap_or_default(), origin(url));
-        let is_inner = !host.contains('.') || host.parse::<IpAddr>().is_ok();
-        if is_inner || url.host() == self.url.host() || url.path() == self.url.path() {
+        let there = origin(url);
+        if is_inner(url) || url.host() == self.url.host() || url.path() == self.url.path() {
             let what = format!("the portal sends users to {there}, where no gate counts them");
             return Err(self.fault(what, OWN_ADDRESS));
         }
