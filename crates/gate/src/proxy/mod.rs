@@ -106,7 +106,8 @@ impl Proxy {
         let session = id.filter(|_| matches!(admitted.basis, Basis::Session));
         // Images and scripts would hide that pages are slow, because they often come from a cache.
         // Forms don't count, because an upload also fails if its user gives up.
-        let is_watched = self.watches && kind == RequestKind::Page && !admitted.user.is_trial;
+        let is_trial = admitted.user.is_trial;
+        let is_watched = self.watches && kind == RequestKind::Page && !is_trial;
         let slow_after = is_watched.then(|| admission.slow_after()).flatten();
         // A page that needs no slot, such as a public one, has no session to speak of.
         let is_free = matches!(admitted.basis, Basis::Bypass);
@@ -142,11 +143,14 @@ impl Proxy {
             answer.unwrap_or(Err(Failure::Timeout))
         };
 
-        admission.problems.count_portal(match &answer {
+        let fault = match &answer {
             Ok(it) if it.status().is_server_error() => Some(format!("it answers {}", it.status())),
             Ok(_) | Err(Failure::Refused(_)) => None,
             Err(failure) => Some(failure.explain()),
-        });
+        };
+        if !is_trial {
+            admission.problems.count_portal(fault);
+        }
         if let Some(sent) = sent.filter(|_| session.is_some())
             && answer.as_ref().is_ok_and(|it| it.status().is_success())
         {

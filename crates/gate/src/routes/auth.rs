@@ -138,6 +138,7 @@ fn target<'a>(
     let target = room.requests.load().forwarded_target(parts, names);
     if target.is_none()
         && parts.headers.contains_key(&names.uri)
+        && room.trials.shown(&parts.headers).is_none()
         && let Some(untrusted) = room.untrusted(peer(parts))
     {
         room.note_untrusted(untrusted);

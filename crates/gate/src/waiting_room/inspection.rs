@@ -9,7 +9,7 @@ use client::tokens::TokenError;
 
 use super::WaitingRoom;
 use crate::config::{Action, Rule};
-use crate::request::Target;
+use crate::request::{Content, Target};
 
 /// Header with the path and query of a page, for whose rules the visit asks.
 const PAGE: &str = "preau-trial-page";
@@ -31,8 +31,14 @@ impl WaitingRoom {
             let reader = self.requests.load();
             let (rules, address) = (reader.rules(), reader.user(peer, headers).address);
             for (key, method) in [("page", Method::GET), ("form", Method::POST)] {
-                let uri = page.as_bytes();
-                let rule = Target { method, host, uri }.rule(rules, address);
+                let (uri, content) = (page.as_bytes(), Content::Unseen);
+                let rule = Target {
+                    method,
+                    host,
+                    uri,
+                    content,
+                }
+                .rule(rules, address);
                 facts.extend(rule.and_then(|it| describe(rules, it)).map(|it| (key, it)));
             }
             facts.extend(of_host(rules, host.trim_end_matches('.')));

@@ -24,7 +24,7 @@ impl Admission {
             if beats >= BEATS_TO_WARN && wanted.robot.is_none() {
                 let text = format!(
                     "a proxy's machine checks {}, which fails in a full portal; let it check \
-                     /preau/ready, or give that path a bypass rule",
+                     /preau/ready",
                     without_secrets(path)
                 );
                 self.problems.note(Warning, "health_check", text);
