@@ -98,13 +98,19 @@ const CASES = {
     await banner(pupil, 'Êtes-vous toujours là');
     assert.deepEqual(await hidden(pupil), []);
     await banner(pupil, 'Votre tour est terminé');
+    await banner(pupil, 'déconnectez-vous');
     assert.deepEqual(await hidden(pupil), []);
 
     await pupil.evaluate(`document.body.insertAdjacentHTML('afterbegin', '${GRID}')`);
     assert.notDeepEqual(await hidden(pupil), []);
     await expectEachControlToComeFree(pupil);
     await pupil.setViewportSize({ width: 360, height: 640 });
-    await pupil.click('.preau-stay');
+    // The script has only just asked, and must still queue her within seconds.
+    await pupil.waitForResponse(/\/preau\/turn/);
+    await sleep(1_000);
+    const joined = pupil.waitForRequest(/join=1/, { timeout: 30_000 });
+    await pupil.press('#text', 'End');
+    await joined;
     await banner(pupil, 'file d’attente');
     await expectEachControlToComeFree(pupil);
 
@@ -139,6 +145,7 @@ const CASES = {
     assert.equal(await computer.locator('.preau-banner').count(), 0);
     await computer.locator('#user').pressSequentially('third');
     await banner(computer, 'file d’attente');
+    assert.equal(await computer.textContent('.preau-left'), '');
     await next.waitForSelector('#text');
     await computer.fill('#secret', 's3cret');
     await computer.click('#enter');

@@ -50,8 +50,7 @@ over-title = Your turn is over
 over-what = Your place on { $service } can go to someone else.
 over-then = To come back, join the queue again. If there is room, you will get in at once.
 no-logout = This page does not log you out. If you are still logged in on a shared computer, close all of the browser’s windows before you leave.
-logout-delivered = Your request to log out has reached the portal. If the portal asked you to
-    confirm and you did not, you are still logged in. On a shared computer, close the browser too.
+logout-delivered = Your request to log out has reached the portal. If the portal asked you to confirm and you did not, you are still logged in. On a shared computer, close the browser too.
 logout-refused = You are not logged out yet. Wait for your turn, or close all of the browser’s windows before you leave this computer.
 
 seated-title = Your session is open
@@ -134,13 +133,14 @@ kept-queue = Wait in a new tab
 delivered = What you sent was passed on to { $service }. You don’t need to send it again.
 unfinished = If you have work open in another tab, finish it first: it can still be saved, but not after you have joined the queue again.
 unsaved = Keep this page open: your latest changes may not be saved.
+still-logged-in = Before you leave a shared computer, log out.
 outage-title = The site is not answering
 outage-what = There is a problem with { $service }, not with your device. You don’t need to queue again: leave this page open.
 outage-retry = Try again now
 outage-unsent = What you sent has not arrived, but it is not lost: this tab keeps it. In a minute, reload this page with your browser’s button, and agree to send the data again.
 outage-sent = We don’t know whether what you sent has arrived. This tab keeps it. In a minute, check in another tab. If it is missing, reload this page and agree to send the data again.
 back-title = You are in again
-back-what = You can save your work now. If the page no longer responds, copy your text and reload it.
+back-what = You can save your work now, or send it again. If the page no longer responds, copy your text and reload it.
 idle-title = Are you still there?
 idle-what = Without activity, your session ends in { $time }.
 idle-stay = I am here

@@ -52,9 +52,7 @@ over-title = Votre tour est terminé
 over-what = Votre place sur { $service } peut servir à quelqu’un d’autre.
 over-then = Pour revenir, reprenez la file. S’il reste de la place, vous entrerez tout de suite.
 no-logout = Cette page ne vous déconnecte pas. Si votre compte est encore ouvert sur un ordinateur partagé, fermez toutes les fenêtres du navigateur avant de partir.
-logout-delivered = Le portail a reçu votre demande de déconnexion. S’il attendait une confirmation
-    que vous n’avez pas donnée, votre compte reste ouvert. Sur un ordinateur partagé, fermez aussi
-    le navigateur.
+logout-delivered = Le portail a reçu votre demande de déconnexion. S’il attendait une confirmation que vous n’avez pas donnée, votre compte reste ouvert. Sur un ordinateur partagé, fermez aussi le navigateur.
 logout-refused = Votre compte est encore ouvert. Attendez votre tour, ou fermez toutes les fenêtres du navigateur avant de quitter cet ordinateur.
 
 seated-title = Votre session est ouverte
@@ -141,13 +139,14 @@ kept-queue = Attendre dans un nouvel onglet
 delivered = Votre envoi a été transmis. Inutile de le refaire.
 unfinished = Si un travail est ouvert dans un autre onglet, terminez-le d’abord : il peut encore être enregistré, mais plus une fois que vous aurez repris la file.
 unsaved = Gardez cette page ouverte : vos dernières modifications ne sont peut-être pas enregistrées.
+still-logged-in = Avant de quitter un ordinateur partagé, déconnectez-vous.
 outage-title = Le site ne répond pas
 outage-what = Le problème ne vient pas de votre appareil : { $service } ne répond pas. Inutile de reprendre la file : laissez cette page ouverte.
 outage-retry = Réessayer maintenant
 outage-unsent = Votre envoi n’est pas arrivé, mais il n’est pas perdu : cet onglet le garde. Dans une minute, rechargez cette page avec le bouton de votre navigateur, et acceptez de renvoyer les données.
 outage-sent = Nous ne savons pas si votre envoi est arrivé. Cet onglet le garde. Dans une minute, vérifiez dans un autre onglet. S’il manque, rechargez cette page et acceptez de renvoyer les données.
 back-title = C’est de nouveau votre tour
-back-what = Vous pouvez maintenant enregistrer votre travail. Si la page ne répond plus, copiez votre texte et rechargez-la.
+back-what = Vous pouvez maintenant enregistrer votre travail, ou le renvoyer. Si la page ne répond plus, copiez votre texte et rechargez-la.
 idle-title = Êtes-vous toujours là ?
 idle-what = Sans activité, votre session se termine dans { $time }.
 idle-stay = Je suis là

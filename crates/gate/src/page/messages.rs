@@ -124,7 +124,10 @@ impl Page {
                 )
             }
             (State::Seated, _) if was_out => ("back-title", text("back-what"), None),
-            _ if state.is_gone() => ("over-title", text("unsaved"), Some("again")),
+            _ if state.is_gone() => {
+                let body = ["unsaved", "still-logged-in"].map(text).join(" ");
+                ("over-title", body, Some("again"))
+            }
             _ if state.is_queued_here() => ("waiting-title", text("unsaved"), None),
             _ => return None,
         };

@@ -86,7 +86,11 @@
       parts.push(button('preau-close', words.close, function () { close(state); }));
       parts.forEach(function (part) { banner.appendChild(part); });
     }
-    banner.querySelector('.preau-left').textContent = words.text || words.left;
+    // A login page has no work to save, and no one to log out.
+    var isLogin = document.querySelector('[type=password]') && !document.querySelector('textarea');
+    var isOfWork = isOut || state === 'back';
+    banner.querySelector('.preau-left').textContent =
+      isLogin && isOfWork ? '' : words.text || words.left;
     if (isNew) place();
   }
 
@@ -152,7 +156,9 @@
     typed = true;
     used();
     var isUrgent = !askedAt || isOut || shown === 'seated';
-    if (isNext || isUrgent && Date.now() - askedAt > (isOut ? 5000 : 500)) ask();
+    var pause = askedAt + (isOut ? 5000 : 500) - Date.now();
+    if (isNext || isUrgent && pause < 0) ask();
+    else if (isUrgent) later(pause / 1000);
   }
   // Tells the gate that a form is a login, which must not wait in this tab.
   function submitted(event) {
@@ -217,6 +223,7 @@
   document.addEventListener('visibilitychange', function () {
     if (!document.hidden && due && Date.now() >= due) ask();
   }, false);
+  window.addEventListener('resize', function () { if (banner) place(); }, false);
   window.addEventListener('blur', function () { listen(window); }, false);
   listen(window);
   // A user who opens a page is there. The first poll turns a borrowed slot into their session.
