@@ -9,4 +9,6 @@ export default [
     files: ["console/**/*.js"],
     languageOptions: { sourceType: "module", globals: globals.browser },
   },
+  // The gate joins this file with the script that calls it.
+  { files: ["console/placement.js"], languageOptions: { sourceType: "script" } },
 ];

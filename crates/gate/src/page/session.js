@@ -87,7 +87,8 @@
       parts.forEach(function (part) { banner.appendChild(part); });
     }
     // A login page has no work to save, and no one to log out.
-    var isLogin = document.querySelector('[type=password]') && !document.querySelector('textarea');
+    var secret = document.querySelector('[type=password]');
+    var isLogin = secret && secret.offsetWidth && !document.querySelector('textarea');
     var isOfWork = isOut || state === 'back';
     banner.querySelector('.preau-left').textContent =
       isLogin && isOfWork ? '' : words.text || words.left;

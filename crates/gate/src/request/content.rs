@@ -151,8 +151,8 @@ mod tests {
 
     #[test]
     fn logins_of_common_applications_have_a_password_and_work_has_none() {
-        let names = "_pass password pwd wpPassword j_password auth%5Bpassword%5D user_pass userPass \
-            PASSWD mot_de_passe motDePasse mdp pass2 u=lea&p";
+        let names = "_pass password pwd wpPassword j_password auth%5Bpassword%5D user_pass \
+            userPass PASSWD mot_de_passe motDePasse mdp pass2 u=lea&p";
         for name in names.split_whitespace() {
             assert!(form(&format!("a=b&{name}=s3cret")).has_password(), "{name}");
         }

@@ -1,6 +1,6 @@
 //! Tells a page's polls from its user's work, where both are posted.
 //!
-//! A late poll would use up the loans that are meant for work. And while the gate holds it, some
+//! A late poll would use up the loans for late work. And while the gate holds it, some
 //! pages ignore every click, also the one that logs out.
 
 use std::hash::{Hash as _, Hasher as _};

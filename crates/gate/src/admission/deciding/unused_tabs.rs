@@ -49,7 +49,7 @@ impl Admission {
     }
 }
 
-/// Where a session has tabs that the script can't see, on other hosts or devices, its word ends no
+/// If a session has tabs that the script can't see, on other hosts or devices, its word ends no
 /// session. It only keeps the polls of its own tabs from counting as activity.
 impl Admission {
     /// Notes for how long some tabs have been unused. Returns whether the session, which has

@@ -56,7 +56,7 @@ impl Visitor {
             return Ok(());
         }
         let unsure = format!("whether a seat holds at {there} too");
-        // Tried at the gate's own address, a portal may only be sending the visit to its public one.
+        // Tried at the gate's own address, a portal may only redirect to its public one.
         if is_inner(&self.url) && !is_inner(url) {
             let what = format!("{unsure} (give --url the address that users open)");
             self.unchecked.insert(what);
