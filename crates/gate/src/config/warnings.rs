@@ -176,9 +176,13 @@ fn rule_warning(rules: &[Rule], at: usize) -> Option<String> {
     let (rule, nth) = (&rules[at], at + 1);
     if let Some(what) = whole_portal(rule) {
         let harm = rule.action.harm();
+        let other = match rule.action {
+            Action::Bypass => "your servers' `networks` (any user can add a `query`)",
+            _ => "a `query`",
+        };
         return Some(format!(
             "rules: rule {nth} covers every {what}, so {harm}; give it a `path` longer than \"/\", \
-             which includes all others, or a `query`"
+             which includes all others, or {other}"
         ));
     }
     let first = rules[..at].iter().position(|it| covers(it, rule))?;
@@ -193,7 +197,8 @@ fn whole_portal(rule: &Rule) -> Option<&'static str> {
     let has_everyone = |all: &Vec<Network>| all.iter().any(|it| it.0.prefix_len() == 0);
     let is_for_all = rule.host.is_none()
         && rule.path.as_deref().is_none_or(|it| it == "/")
-        && rule.query.as_ref().is_none_or(|it| it.starts_with('!'))
+        // A user who wants to get past the queue can add any parameter.
+        && (rule.action == Action::Bypass || rule.query.as_ref().is_none_or(|it| it.starts_with('!')))
         && rule.networks.as_ref().is_none_or(has_everyone);
     let has = |method| {
         let is_it = |it: &String| it.eq_ignore_ascii_case(method);

@@ -209,6 +209,10 @@ fn gate_check_warns_of_settings_that_cannot_work() {
         ("rules = [{ action = 'bypass', path = '/' }]", "every page"),
         ("rules = [{ action = 'work', path = '/' }]", "every page"),
         (
+            "rules = [{ action = 'bypass', query = 'a=b' }]",
+            "any user can add",
+        ),
+        (
             "rules = [{ action = 'logout', query = '!id' }]",
             "every page",
         ),

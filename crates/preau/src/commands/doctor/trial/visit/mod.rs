@@ -230,8 +230,8 @@ impl Visitor {
                  get past the gate: look for a `bypass` rule, and check that the proxy asks it."
             }
             (false, true) => {
-                "Users get past the gate. Look for a `bypass` rule that covers this address, and \
-                 check that the proxy asks the gate about it, with the user's cookies."
+                "Users get past the gate. Look for a `bypass` rule that covers this address, or a \
+                 `logout` rule, and check that the proxy asks the gate, with the user's cookies."
             }
             (false, false) => {
                 "Users get past the gate. Check that the balancer and the proxy go through it, \

@@ -8,9 +8,11 @@ use super::{Answer, ENTER, Fault, Fetch, Jar, POLL, Visitor};
 
 const NARROW: &str = "Give that rule a `path` or `query` that ordinary requests don't have. A path \
                       includes those below it.";
+/// A `query` narrows no `bypass` rule, because any user can add one.
+const NARROW_BYPASS: &str = "Give that rule a longer `path`, or only servers' `networks`.";
 const OLD_GATE: &str = "a gate is of 0.5.0 or older";
 const UNSEEN: [&str; 3] = [
-    "the pages behind the login and their polls",
+    "the pages behind the login and their polls and rules",
     "hosts to which the portal only links",
     "calls from your other servers",
 ];
@@ -57,14 +59,16 @@ impl Visitor {
             );
         }
         if let Some(rule) = Named::read(&front, "page") {
-            return Err(self.fault(rule.covers("every page"), NARROW));
+            let is_bypass = rule.action == Action::Bypass;
+            let cure = if is_bypass { NARROW_BYPASS } else { NARROW };
+            return Err(self.fault(rule.covers("every page"), cure));
         }
         // LemonLDAP::NG takes a password at any path of its host.
         let is_login_host = |it: &Named| it.action == Action::Login && it.has_host;
         if let Some(rule) = Named::read(&front, "form").filter(|it| !is_login_host(it)) {
             let cure = match rule.action {
                 Action::Login => "Give that rule the login's `host`, or its form's `path`.",
-                Action::Bypass => "Give that rule a longer `path`, or only servers' `networks`.",
+                Action::Bypass => NARROW_BYPASS,
                 _ => NARROW,
             };
             return Err(self.fault(rule.covers("every form"), cure));
@@ -88,7 +92,9 @@ impl Visitor {
                 Action::Login | Action::Bypass if !is_last => {}
                 Action::Login => self.advise(what, "Give that rule methods = [\"POST\"]."),
                 // A portal may begin with a page that is public on purpose.
-                Action::Bypass => self.advise(what, format!("Unless it is public: {NARROW}")),
+                Action::Bypass => {
+                    self.advise(what, format!("Unless it is public: {NARROW_BYPASS}"))
+                }
                 _ if self.is_front_page => return Err(self.fault(what, NARROW)),
                 _ => self.advise(what, format!("If it is an ordinary page: {NARROW}")),
             }
