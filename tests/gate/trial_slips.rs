@@ -1,5 +1,5 @@
-//! What a trial visit says of a school's rules and hosts, before a mock of an application that has
-//! all of its pages at `/`.
+//! The trial visit's verdicts on a school's rules and hosts. The portal is a mock that has all of
+//! its pages at `/`.
 
 use std::sync::{Arc, Mutex};
 
@@ -23,7 +23,7 @@ const CAS: &str = include_str!("../../deploy/rules/cas.toml");
 #[derive(Clone, Default)]
 struct Mock {
     port: u16,
-    /// Where the front page redirects to, unless this is empty.
+    /// Target of the front page's redirect; empty for none.
     target: Arc<Mutex<String>>,
     headers: Arc<Mutex<String>>,
 }
@@ -56,7 +56,7 @@ impl Mock {
     }
 }
 
-/// What `doctor` must say, with some of its words.
+/// The expected verdict of `doctor`, with some of its words.
 #[derive(Debug, Clone, Copy)]
 enum Verdict<'a> {
     /// Neither a finding nor advice. The words are under "Not checked".

@@ -13,7 +13,7 @@ function keepClear(banner) {
     '[tabindex],[contenteditable],[role=button],[role=link],[role=tab],[role=menuitem]';
   var MARGIN = 8;
   var LOOK_MS = 2000;
-  // Where every place hides a control, the banner moves on after this many looks.
+  // If every place hides a control, the banner moves on after this many looks.
   var LOOKS = 4;
   var looks = 0;
 

@@ -92,7 +92,7 @@ impl WaitingRoom {
         };
         let path = wanted.path.split('?').next().unwrap_or_default();
         let query = (wanted.operation.clone()).or_else(|| operation(&wanted.path, Content::Unseen));
-        // Where all requests have one path, the user's own would break the rhythm of the polls.
+        // Each operation has its own rhythm, because the user's requests may share the polls' path.
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         let rhythm = self.admission.rhythm(hasher.hash_one((id, &query)), path);
         if rhythm.beats >= BEATS
