@@ -7,6 +7,7 @@ use axum::http::Method;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use testkit::network::{ALL, Links, Proxies};
 use testkit::paths::repository;
 use testkit::{Cluster, eventually};
 use tokio::time::sleep;
@@ -138,26 +139,40 @@ async fn any_gate_takes_any_call_and_portals_share_the_queue_with_browsers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_at_once_give_a_user_one_place_while_a_gate_dies() {
     let mut site = start(3, "", 3).await;
-    site.cluster
-        .run(&["pool", "pause", POOL, "--reason", "Test."]);
-    for gate in 0..3 {
-        wait_for(
-            &site,
-            gate,
-            json!({ "user": "a" }),
-            ("state", "paused".into()),
-        )
-        .await;
-    }
+    pause(&site).await;
     // Until their next pull, the others take this gate for running.
     site.kill_gate(2);
+    check_one_place_each(&site, &[0, 1]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_at_once_give_a_user_one_place_over_slow_links() {
+    let (cluster, proxies) = (Cluster::start(1).await, Proxies::new(Links::new(1)));
+    let settings = settings(&cluster, "", &[("portal", PORTAL.into())]);
+    let mut site = Site::prepare(cluster, "", &settings, 3, 3).await;
+    site.start_gates_behind(&proxies).await;
+    pause(&site).await;
+    let one_way = Duration::from_millis(150);
+    proxies.links.delay(ALL, ALL, one_way, Duration::ZERO);
+    check_one_place_each(&site, &[0, 1, 2]).await;
+}
+
+async fn pause(site: &Site) {
+    let pause = ["pool", "pause", POOL, "--reason", "Test."];
+    site.cluster.run(&pause);
+    for gate in 0..3 {
+        let paused = ("state", "paused".into());
+        wait_for(site, gate, json!({ "user": "a" }), paused).await;
+    }
+}
+
+/// Asks for each of many new users at all these gates at once.
+async fn check_one_place_each(site: &Site, gates: &[usize]) {
     let users = Vec::from_iter((0..40).map(|nth| format!("user-{nth}")));
-    let at_both = users
-        .iter()
-        .map(|user| join_all([0, 1].map(|gate| acquire(&site, gate, user))));
-    for answers in join_all(at_both).await {
-        let [first, second] = [0, 1].map(|at| id(answers[at]["token"].as_str().unwrap()));
-        assert_eq!(first, second);
+    let at_all = |user| join_all(gates.iter().map(move |&gate| acquire(site, gate, user)));
+    for answers in join_all(users.iter().map(|user| at_all(user))).await {
+        let ids = Vec::from_iter(answers.iter().map(|it| id(it["token"].as_str().unwrap())));
+        assert!(ids.iter().all(|it| *it == ids[0]), "{ids:?}");
     }
 }
 

@@ -177,6 +177,11 @@ impl Gate {
         home.filter(|&home| home != self.issuer)
     }
 
+    /// Whether this gate gives way if it and `gate` are about to give one user a place.
+    pub fn yields_to(&self, gate: u32) -> bool {
+        self.issuer < gate
+    }
+
     /// Returns how many users of a class wait at other gates and arrived before a second.
     pub fn ahead(&self, class: u8, second: u32) -> u64 {
         let curves = self.peers.values();

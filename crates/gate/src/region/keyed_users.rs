@@ -70,17 +70,31 @@ impl Region {
         intent: &mut Option<Intent<'a>>,
     ) -> Target {
         let peers = front_end.peers();
-        for most_ms in BACKOFF_MS {
-            *intent = Some(self.intents.note(key));
-            match self.places(front_end, user).await.first() {
-                Some((Standing::INTENDED, _)) => *intent = None,
+        // Only one of two rivals withdraws. If both did, they would collide again and again on a
+        // link that is slower than their pauses.
+        let (mut winner, mut pauses) = (None, BACKOFF_MS.into_iter());
+        loop {
+            if winner.is_none() {
+                *intent = Some(self.intents.note(key));
+            }
+            let places = self.places(front_end, user).await;
+            match places.first() {
+                Some((Standing::INTENDED, _)) => {}
                 Some(&(_, gate)) => return Target::surely(gate),
+                // The rival has given up, and this gate has yet to search with an intent.
+                None if winner.is_some() => {}
                 None if peers.with(|it, _| it.is_retiring()) => break,
                 None => return Target::surely(None),
             }
+            let rival = places.iter().filter_map(|it| it.1).max();
+            winner = rival.filter(|&gate| peers.with(|it, _| it.yields_to(gate)));
+            if winner.is_some() {
+                *intent = None;
+            }
+            let Some(most_ms) = pauses.next() else { break };
             sleep(Duration::from_millis(fastrand::u64(..most_ms))).await;
         }
-        Target::surely(peers.home(key.number()))
+        Target::surely(winner.or_else(|| peers.home(key.number())))
     }
 
     /// Notes that users are active, and returns the session of each.
