@@ -230,14 +230,20 @@ impl<const L: usize> BySecond<L> {
 
     /// Adds a user behind all others of the same second.
     pub fn push(&mut self, slab: &mut Slab, at: u32, second: u32) {
+        let group = match self.seconds.get_mut(&second) {
+            Some(group) => group,
+            None => {
+                // The second need not be the last: a user may come with an older ticket.
+                let ahead = u32::try_from(self.ahead(second)).unwrap_or(NONE);
+                self.seconds.entry(second).or_insert(Group {
+                    first: NONE,
+                    last: NONE,
+                    users: 0,
+                    ahead,
+                })
+            }
+        };
         self.users += 1;
-        let ahead = u32::try_from(self.users - 1).unwrap_or(NONE);
-        let group = self.seconds.entry(second).or_insert(Group {
-            first: NONE,
-            last: NONE,
-            users: 0,
-            ahead,
-        });
         slab[at].links[L] = Link {
             before: group.last,
             after: NONE,

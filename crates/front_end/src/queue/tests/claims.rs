@@ -89,6 +89,37 @@ fn a_claimed_user_is_never_at_two_front_ends() {
 }
 
 #[test]
+fn users_who_come_with_older_tickets_count_no_later_user_as_ahead() {
+    let mut here = queue(quiet(), &grant(20, 0, &[]));
+    let tokens = [14, 12, 10].map(|second| ForeignToken {
+        id: second.into(),
+        issuer: 9,
+        class: 0,
+        second,
+        start_s: None,
+    });
+    let newcomer = expect_waiting(here.arrive(at(20), 0));
+    for token in tokens {
+        here.claim(at(20), token);
+    }
+    here.report(at(20));
+    let claims = tokens.map(|it| (it.id, quota::ClaimState::Granted));
+    let granted = QueueGrant {
+        claims: claims.into(),
+        ..grant(20, 0, &[])
+    };
+    here.granted(at(20), LATE, &granted);
+    let ahead = |state| match state {
+        UserState::Waiting(place) => place.ahead,
+        other => panic!("{other:?}"),
+    };
+    // Positions are counted once a second, and all this happens within one.
+    assert_eq!(ahead(here.claim(at(20), tokens[2])), 0);
+    assert_eq!(ahead(here.poll(at(20), newcomer.id)), 3);
+    assert_eq!(ahead(here.poll(at(21), tokens[0].id)), 2);
+}
+
+#[test]
 fn a_session_continues_at_another_front_end_ahead_of_its_queue() {
     let mut b = queue(quiet(), &grant(50, 0, &[]));
     expect_waiting(b.arrive(at(50), 0));
