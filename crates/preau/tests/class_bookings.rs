@@ -330,6 +330,23 @@ async fn operator_ends_only_her_own_overrides_and_is_told_whom_to_ask_for_the_ot
     run(&cluster, "corse", "pool reset ent").failed(1);
 }
 
+#[tokio::test]
+async fn operator_can_follow_the_advice_that_ends_her_closure() {
+    let cluster = with_operators().await;
+    let close = |region| format!("pool close ent --region {region} --reason works");
+    for region in ["bretagne", "corse"] {
+        run(&cluster, region, &close(region)).ok();
+    }
+    let said = run(&cluster, "corse", "pool reset ent --region corse").ok();
+    let (_, advice) = said.trim().split_once("to end that: preau ").expect(&said);
+    run(&cluster, "corse", advice).ok();
+    let mode = |region| {
+        let line = format!("region show ent {region} --output json");
+        run(&cluster, "admin", &line).json()["mode"].take()
+    };
+    assert_eq!([mode("bretagne"), mode("corse")], ["closed", "open"]);
+}
+
 #[test]
 fn plan_shows_the_hours_of_the_guarantee_and_names_a_wrong_booking() {
     let file = [BUDGET, TEACHERS].concat();

@@ -15,7 +15,8 @@ use quota::{EditPool, PoolEdit};
 ///
 /// Modes and the capacity become what the calendar has made of them in the meantime. A region's
 /// own pause or limit stays, unless you name that region or pass --all. A plain `open` or `close`
-/// lasts until its place's next entry, unless you pass --all.
+/// lasts until its place's next entry, unless you pass --all. With --region, --all ends only those
+/// of that region.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -28,7 +29,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
     /// Also end the pauses and limits of single regions, and each plain `open` and `close`.
-    #[arg(long, conflicts_with = "region")]
+    #[arg(long)]
     all: bool,
     #[command(flatten)]
     cluster: cluster::Args,
@@ -59,7 +60,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             }
             _ => String::new(),
         };
-        let (changes, rates) = match args.all {
+        let (changes, rates) = match args.all && region.is_none() {
             true => (
                 pool.overrides
                     .iter()
@@ -76,13 +77,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         edits.extend(rates.into_iter().map(v1::Edit::from));
         if let Some((_, layers)) = live.layered() {
             said += &by_hand_text(layers, region.as_deref(), args.all);
-            edits.extend(
-                layers
-                    .plain_modes
-                    .iter()
-                    .filter(|_| args.all)
-                    .filter_map(end),
-            );
+            let plain = layers.plain_modes.iter().filter_map(|it| it.mode.as_ref());
+            let plain = plain.filter(|it| args.all && (region.is_none() || it.region == place));
+            edits.extend(plain.filter_map(end));
         }
         Ok(edits)
     };
@@ -93,8 +90,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     })
 }
 
-fn end(plain: &v1::PlainMode) -> Option<v1::Edit> {
-    let it = plain.mode.as_ref()?;
+fn end(it: &v1::SetMode) -> Option<v1::Edit> {
     let setting = v1::Overridable::new("mode", &it.region, &it.class).known()?;
     Some(EditPool::new(&it.pool, PoolEdit::EndOverride(setting)).into())
 }
@@ -105,10 +101,12 @@ fn by_hand_text(layers: &v1::PoolLayers, region: Option<&str>, ends: bool) -> St
     let all = all.filter(|it| region.is_none() || it.region.as_deref() == region);
     String::from_iter(all.map(|it| match ends {
         true => format!("\nended too: {}", it.text(name)),
-        false => format!(
-            "\n{}; to end that: preau pool reset {name} --all",
-            it.text(name)
-        ),
+        false => {
+            // Alone, `--all` would also end the emergencies of other regions.
+            let region = it.region.as_ref().map(|it| format!(" --region {it}"));
+            let (state, region) = (it.text(name), region.unwrap_or_default());
+            format!("\n{state}; to end that: preau pool reset {name}{region} --all")
+        }
     }))
 }
 
