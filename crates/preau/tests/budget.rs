@@ -472,7 +472,10 @@ async fn backup_is_restored_on_a_new_cluster_and_replaces_no_budget_by_mistake()
     assert!(inspected.ends_with(" slots, 2 regions\n"), "{inspected}");
     let (cut, bytes) = (lost.file("cut.backup"), std::fs::read(file).unwrap());
     std::fs::write(&cut, &bytes[..bytes.len() - 1]).unwrap();
-    testkit::preau(&["backup", cut.to_str().unwrap(), "--inspect"]).failed(2);
+    let refusal = || testkit::preau(&["backup", cut.to_str().unwrap(), "--inspect"]).failed(2);
+    assert!(refusal().contains("take another copy"));
+    std::fs::write(&cut, b"PREAUQ\x63").unwrap();
+    assert!(refusal().contains("A later release has written it"));
 
     let new = Cluster::start(1).await;
     let restored = new.run(&["restore", file]);

@@ -8,8 +8,8 @@ use admin::failure::Failure;
 use admin::output::warn;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use quota::State;
 use quota::limits::MAX_BACKUP_BYTES;
+use quota::{DecodeError, State};
 use tempfile::NamedTempFile;
 
 use super::{Content, succession};
@@ -33,7 +33,10 @@ pub fn read(path: &Path) -> Result<(Vec<u8>, State), Failure> {
     };
     let bytes = bytes.map_err(|error| Failure::usage(format!("can't read {file}: {error}")))?;
     let state = State::restore(&bytes).map_err(|error| {
-        Failure::usage(format!("{file}: {error}")).hint("It is no whole backup: take another copy.")
+        Failure::usage(format!("{file}: {error}")).hint(match error {
+            DecodeError::Newer { .. } => "A later release has written it: use its `preau`.",
+            _ => "It is no whole backup: take another copy.",
+        })
     })?;
     Ok((bytes, state))
 }
