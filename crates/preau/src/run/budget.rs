@@ -99,19 +99,21 @@ pub async fn load(
             "the new --capacity ends the override of `capacity` in pool {pool:?}"
         ));
     }
-    if in_force != capacity {
-        let (now, back) = (
-            match in_force {
-                MAX_SLOTS => "no limit".into(),
-                slots => thousands(slots),
-            },
-            format!("preau pool capacity {pool} {capacity}"),
-        );
-        note(&format!(
-            "the capacity has been changed to {now}; to go back: {back}"
-        ));
-    }
     Ok(in_force)
+}
+
+/// Says so if an operator has changed the capacity since it was `given` by the flag.
+pub fn note_changed_capacity(pool: &str, given: u64, in_force: u64) {
+    if in_force == given {
+        return;
+    }
+    let now = match in_force {
+        MAX_SLOTS => "no limit".into(),
+        slots => thousands(slots),
+    };
+    note(&format!(
+        "the capacity has been changed to {now}; to go back: preau pool capacity {pool} {given}"
+    ));
 }
 
 /// Sets or removes the region's limit of new users per minute.

@@ -161,7 +161,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     // The gate needs the open files, and the node has few callers.
     node.limits.connections = 256;
     let node = start_node(node, admins.clone()).await.map_err(|failure| {
-        failure.hint("Each `preau run` on a machine needs its own --data and --port.")
+        failure.hint("Stop the other `preau run`, or give this one its own --data and --port.")
     })?;
     let serve = async {
         let started = start(
@@ -218,8 +218,11 @@ async fn start(
             .pools
             .first()
             .map_or(capacity, usual_capacity);
-    } else if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
-        budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
+    } else {
+        budget::note_changed_capacity(&pool, args.capacity, capacity);
+        if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
+            budget::set_rate(&cluster, (&pool, &region), args.new_users_per_minute).await?;
+        }
     }
     data.save(&LastStart {
         new_users_per_minute: args.new_users_per_minute,
