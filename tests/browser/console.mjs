@@ -98,6 +98,16 @@ async function headlinesOfDemo() {
   });
 }
 
+// Returns what the page says of owed slots, at real speed and in the demo. It runs in the page.
+async function deadlines() {
+  const texts = await import('/texts/index.js');
+  const shortage = { slots: 2, owed_by: 'bretagne', owed_until_unix_s: 60 };
+  return [1, 60].map((speed) => {
+    texts.setSpeed(speed);
+    return texts.t.shortText(shortage, () => 'x');
+  });
+}
+
 async function kill() {
   console.log('kill');
   await lines.next();
@@ -114,6 +124,10 @@ async function operate(browser) {
   expect(portal === 'ENT Démo : complet. 1 personne attend, depuis 2 minutes', portal);
   expect(country.endsWith('depuis 2 heures'), country);
   step('the demo speeds up the waits of the country, and not those of its portal');
+  const [real, spedUp] = await lost.evaluate(deadlines);
+  expect(/x doit rendre des places, au plus tard à \d\d:01\.$/.test(real), real);
+  expect(spedUp.endsWith('x doit rendre des places.'), spedUp);
+  step('the demo shows no deadline by the real clock');
 
   const page = await open(browser, { locale: 'fr-FR' });
   await says(page, 'h1', /^Normandie\s: complet. 30 personnes attendent/);

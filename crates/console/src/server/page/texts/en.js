@@ -29,7 +29,7 @@ export const texts = (f) => {
     pool: 'The pool is full.',
   };
   const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
-    ? `${named(by)} has to give slots back, by ${f.time(until * 1000)} at the latest.`
+    ? `${named(by)} has to give slots back${f.deadline(until, ', at the latest by ')}.`
     : reasons[reason] ?? reason);
   return {
     f,

@@ -38,7 +38,7 @@ export const texts = (f) => {
     pool: 'Le pool est complet.',
   };
   const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
-    ? `${named(by)} doit rendre des places, au plus tard à ${f.time(until * 1000)}.`
+    ? `${named(by)} doit rendre des places${f.deadline(until, ', au plus tard à ')}.`
     : reasons[reason] ?? reason);
   return {
     f,

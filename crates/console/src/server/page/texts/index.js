@@ -61,6 +61,8 @@ function formats(locale) {
     hasLimit: (slots) => slots !== null && slots < NO_LIMIT,
     percent: (part) => percent.format(part),
     time: (date) => time.format(date),
+    // The demo doesn't speed up leases, so their ends have no place on its clock.
+    deadline: (unixS, words) => (speed === 1 ? words + time.format(unixS * 1000) : ''),
     date: (iso) => new Date(iso).toLocaleDateString(locale, { dateStyle: 'long', timeZone: 'UTC' }),
     list: (items) => list.format(items),
     // A number with its noun: `count(2, 'person', 'people')`.
