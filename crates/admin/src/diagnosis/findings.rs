@@ -301,7 +301,10 @@ impl Problem {
                     .map(|(id, release)| format!("node {id} has {release}"));
                 let each = each.collect::<Vec<_>>().join(", ");
                 let problem = format!("The nodes run different versions: {each}.");
-                (problem, "Finish the upgrade, one node after the other")
+                (
+                    problem,
+                    "Finish the upgrade or take it back, one node after the other",
+                )
             }
             Self::Full { .. } | Self::Stopped { mode: "closed", .. } => return None,
             Self::Stopped {

@@ -229,7 +229,7 @@ impl Budget {
         );
         add(
             "region_demand_slots",
-            "Sessions, waiting users of open classes, block holders' wishes and classes' bookings",
+            "Sessions, waiting users of open classes, block holders' demand and classes' bookings",
             |region| region.details.demand,
         );
         add(

@@ -37,7 +37,7 @@ const FORMER_NODE: &str = "If a former node has them, copy the folder `history` 
 Times are in the zone of TZ, or else this machine's; /etc/preau/timezone can replace its UTC.
 
 Columns:
-  MOST DEMAND      the peak of sessions, waiting users and block holders' wishes
+  MOST DEMAND      the peak of sessions, waiting users and block holders' demand
   IN USE, BORROWED, LENT  their peaks too
   MINUTES SHORT    minutes at whose end the region lacked slots
   BELOW GUARANTEE  those in which other regions held slots of its guarantee
@@ -111,8 +111,8 @@ fn gaps(figures: &Figures) -> Option<String> {
     let to_s = missing.next_back().unwrap_or(from_s);
     let count = (to_s - from_s) / 60 + 1 - known.range(from_s..=to_s).count() as i64;
     Some(format!(
-        "the report lacks {} between {} and {}. Nodes keep 30 days, from the pool's first minute \
-         on. {FORMER_NODE}",
+        "the report lacks {} between {} and {}. That is normal before the pool's first minute, \
+         and more than 30 days ago. Other minutes are lost. {FORMER_NODE}",
         counted(count.unsigned_abs(), "minute"),
         zoned_text(from_s),
         zoned_text(to_s)

@@ -21,8 +21,8 @@ use crate::signals::{Signals, notify_ready};
 /// Run a waiting room in front of a portal.
 ///
 /// The gate leases sessions for a region and admits as many users. It shows everyone else their place in the queue. Your
-/// proxy (nginx, Traefik, Caddy, HAProxy, Apache or Envoy) asks it which requests to let through. With --upstream, the gate
-/// is the proxy itself.
+/// proxy (nginx, Traefik, Caddy, HAProxy or Envoy) asks it which requests to let through. With
+/// --upstream, the gate is the proxy itself.
 ///
 /// Gates with the same --keys serve each other's users, and one that stops hands its users over. A
 /// gate that is alone or has crashed keeps them if it restarts with its --name and --lease-file.
