@@ -1,16 +1,17 @@
 // Users before a real gate: they arrive, wait, get in, return, see the end of their session and queue again.
 //
-//   node journey.mjs BASE_URL
+//   node journey.mjs BASE_URL PREAU NODES
 //
-// The gate must have two slots and no other users. Sessions must last SESSION_S seconds (default: 60), with a notice 20
-// s before the end.
+// The gate must have two slots of the pool `ent`, no other users, and no time limit.
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AXE, expect, launch, launchPersistent, violations } from './chromium.mjs';
 
 const BASE = process.argv[2].replace(/\/$/, '');
-const SESSION_S = Number(process.env.SESSION_S || 60);
+const [PREAU, NODES] = process.argv.slice(3);
+const SESSION_S = 60;
 const FRENCH = { locale: 'fr-FR', viewport: { width: 320, height: 640 } };
 const ENGLISH = { locale: 'en-GB', viewport: { width: 1280, height: 800 } };
 // Longest wait for a change, in ms. With so few users, no pause between two polls is longer.
@@ -68,6 +69,18 @@ async function leave(page) {
   await page.keyboard.press('Tab');
   await page.keyboard.press('Enter');
   await until(page, 'over');
+}
+
+// Sets a time limit, which also applies to running sessions, and waits until the gate has it.
+async function limitSessions(page) {
+  const limits = `--session-max-s ${SESSION_S} --session-warning-s 40 --session-min-s 5`;
+  execFileSync(PREAU, ['pool', 'set', 'ent', ...limits.split(' '), '--nodes', NODES]);
+  const end = Date.now() + TIMEOUT;
+  const turn = () => page.evaluate(async () => (await fetch('/preau/turn')).json());
+  while (!(await turn()).left_s) {
+    expect(Date.now() < end, 'the gate knows of no time limit');
+    await pause(1_000);
+  }
 }
 
 async function journey(browser, directory) {
@@ -172,8 +185,9 @@ async function journey(browser, directory) {
   expect(english.url() === `${BASE}/lesson`, `the second user is at ${english.url()}`);
   step('the second user is in');
 
-  // The portal of `preau dev` includes the script. The portal of the tests doesn't.
-  if (!await back.$('script[src="/preau/session.js"]')) await back.addScriptTag({ url: `${BASE}/preau/session.js` });
+  // Only now, so that no session ends during the steps above, however long they take.
+  await limitSessions(back);
+  await back.addScriptTag({ url: `${BASE}/preau/session.js` });
   await back.waitForSelector('.preau-banner', { timeout: SESSION_S * 1_000 });
   expect(/Votre session se termine bientôt/.test(await back.textContent('.preau-banner')), await back.textContent('.preau-banner'));
   await checkAccessibility(back, '.preau-banner');

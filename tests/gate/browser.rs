@@ -3,14 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use testkit::paths::program;
 use testkit::{Process, Ran, eventually, free_port};
 
 use crate::proxy_process::{Proxy, ProxyProcess, python_environment};
 use crate::site::{POOL, REGION, Site};
 use crate::user::{BROWSER, User};
-
-/// Length of a session, in seconds. It is short, so that the test sees the end, and long enough for the steps before it on a busy machine.
-const SESSION_S: &str = "60";
 
 /// A CAS server for Django, which comes as source only, and the framework.
 const CAS_PACKAGES: &[&str] = &[
@@ -28,27 +26,12 @@ async fn users_wait_enter_return_and_see_the_end_of_their_session() {
     let mut site = Site::start(2, 1).await;
     site.restart_with(0, |config| format!("grace_s = 5\n{config}"))
         .await;
-    site.cluster.run(&[
-        "pool",
-        "set",
-        "ent",
-        "--session-max-s",
-        SESSION_S,
-        "--session-warning-s",
-        "20",
-        "--session-min-s",
-        "5",
-    ]);
     let Some((_nginx, base)) = nginx(&site).await else {
         return;
     };
-    run_script(
-        &scripts,
-        "journey.mjs",
-        &[&base],
-        &[("SESSION_S", SESSION_S)],
-    )
-    .await;
+    let (preau, nodes) = (program(), site.cluster.addresses().join(","));
+    let args = [&base, preau.to_str().unwrap(), &nodes];
+    run_script(&scripts, "journey.mjs", &args, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
