@@ -343,8 +343,13 @@ fn damage_to_the_journal_of_a_killed_store_is_reported() {
 #[test]
 fn an_incomplete_last_entry_is_removed() {
     let original = Original::new();
+    let segment = original.dir.join("log/00000000000000000120");
+    // sled's threads can keep the closed store's file, and so its lock, for a moment.
+    let file = fs::File::open(segment.join("db")).unwrap();
+    file.lock().unwrap();
+    file.unlock().unwrap();
     let config = sled::Config::new()
-        .path(original.dir.join("log/00000000000000000120"))
+        .path(segment)
         .segment_size(2 << 20)
         .flush_every_ms(None);
     let db = config.open().unwrap();
