@@ -56,7 +56,8 @@ impl<'a> Model for BudgetModel<'a> {
                     let same = answered.is_none() || before.is_none() || answered == before;
                     return legal(same);
                 }
-                let next = at.map(|at| at + 1).or(answered);
+                let rise = u64::from(operation.call.makes_revision());
+                let next = at.map(|at| at + rise).or(answered);
                 if stale.is_some() || (answered.is_some() && answered != next) {
                     return legal(answered.is_none());
                 }

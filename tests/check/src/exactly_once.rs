@@ -95,7 +95,9 @@ impl<'a> Answers<'a> {
                     );
                     self.found.push(violation(Rule::Once, at_ns, what));
                 }
-                if let Answer::Configured { revision } = answer {
+                if let Answer::Configured { revision } = answer
+                    && operation.call.makes_revision()
+                {
                     let first = *self.revisions.entry(*revision).or_insert(request_id);
                     if first != request_id {
                         let what = format!(

@@ -165,7 +165,8 @@ pub enum Call {
         request_id: String,
         /// Refuse the change at any other revision.
         expected_revision: Option<u64>,
-        /// The changes, in the detail that checkers need.
+        /// The changes, in the detail that checkers need. A signal, such as a portal's slots, is no
+        /// change of the budget. A request with only signals lists none, and must make no revision.
         changes: Vec<Change>,
     },
     /// Read a pool's figures.
@@ -187,6 +188,13 @@ pub enum Call {
         /// Whether the node may answer from its own state.
         stale: bool,
     },
+}
+
+impl Call {
+    /// Whether the call raises the budget's revision if it is carried out.
+    pub(crate) fn makes_revision(&self) -> bool {
+        matches!(self, Self::Configure { changes, .. } if !changes.is_empty())
+    }
 }
 
 /// One change of the budget.

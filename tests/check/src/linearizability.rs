@@ -188,11 +188,9 @@ impl<'a> Index<'a> {
         let certain = !matches!(operation.answer, Answer::Unknown(_));
         let answered = request_id(&operation.call).and_then(|id| self.answered.get(id));
         Timed {
-            from: match operation.call {
-                Call::Configure { .. } if !certain => {
-                    self.revisions.changed_from(operation.invoke_ns)
-                }
-                _ => operation.invoke_ns,
+            from: match !certain && operation.call.makes_revision() {
+                true => self.revisions.changed_from(operation.invoke_ns),
+                false => operation.invoke_ns,
             },
             until: match certain {
                 true => operation.return_ns,

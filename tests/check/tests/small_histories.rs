@@ -90,6 +90,42 @@ fn holders_together_may_use_at_most_the_capacity() {
 }
 
 #[test]
+fn a_change_makes_a_revision_and_a_signal_makes_none() {
+    let signal = |from_ns, until_ns, answer| {
+        let call = Call::Configure {
+            request_id: "signal".into(),
+            expected_revision: None,
+            changes: vec![],
+        };
+        operation(from_ns, until_ns, call, answer)
+    };
+    let answered = |to_signal, to_change| {
+        broken([
+            capacity("a", 10, 0, set(1)),
+            signal(S, S + 1, set(to_signal)),
+            capacity("b", 20, 2 * S, set(to_change)),
+        ])
+    };
+    assert_eq!(answered(1, 2), []);
+    assert_eq!(answered(2, 3), [Rule::Linearizable]);
+    assert_eq!(answered(0, 2), [Rule::Linearizable]);
+    assert!(answered(1, 1).contains(&Rule::Once));
+
+    // A read of the same revision doesn't tell that a signal came later.
+    let read = Answer::Budget {
+        revision: 1,
+        capacities: vec![("ent".into(), 10)],
+    };
+    let retried = [
+        capacity("a", 10, 0, set(1)),
+        signal(S, S + 1, unknown()),
+        signal(2 * S, 2 * S + 1, set(1)),
+        operation(3 * S, 3 * S + 1, Call::Budget { stale: false }, read),
+    ];
+    assert_eq!(broken(retried), []);
+}
+
+#[test]
 fn slots_above_a_lowered_capacity_may_only_decrease() {
     let lasts = |lease, slots, from| uses(lease, slots, from, from + 2 * S, 0);
     // Both holders keep their slots, the second after a gap.

@@ -317,10 +317,9 @@ impl Operator {
                 }),
             }))
         };
-        let changes = vec![lift("north"), lift("south")];
-        let named = vec![Change::Other("portal".into()); 2];
+        let signals = vec![lift("north"), lift("south")];
         self.client
-            .configure(PERSISTENT_ATTEMPTS, changes, named)
+            .configure(PERSISTENT_ATTEMPTS, signals, Vec::new())
             .await
     }
 

@@ -46,6 +46,8 @@ fn clean(from: u64, count: u64, options: &[&str]) -> String {
 #[ignore = "long: many seeds"]
 fn fixed_seeds_have_no_violations() {
     clean(0, 1, &[]);
+    // Portals are slow, and the operator lifts their limits by a signal.
+    clean(208_230_000, 1, &[]);
 }
 
 #[test]
