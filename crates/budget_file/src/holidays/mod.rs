@@ -7,6 +7,7 @@ pub mod periods;
 mod places;
 mod recurrence;
 mod revisions;
+mod rule;
 mod selection;
 mod table;
 
