@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use prost::Message as _;
-use prost_build::{Config, Service, ServiceGenerator};
+use prost_build::{Config, Method, Service, ServiceGenerator};
 use tonic_prost_build::FileDescriptorSet;
 
 /// The messages and enums that were released as exhaustive Rust types.
@@ -53,6 +53,11 @@ struct Services;
 
 impl ServiceGenerator for Services {
     fn generate(&mut self, service: Service, code: &mut String) {
+        for method in &service.methods {
+            if !method.client_streaming && !method.server_streaming {
+                *code += &unary(&service, method);
+            }
+        }
         // With stubs, tonic would remove the released type `PeerService::AppendStream`. New calls
         // between nodes therefore go into `GossipService`.
         let has_stubs = service.name != "PeerService";
@@ -62,4 +67,25 @@ impl ServiceGenerator for Services {
             .service_generator()
             .generate(service, code);
     }
+}
+
+/// Returns the code that implements `Unary` for a method's request.
+fn unary(service: &Service, method: &Method) -> String {
+    let (request, answer) = (&method.input_type, &method.output_type);
+    let (service, method) = (&service.proto_name, &method.proto_name);
+    format!(
+        r#"impl crate::unary::Unary for {request} {{
+            type Answer = {answer};
+            const PATH: &'static str = "/preau.v1.{service}/{method}";
+
+            fn to_bytes(&self) -> bytes::Bytes {{
+                prost::Message::encode_to_vec(self).into()
+            }}
+
+            fn answer(bytes: bytes::Bytes) -> Result<{answer}, tonic::Status> {{
+                let answer = prost::Message::decode(bytes);
+                answer.map_err(|why| tonic::Status::internal(why.to_string()))
+            }}
+        }}"#
+    )
 }

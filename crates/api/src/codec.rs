@@ -41,6 +41,6 @@ where
     }
 }
 
-fn settings() -> BufferSettings {
+pub(crate) fn settings() -> BufferSettings {
     BufferSettings::new(BUFFER_BYTES, YIELD_BYTES)
 }

@@ -27,6 +27,8 @@ pub mod report;
 pub mod resolve;
 pub mod status;
 mod terms;
+#[doc(hidden)]
+pub mod unary;
 mod write_buffer;
 
 pub use convert::{configured, grant, holder_removed, lease, region, returned, seq_reused};

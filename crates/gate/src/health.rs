@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, SystemTime};
 
 use api::health::MAX_PROBLEMS;
-use api::v1::gate_service_client::GateServiceClient;
 use api::v1::{GateProblem, GateQuestion, ReportHealthRequest};
 use client::{FrontEnd, LeaseFile, Nodes};
 use tokio::sync::watch;
@@ -271,14 +270,8 @@ impl Health {
 
 /// Sends a report, and returns a question or a refusal's code. The lease's task logs an outage.
 async fn send(nodes: &Nodes, report: &ReportHealthRequest) -> (Option<GateQuestion>, Option<Code>) {
-    let send = |channel| async {
-        GateServiceClient::new(channel)
-            .report_health(report.clone())
-            .await
-    };
-    let sent = nodes.call_patiently(REPORT_EVERY, SLOW_REPORT, send);
-    let code = match sent.await {
-        Ok(response) => return (response.into_inner().question, None),
+    let code = match nodes.ask((REPORT_EVERY, SLOW_REPORT), report).await {
+        Ok(response) => return (response.question, None),
         Err(status) => status.code(),
     };
     let refusals = [

@@ -3,6 +3,7 @@
 use std::panic::AssertUnwindSafe;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -26,6 +27,11 @@ impl Tasks {
     }
 
     pub fn spawn(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        // Boxed, so that all tasks share one copy of the runtime's code.
+        self.spawn_boxed(name, Box::pin(task));
+    }
+
+    fn spawn_boxed(&mut self, name: &'static str, task: BoxFuture<'static, ()>) {
         let (stop, failed) = (self.stop.clone(), self.failed.clone());
         self.running.spawn(async move {
             let _ = AssertUnwindSafe(task).catch_unwind().await;

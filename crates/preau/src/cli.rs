@@ -5,6 +5,7 @@
 use admin::failure::Failure;
 use admin::output::Output;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use futures_util::future::LocalBoxFuture;
 
 use crate::commands::{
     access, apply, audit, backup, booking, budget, cert, console, doctor, export, holder, init,
@@ -154,6 +155,11 @@ impl Cli {
 }
 
 fn block_on(command: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    // Boxed, so that all commands share one copy of the runtime's code.
+    block_on_boxed(Box::pin(command))
+}
+
+fn block_on_boxed(command: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

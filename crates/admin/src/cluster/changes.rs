@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use api::status::Reason;
-use api::v1;
 use api::v1::change::Change;
 use api::v1::edit::Edit;
+use api::{unary, v1};
 use quota::EditRegion;
 use serde::Serialize;
 use tonic::Request;
 
 use super::connection::{Cluster, despite_look_ups};
 use super::layers::Live;
-use super::services::{budget, cluster, request_id};
+use super::services::request_id;
 use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
@@ -42,14 +42,14 @@ impl Cluster {
     pub async fn init(&self, request: v1::InitRequest) -> Result<(), Failure> {
         // A retry would meet the first attempt and be refused, so one node gets all the time.
         let founder = self.call(|channel| async move {
-            let mut node = cluster(channel);
-            Ok(node.status(v1::StatusRequest {}).await?.map(|_| node))
+            let status = unary::call(channel.clone(), Request::new(v1::StatusRequest {}));
+            Ok(status.await?.map(|_| channel))
         });
         let founder = founder.await?;
         let found = || async {
             let mut request = Request::new(request.clone());
             request.set_timeout(FOUNDED_WITHIN);
-            founder.clone().init(request).await
+            unary::call(founder.clone(), request).await
         };
         despite_look_ups(found).await.map(drop)
     }
@@ -105,22 +105,18 @@ impl Cluster {
         let mut request = v1::EditBudgetRequest::default();
         (request.changes, request.expected_revision) = (edits, expected_revision);
         request.request_id = request_id();
-        let send = |channel| async {
-            // Nodes of earlier releases lack the newer call.
-            let Some(changes) = released.clone() else {
-                let answer = budget(channel).edit_budget(request.clone()).await?;
-                return Ok(answer.map(|it| it.configured.unwrap_or_default()));
-            };
-            let request_id = request.request_id.clone();
-            budget(channel)
-                .configure(v1::ConfigureRequest {
+        // Nodes of earlier releases lack the newer call.
+        let answer = match released {
+            Some(changes) => {
+                let request = v1::ConfigureRequest {
                     changes,
                     expected_revision,
-                    request_id,
-                })
-                .await
+                    request_id: request.request_id,
+                };
+                self.ask(&request).await?
+            }
+            None => self.ask(&request).await?.configured.unwrap_or_default(),
         };
-        let answer = self.call(send).await?;
         Ok(Changed {
             changed: true,
             revision: answer.revision,

@@ -7,8 +7,6 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::connection::Cluster;
-use super::reads::if_known;
-use super::services::{budget, maintenance};
 use crate::failure::Failure;
 
 type Page = Result<Vec<v1::RecordedMinute>, Failure>;
@@ -163,9 +161,7 @@ impl Cluster {
     ) -> Result<Option<v1::DescribeHistoryResponse>, Failure> {
         let mut request = v1::DescribeHistoryRequest::default();
         request.with_days = with_days;
-        let describe =
-            |channel| async move { if_known(maintenance(channel).describe_history(request).await) };
-        self.call(describe).await
+        self.ask_if_known(&request).await
     }
 
     async fn send_pages(self, mut range: v1::ListHistoryRequest, to: mpsc::Sender<Page>) {
@@ -186,13 +182,10 @@ impl Cluster {
     ) -> Result<v1::ListMinutesResponse, Failure> {
         let mut request = v1::ListMinutesRequest::default();
         request.range = Some(range.clone());
-        let list =
-            |channel| async { if_known(budget(channel).list_minutes(request.clone()).await) };
-        if let Some(page) = self.call(list).await? {
+        if let Some(page) = self.ask_if_known(&request).await? {
             return Ok(page);
         }
-        let list = |channel| async { budget(channel).list_history(range.clone()).await };
-        let (old, mut page) = (self.call(list).await?, v1::ListMinutesResponse::default());
+        let (old, mut page) = (self.ask(range).await?, v1::ListMinutesResponse::default());
         page.next_page_token = old.next_page_token;
         for figures in old.minutes {
             let mut it = v1::RecordedMinute::default();

@@ -5,8 +5,6 @@ use budget_file::live;
 use budget_file::settings::Settings;
 
 use super::connection::Cluster;
-use super::reads::if_known;
-use super::services::budget;
 use crate::failure::Failure;
 
 /// A cluster's pools as they are in force, with their layers.
@@ -68,9 +66,11 @@ impl Cluster {
         let (mut all, mut request) = (Vec::new(), v1::ListLayersRequest::default());
         (request.pool, request.stale) = (pool.into(), stale);
         loop {
-            let list =
-                |channel| async { if_known(budget(channel).list_layers(request.clone()).await) };
-            let Some(page) = self.call(list).await?.filter(|it| it.has_layers) else {
+            let Some(page) = self
+                .ask_if_known(&request)
+                .await?
+                .filter(|it| it.has_layers)
+            else {
                 return Ok(None);
             };
             all.extend(page.pools);
@@ -85,7 +85,6 @@ impl Cluster {
     pub async fn preview(&self, edits: &[v1::Edit]) -> Result<v1::PreviewEditsResponse, Failure> {
         let mut request = v1::PreviewEditsRequest::default();
         request.request.get_or_insert_default().changes = edits.to_vec();
-        self.call(|channel| async { budget(channel).preview_edits(request.clone()).await })
-            .await
+        self.ask(&request).await
     }
 }

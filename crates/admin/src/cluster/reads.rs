@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use api::status::Reason;
-use api::v1;
 use api::v1::gate_question::Kind;
+use api::{unary, v1};
 use budget_file::Budget;
-use tonic::{Code, Response};
+use tonic::Request;
 
 use super::connection::Cluster;
-use super::services::{budget, cluster, maintenance};
 use crate::failure::Failure;
 use crate::output::pools::Pools;
 
@@ -45,12 +44,7 @@ impl Cluster {
         };
         let mut all: Option<v1::ListPoolsResponse> = None;
         loop {
-            let page = self
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { budget(channel).list_pools(request).await }
-                })
-                .await?;
+            let page = self.ask(&request).await?;
             request.page_token = page.next_page_token.clone();
             match &mut all {
                 Some(all) if all.revision != page.revision => return Ok(None),
@@ -79,12 +73,7 @@ impl Cluster {
                 page_token: all.next_page_token,
                 ..filter.clone()
             };
-            let page = self
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { budget(channel).list_leases(request).await }
-                })
-                .await?;
+            let page = self.ask(&request).await?;
             all.cluster_time_ms = page.cluster_time_ms;
             all.next_page_token = page.next_page_token;
             let enough = page.leases.iter().any(&mut found);
@@ -100,12 +89,7 @@ impl Cluster {
         let mut all = Vec::new();
         let mut request = v1::ListAccessRequest::default();
         loop {
-            let page = self
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { budget(channel).list_access(request).await }
-                })
-                .await?;
+            let page = self.ask(&request).await?;
             all.extend(page.entries);
             if page.next_page_token.is_empty() {
                 return Ok(all);
@@ -121,12 +105,7 @@ impl Cluster {
     ) -> Result<Vec<v1::AuditRecord>, Failure> {
         let (mut all, mut request) = (Vec::new(), filter);
         loop {
-            let page = self
-                .call(|channel| {
-                    let request = request.clone();
-                    async move { budget(channel).list_audit(request).await }
-                })
-                .await?;
+            let page = self.ask(&request).await?;
             all.extend(page.records);
             if page.next_page_token.is_empty() {
                 return Ok(all);
@@ -143,9 +122,7 @@ impl Cluster {
         let (mut all, mut request) = (Vec::new(), v1::ListEditsRequest::default());
         loop {
             request.audit = Some(filter.clone());
-            let list =
-                |channel| async { if_known(budget(channel).list_edits(request.clone()).await) };
-            let Some(page) = self.call(list).await? else {
+            let Some(page) = self.ask_if_known(&request).await? else {
                 all.extend(self.audit(filter).await?.into_iter().map(|it| (it, None)));
                 return Ok(all);
             };
@@ -179,8 +156,11 @@ impl Cluster {
     /// Returns the budget's earlier revisions, oldest first.
     pub async fn revisions(&self) -> Result<Vec<v1::Revision>, Failure> {
         let request = v1::ListRevisionsRequest::default();
-        let list = |channel| async move { if_known(budget(channel).list_revisions(request).await) };
-        Ok(self.call(list).await?.unwrap_or_default().revisions)
+        Ok(self
+            .ask_if_known(&request)
+            .await?
+            .unwrap_or_default()
+            .revisions)
     }
 
     /// Returns the details of a pool's regions, or of all if `pool` is empty. Nodes of release
@@ -193,9 +173,7 @@ impl Cluster {
         let (mut all, mut request) = (Vec::new(), v1::ListRegionsRequest::default());
         (request.pool, request.stale) = (pool.into(), stale);
         loop {
-            let list =
-                |channel| async { if_known(budget(channel).list_regions(request.clone()).await) };
-            let page = self.call(list).await?.unwrap_or_default();
+            let page = self.ask_if_known(&request).await?.unwrap_or_default();
             all.extend(page.regions);
             if page.next_page_token.is_empty() {
                 return Ok(all);
@@ -208,11 +186,10 @@ impl Cluster {
     pub async fn ask_gates(&self, kind: Kind) -> Result<Vec<v1::AskedGate>, Failure> {
         let mut request = v1::AskGatesRequest::default();
         request.question.get_or_insert_default().kind = Some(kind);
-        let ask = |channel| async move { if_known(maintenance(channel).ask_gates(request).await) };
         // The leader waits 5 s for a silent gate.
         let cluster = self.clone().with_usual_timeout(Duration::from_secs(20));
         let why = "the leader's release can't ask the gates";
-        let answer = cluster.call(ask).await?;
+        let answer = cluster.ask_if_known(&request).await?;
         Ok(answer
             .ok_or_else(|| Failure::operation(why).hint("Upgrade the nodes."))?
             .gates)
@@ -227,7 +204,7 @@ impl Cluster {
         let (attempts, passed_over) = (AtomicUsize::new(0), OnceLock::new());
         let ask = |channel| async {
             let is_first_round = attempts.fetch_add(1, Ordering::Relaxed) < nodes;
-            let answer = cluster(channel).status(v1::StatusRequest {}).await;
+            let answer = unary::call(channel, Request::new(v1::StatusRequest {})).await;
             let may_be_new = match &answer {
                 Ok(status) => status.get_ref().members.is_empty(),
                 Err(why) => Failure::from(why.clone()).is(Reason::NoAccess),
@@ -267,15 +244,5 @@ impl Cluster {
             return Ok(newer);
         }
         Ok(status)
-    }
-}
-
-/// Returns `None` if the node is of a release that lacks the call.
-pub(super) fn if_known<T>(
-    answer: tonic::Result<Response<T>>,
-) -> tonic::Result<Response<Option<T>>> {
-    match answer {
-        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-        answer => Ok(answer?.map(Some)),
     }
 }

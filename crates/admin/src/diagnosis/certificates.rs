@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::outcome::{OF_CALLER, OF_NODE, Report};
 use super::status::SOON_DAYS;
-use crate::cluster::{Cluster, maintenance};
+use crate::cluster::Cluster;
 use crate::output::counted;
 
 /// Start of a finding that may name a person.
@@ -17,8 +17,7 @@ pub const CALLER_CERTIFICATE: &str = "The certificate of caller";
 /// Asks one node. Nodes of releases up to 0.3.0 have nothing to say.
 pub(super) async fn ask(node: &Cluster) -> v1::CheckCertificatesResponse {
     let request = v1::CheckCertificatesRequest::default();
-    let check = |channel| async move { maintenance(channel).check_certificates(request).await };
-    node.call(check).await.unwrap_or_default()
+    node.ask(&request).await.unwrap_or_default()
 }
 
 /// Combines the nodes' answers: a caller may have shown its new certificate to one node only.

@@ -13,7 +13,7 @@ use super::problem::Problem;
 use super::releases::GateRelease;
 use super::roles::Needs;
 use super::waiting::find;
-use crate::cluster::{Cluster, maintenance};
+use crate::cluster::Cluster;
 use crate::output::limits::RegionLimits;
 
 /// Codes of the reports on certificates, which have no region.
@@ -117,8 +117,7 @@ impl Outcome {
     /// Asks the leader. Without an answer, the outcome is empty.
     pub async fn of(cluster: &Cluster) -> Self {
         let request = v1::DiagnoseRequest::default();
-        let diagnose = |channel| async move { maintenance(channel).diagnose(request).await };
-        let (diagnosed, regions) = tokio::join!(cluster.call(diagnose), cluster.regions("", false));
+        let (diagnosed, regions) = tokio::join!(cluster.ask(&request), cluster.regions("", false));
         let mut this = Self {
             limits: regions.into_iter().flatten().map(Into::into).collect(),
             ..diagnosed.map(Self::from).unwrap_or_default()

@@ -7,12 +7,11 @@ use api::v1;
 use jiff::Timestamp;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tonic::{Code, Response};
 
 use super::outcome::Outcome;
 use super::status::{Node, Status};
 use super::{certificates, records};
-use crate::cluster::{Cluster, DEFAULT_NODES, host_port, maintenance};
+use crate::cluster::{Cluster, DEFAULT_NODES, host_port};
 use crate::failure::Failure;
 use crate::output::pools::Pools;
 
@@ -207,15 +206,9 @@ impl Survey {
 
     /// Returns whether the cluster commits, and what the leader knows of the gates.
     async fn probe(&self) -> (Option<bool>, v1::ProbeResponse) {
-        let probe = |channel| async {
-            match maintenance(channel).probe(v1::ProbeRequest {}).await {
-                // The leader runs release 0.1.0.
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-                answer => Ok(answer?.map(Some)),
-            }
-        };
         let cluster = self.cluster.clone().with_usual_timeout(COMMIT_TIMEOUT);
-        match cluster.call(probe).await {
+        // A leader of release 0.1.0 lacks the call.
+        match cluster.ask_if_known(&v1::ProbeRequest {}).await {
             Ok(answer) => (answer.is_some().then_some(true), answer.unwrap_or_default()),
             Err(_) => (Some(false), v1::ProbeResponse::default()),
         }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use api::v1;
-use api::v1::budget_service_client::BudgetServiceClient;
 use front_end::lease::{Names, Request};
 use quota::LeaseId;
 use tokio::time::sleep;
@@ -156,15 +155,7 @@ async fn leases(nodes: &Nodes, names: &Names) -> Result<v1::ListLeasesResponse, 
         holder: names.holder.clone(),
         ..Default::default()
     };
-    let call = |channel| async {
-        BudgetServiceClient::new(channel)
-            .list_leases(request.clone())
-            .await
-    };
-    Ok(nodes
-        .call_patiently(CALL_TIME.0, CALL_TIME.1, call)
-        .await?
-        .into_inner())
+    nodes.ask(CALL_TIME, &request).await
 }
 
 async fn give_back(

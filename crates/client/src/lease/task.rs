@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use quota::{LeaseId, Terms};
 use text_file::errands::Errands;
 use tokio::sync::{mpsc, watch};
@@ -131,12 +132,20 @@ impl Task {
 
     /// Takes the first lease, then continues in the background. Only the first lease `takes_over`:
     /// by the time of a later one, another run may have started.
-    pub async fn start(
+    ///
+    /// This is no `async fn`, or each crate that calls it would compile the whole task again.
+    pub fn start(
         mut self,
         limit: Option<Duration>,
         takes_over: bool,
-    ) -> Result<Running, ConnectError> {
-        self.first_lease(limit, takes_over).await?;
+    ) -> BoxFuture<'static, Result<Running, ConnectError>> {
+        Box::pin(async move {
+            self.first_lease(limit, takes_over).await?;
+            Ok(self.spawn())
+        })
+    }
+
+    fn spawn(self) -> Running {
         let (status, expiry) = (self.status.subscribe(), self.expiry.subscribe());
         let (lease, nodes) = (self.lease.subscribe(), self.nodes.clone());
         let (close, closed) = mpsc::channel(1);
@@ -152,14 +161,14 @@ impl Task {
                 () = terms => {}
             }
         }));
-        Ok(Running {
+        Running {
             status,
             expiry,
             lease,
             nodes: AssertUnwindSafe(nodes),
             close,
             _task: task,
-        })
+        }
     }
 
     async fn first_lease(

@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use api::connect::Connection;
-use api::v1;
-use api::v1::gate_service_client::GateServiceClient;
-use api::v1::lease_service_client::LeaseServiceClient;
-use api::v1::restart_service_client::RestartServiceClient;
+use api::{unary, v1};
 use quota::{Fence, GateReport, Grant, LeaseId, Terms};
 use tonic::{Code, Response, Status};
 
@@ -63,9 +60,7 @@ pub async fn terms(
 ) -> Result<Terms, Status> {
     let mut request = v1::GetTermsRequest::default();
     request.lease_id = lease.0;
-    let call = |channel| async move { LeaseServiceClient::new(channel).get_terms(request).await };
-    let answer = nodes.call_patiently(within, longest, call).await?;
-    Ok(answer.into_inner().into())
+    Ok(nodes.ask((within, longest), &request).await?.into())
 }
 
 /// Whether the cluster may have carried out a failed call.
@@ -152,7 +147,7 @@ async fn one_try(
                 lease_id: lease.0,
                 seq,
             };
-            LeaseServiceClient::new(channel).r#return(request).await?;
+            unary::call(channel, tonic::Request::new(request)).await?;
             Answer::Returned
         }
     };
@@ -167,12 +162,12 @@ async fn take(
 ) -> Result<Option<v1::Grant>, Status> {
     if takes_over {
         let lease = Some(request.clone());
-        let mut client = RestartServiceClient::new(channel.clone());
-        if let Some(answer) = if_known(client.take_over(v1::TakeOverRequest { lease }).await)? {
+        let request = tonic::Request::new(v1::TakeOverRequest { lease });
+        if let Some(answer) = if_known(unary::call(channel.clone(), request).await)? {
             return Ok(answer.into_inner().grant);
         }
     }
-    let response = LeaseServiceClient::new(channel).lease(request).await?;
+    let response = unary::call(channel, tonic::Request::new(request)).await?;
     Ok(response.into_inner().grant)
 }
 
@@ -184,7 +179,6 @@ async fn renew(
     known: &Known,
 ) -> Result<Response<(v1::RenewGateResponse, Vec<v1::ListedFence>)>, Status> {
     if let Some((gate, fence)) = gate {
-        let mut client = GateServiceClient::new(channel.clone());
         let renewal = v1::RenewGateRequest {
             renew: Some(request.clone()),
             address: gate.address.clone(),
@@ -194,17 +188,17 @@ async fn renew(
         if let Some(fence) = fence {
             let mut request = v1::RenewFencedRequest::default();
             (request.renewal, request.fence) = (Some(renewal.clone()), Some(fence.clone().into()));
-            if let Some(answer) = if_known(client.renew_fenced(with_age(request, known)).await)? {
+            let renewed = unary::call(channel.clone(), with_age(request, known));
+            if let Some(answer) = if_known(renewed.await)? {
                 return Ok(answer.map(|it| (it.renewal.unwrap_or_default(), it.fences)));
             }
         }
-        if let Some(answer) = if_known(client.renew_gate(with_age(renewal, known)).await)? {
+        let renewed = unary::call(channel.clone(), with_age(renewal, known));
+        if let Some(answer) = if_known(renewed.await)? {
             return Ok(answer.map(|it| (it, Vec::new())));
         }
     }
-    let response = LeaseServiceClient::new(channel)
-        .renew(with_age(request, known))
-        .await?;
+    let response = unary::call(channel, with_age(request, known)).await?;
     Ok(response.map(|it| {
         let (renew, directory) = (Some(it), None);
         (v1::RenewGateResponse { renew, directory }, Vec::new())

@@ -9,10 +9,13 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api::connect::Connection;
+use api::unary::{self, Unary};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::{Instant, sleep_until, timeout_at};
-use tonic::Status;
+use tonic::{Request, Response, Status};
 
 use super::node::{Line, Node};
 use super::retry::{
@@ -92,6 +95,28 @@ impl Nodes {
                 }
             }
         }
+    }
+
+    /// Like [`Nodes::call_patiently`], for a request that each attempt sends unchanged.
+    #[doc(hidden)]
+    pub async fn ask<M: Unary>(
+        &self,
+        (within, longest): (Duration, Duration),
+        request: &M,
+    ) -> Result<M::Answer, Status> {
+        let answer = self.ask_encoded((within, longest), M::PATH, request.to_bytes());
+        M::answer(answer.await?.into_inner())
+    }
+
+    /// Neither generic nor `async`, so that the retries are compiled once for all calls.
+    fn ask_encoded(
+        &self,
+        (within, longest): (Duration, Duration),
+        path: &'static str,
+        request: Bytes,
+    ) -> BoxFuture<'_, Result<Response<Bytes>, Status>> {
+        let attempt = move |channel| unary::send(channel, path, Request::new(request.clone()));
+        Box::pin(self.call_patiently(within, longest, attempt))
     }
 
     fn latencies(&self) -> MutexGuard<'_, Option<[Duration; 2]>> {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::v1;
-use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::calendar_entry::Action;
 use client::Nodes;
 use client::queue::Modes;
@@ -64,11 +63,8 @@ pub(super) async fn read_pool(nodes: &Nodes, pool: &str) -> Option<v1::Pool> {
         stale: true,
         ..v1::ListPoolsRequest::default()
     };
-    let answer = nodes.call_patiently(READ_TIMEOUT, 3 * READ_TIMEOUT, |channel| {
-        let request = request.clone();
-        async move { BudgetServiceClient::new(channel).list_pools(request).await }
-    });
-    answer.await.ok()?.into_inner().pools.into_iter().next()
+    let answer = nodes.ask((READ_TIMEOUT, 3 * READ_TIMEOUT), &request);
+    answer.await.ok()?.pools.into_iter().next()
 }
 
 /// Returns when users can enter a region that has these modes.

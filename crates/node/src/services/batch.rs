@@ -4,13 +4,12 @@
 use api::status::Reason;
 use api::v1::hold_request::Request;
 use api::v1::hold_response::Response;
-use api::v1::lease_service_client::LeaseServiceClient as Client;
 use api::v1::{HoldRequest, HoldResponse, LeaseBatchRequest};
 use quota::{Command, Proposal, Reply};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use super::context::{ANSWER_BYTES, Context, refuse};
+use super::context::{Context, refuse};
 use super::renewal::{Known, Reported};
 use crate::access::Caller;
 
@@ -50,16 +49,9 @@ impl Context {
         let here = |context: Self, caller, batch: LeaseBatchRequest| async move {
             Ok(context.batch_here(&caller, batch.requests).await?.into())
         };
-        let there = |channel, request| async {
-            let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
-            // A frozen leader would hold up a whole stream until the deadline.
-            tokio::select! {
-                biased;
-                answer = client.lease_batch(request) => answer,
-                status = self.until_next_leader() => Err(status),
-            }
-        };
-        let answer = self.carry_out((call, caller), requests.into(), here, there);
+        // A frozen leader would hold up a whole stream until the deadline.
+        let give_up = self.until_next_leader();
+        let answer = self.carry_out((call, caller), requests.into(), here, give_up);
         let responses = answer.await?.responses;
         (responses.len() == count)
             .then_some(responses)

@@ -1,12 +1,11 @@
 //! `BudgetService`: pools, regions, holders and leases, for operators.
 
 use api::v1;
-use api::v1::budget_service_client::BudgetServiceClient as Client;
 use api::v1::budget_service_server::BudgetService;
 use quota::Command;
 use tonic::{Request, Response, Status};
 
-use super::context::{ANSWER_BYTES, Context};
+use super::context::Context;
 use super::edits::{edit_budget, preview_edits};
 use super::history::{list_history, list_minutes};
 use super::layers::list_layers;
@@ -24,8 +23,7 @@ impl BudgetService for Budget {
         let here = |context, caller, message: v1::ConfigureRequest| {
             edit_budget(context, caller, message.into())
         };
-        let there = |channel, request| async { Client::new(channel).configure(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn edit_budget(
@@ -35,19 +33,14 @@ impl BudgetService for Budget {
         let here = |context, caller, message| async {
             edit_budget(context, caller, message).await.map(Into::into)
         };
-        let there = |channel, request| async { Client::new(channel).edit_budget(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn preview_edits(
         &self,
         request: Request<v1::PreviewEditsRequest>,
     ) -> Result<Response<v1::PreviewEditsResponse>, Status> {
-        let there = |channel, request| async {
-            let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
-            client.preview_edits(request).await
-        };
-        self.0.at_leader(request, preview_edits, there).await
+        self.0.at_leader(request, preview_edits).await
     }
 
     async fn list_layers(
@@ -70,11 +63,7 @@ impl BudgetService for Budget {
             context.calendars.look(&context.replica).await;
             context.read(&caller, |state| list_layers(state, &message))
         };
-        let there = |channel, request| async {
-            let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
-            client.list_layers(request).await
-        };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn list_pools(
@@ -83,19 +72,10 @@ impl BudgetService for Budget {
     ) -> Result<Response<v1::ListPoolsResponse>, Status> {
         let stale = request.get_ref().stale;
         self.0
-            .answer_read(
-                request,
-                stale,
-                |context, state, _, message| {
-                    let replica = &context.replica;
-                    list_pools(state, replica.forecasts(), replica.time_ms(state), message)
-                },
-                |channel, request| async {
-                    let client = Client::new(channel);
-                    let mut client = client.max_decoding_message_size(ANSWER_BYTES);
-                    client.list_pools(request).await
-                },
-            )
+            .answer_read(request, stale, |context, state, _, message| {
+                let replica = &context.replica;
+                list_pools(state, replica.forecasts(), replica.time_ms(state), message)
+            })
             .await
     }
 
@@ -105,14 +85,9 @@ impl BudgetService for Budget {
     ) -> Result<Response<v1::ListLeasesResponse>, Status> {
         let stale = request.get_ref().stale;
         self.0
-            .answer_read(
-                request,
-                stale,
-                |context, state, _, message| {
-                    list_leases(state, context.replica.time_ms(state), message)
-                },
-                |channel, request| async { Client::new(channel).list_leases(request).await },
-            )
+            .answer_read(request, stale, |context, state, _, message| {
+                list_leases(state, context.replica.time_ms(state), message)
+            })
             .await
     }
 
@@ -121,18 +96,13 @@ impl BudgetService for Budget {
         request: Request<v1::ListAccessRequest>,
     ) -> Result<Response<v1::ListAccessResponse>, Status> {
         self.0
-            .answer_read(
-                request,
-                false,
-                |context, state, caller, message| {
-                    let only = match context.is_admin(state, caller) {
-                        true => None,
-                        false => caller.name.as_deref(),
-                    };
-                    list_access(state, message, only)
-                },
-                |channel, request| async { Client::new(channel).list_access(request).await },
-            )
+            .answer_read(request, false, |context, state, caller, message| {
+                let only = match context.is_admin(state, caller) {
+                    true => None,
+                    false => caller.name.as_deref(),
+                };
+                list_access(state, message, only)
+            })
             .await
     }
 
@@ -141,15 +111,10 @@ impl BudgetService for Budget {
         request: Request<v1::ListAuditRequest>,
     ) -> Result<Response<v1::ListAuditResponse>, Status> {
         self.0
-            .answer_read(
-                request,
-                false,
-                |context, state, caller, message| {
-                    let reader = context.operator(state, caller, "read the audit trail")?;
-                    list_audit(state, message, reader)
-                },
-                |channel, request| async { Client::new(channel).list_audit(request).await },
-            )
+            .answer_read(request, false, |context, state, caller, message| {
+                let reader = context.operator(state, caller, "read the audit trail")?;
+                list_audit(state, message, reader)
+            })
             .await
     }
 
@@ -157,15 +122,12 @@ impl BudgetService for Budget {
         &self,
         request: Request<v1::ListEditsRequest>,
     ) -> Result<Response<v1::ListEditsResponse>, Status> {
-        let answer = self.0.answer_read(
-            request,
-            false,
-            |context, state, caller, message| {
+        let answer = self
+            .0
+            .answer_read(request, false, |context, state, caller, message| {
                 let reader = context.operator(state, caller, "read the audit trail")?;
                 list_edits(state, &message.audit.clone().unwrap_or_default(), reader)
-            },
-            |channel, request| async { Client::new(channel).list_edits(request).await },
-        );
+            });
         answer.await
     }
 
@@ -174,12 +136,9 @@ impl BudgetService for Budget {
         request: Request<v1::ListRegionsRequest>,
     ) -> Result<Response<v1::ListRegionsResponse>, Status> {
         let stale = request.get_ref().stale;
-        let answer = self.0.answer_read(
-            request,
-            stale,
-            |_, state, _, message| list_regions(state, message),
-            |channel, request| async { Client::new(channel).list_regions(request).await },
-        );
+        let answer = self.0.answer_read(request, stale, |_, state, _, message| {
+            list_regions(state, message)
+        });
         answer.await
     }
 
@@ -187,20 +146,14 @@ impl BudgetService for Budget {
         &self,
         request: Request<v1::ListRevisionsRequest>,
     ) -> Result<Response<v1::ListRevisionsResponse>, Status> {
-        let answer = self.0.answer_read(
-            request,
-            false,
-            |context, state, caller, _| {
+        let answer = self
+            .0
+            .answer_read(request, false, |context, state, caller, _| {
                 context.operator(state, caller, "read earlier budgets")?;
                 let mut answer = v1::ListRevisionsResponse::default();
                 answer.revisions = state.revisions().map(Into::into).collect();
                 Ok(answer)
-            },
-            |channel, request| async {
-                let mut client = Client::new(channel).max_decoding_message_size(ANSWER_BYTES);
-                client.list_revisions(request).await
-            },
-        );
+            });
         answer.await
     }
 
@@ -236,14 +189,10 @@ impl BudgetService for Budget {
         request: Request<v1::RemoveHolderRequest>,
     ) -> Result<Response<v1::RemoveHolderResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let command = Command::RemoveHolder(message.into());
-                    api::holder_removed(context.propose(&caller, command).await?)
-                },
-                |channel, request| async { Client::new(channel).remove_holder(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let command = Command::RemoveHolder(message.into());
+                api::holder_removed(context.propose(&caller, command).await?)
+            })
             .await
     }
 
@@ -252,20 +201,11 @@ impl BudgetService for Budget {
         request: Request<v1::BackupRequest>,
     ) -> Result<Response<v1::BackupResponse>, Status> {
         self.0
-            .answer_read(
-                request,
-                false,
-                |context, state, caller, _| {
-                    context.require_admin(state, caller, "make a backup")?;
-                    let backup = state.backup().into();
-                    Ok(v1::BackupResponse { backup })
-                },
-                |channel, request| async {
-                    let client = Client::new(channel);
-                    let mut client = client.max_decoding_message_size(ANSWER_BYTES);
-                    client.backup(request).await
-                },
-            )
+            .answer_read(request, false, |context, state, caller, _| {
+                context.require_admin(state, caller, "make a backup")?;
+                let backup = state.backup().into();
+                Ok(v1::BackupResponse { backup })
+            })
             .await
     }
 
@@ -274,17 +214,13 @@ impl BudgetService for Budget {
         request: Request<v1::RestoreRequest>,
     ) -> Result<Response<v1::RestoreResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let command = Command::Restore(message.into());
-                    let answer = api::configured(context.propose(&caller, command).await?)?;
-                    context.calendars.look(&context.replica).await;
-                    let revision = answer.revision;
-                    Ok(v1::RestoreResponse { revision })
-                },
-                |channel, request| async { Client::new(channel).restore(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let command = Command::Restore(message.into());
+                let answer = api::configured(context.propose(&caller, command).await?)?;
+                context.calendars.look(&context.replica).await;
+                let revision = answer.revision;
+                Ok(v1::RestoreResponse { revision })
+            })
             .await
     }
 }

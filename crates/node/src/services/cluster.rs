@@ -4,7 +4,6 @@ use std::time::UNIX_EPOCH;
 
 use api::status::{self, Reason};
 use api::v1;
-use api::v1::cluster_service_client::ClusterServiceClient as Client;
 use api::v1::cluster_service_server::ClusterService;
 use quota::{MemberChange, State};
 use tonic::{Request, Response, Status};
@@ -60,32 +59,28 @@ impl ClusterService for Cluster {
         request: Request<v1::AddMemberRequest>,
     ) -> Result<Response<v1::AddMemberResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let is_given = message.member.is_some();
-                    let v1::MemberAddress { node_id, address } = message.member.unwrap_or_default();
-                    let change = MemberChange::Add {
-                        node_id,
-                        address: address.clone(),
-                    };
-                    // Before the request is checked, because its errors tell about the members.
-                    let record = context.authorize_members(&caller, change).await?;
-                    if !is_given {
-                        return Err(refuse("member", "nothing", "a node's id and address"));
-                    }
-                    let release = context.gossip.check_release(node_id, &address);
-                    let record = async {
-                        release.await?;
-                        record.await
-                    };
-                    let members = context.replica.members();
-                    let added = members.add_learner(node_id, address.clone(), record).await;
-                    added.map_err(|e| context.member_failed(in_field("member", e)))?;
-                    Ok(v1::AddMemberResponse {})
-                },
-                |channel, request| async { Client::new(channel).add_member(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let is_given = message.member.is_some();
+                let v1::MemberAddress { node_id, address } = message.member.unwrap_or_default();
+                let change = MemberChange::Add {
+                    node_id,
+                    address: address.clone(),
+                };
+                // Before the request is checked, because its errors tell about the members.
+                let record = context.authorize_members(&caller, change).await?;
+                if !is_given {
+                    return Err(refuse("member", "nothing", "a node's id and address"));
+                }
+                let release = context.gossip.check_release(node_id, &address);
+                let record = async {
+                    release.await?;
+                    record.await
+                };
+                let members = context.replica.members();
+                let added = members.add_learner(node_id, address.clone(), record).await;
+                added.map_err(|e| context.member_failed(in_field("member", e)))?;
+                Ok(v1::AddMemberResponse {})
+            })
             .await
     }
 
@@ -94,31 +89,27 @@ impl ClusterService for Cluster {
         request: Request<v1::PromoteMemberRequest>,
     ) -> Result<Response<v1::PromoteMemberResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let v1::PromoteMemberRequest { node_id, replaces } = message;
-                    let promote = MemberChange::Promote { node_id };
-                    let promote = context.authorize_members(&caller, promote).await?;
-                    let remove = MemberChange::Remove { node_id: replaces };
-                    let remove = match replaces {
-                        0 => None,
-                        _ => Some(context.authorize_members(&caller, remove).await?),
-                    };
-                    let record = async {
-                        promote.await?;
-                        match remove {
-                            Some(remove) => remove.await,
-                            None => Ok(()),
-                        }
-                    };
-                    let members = context.replica.members();
-                    let promoted = members.promote(node_id, replaces, record);
-                    promoted.await.map_err(|e| context.member_failed(e))?;
-                    Ok(v1::PromoteMemberResponse {})
-                },
-                |channel, request| async { Client::new(channel).promote_member(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let v1::PromoteMemberRequest { node_id, replaces } = message;
+                let promote = MemberChange::Promote { node_id };
+                let promote = context.authorize_members(&caller, promote).await?;
+                let remove = MemberChange::Remove { node_id: replaces };
+                let remove = match replaces {
+                    0 => None,
+                    _ => Some(context.authorize_members(&caller, remove).await?),
+                };
+                let record = async {
+                    promote.await?;
+                    match remove {
+                        Some(remove) => remove.await,
+                        None => Ok(()),
+                    }
+                };
+                let members = context.replica.members();
+                let promoted = members.promote(node_id, replaces, record);
+                promoted.await.map_err(|e| context.member_failed(e))?;
+                Ok(v1::PromoteMemberResponse {})
+            })
             .await
     }
 
@@ -127,18 +118,14 @@ impl ClusterService for Cluster {
         request: Request<v1::RemoveMemberRequest>,
     ) -> Result<Response<v1::RemoveMemberResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let node_id = message.node_id;
-                    let change = MemberChange::Remove { node_id };
-                    let record = context.authorize_members(&caller, change).await?;
-                    let removed = context.replica.members().remove(node_id, record);
-                    removed.await.map_err(|e| context.member_failed(e))?;
-                    Ok(v1::RemoveMemberResponse {})
-                },
-                |channel, request| async { Client::new(channel).remove_member(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let node_id = message.node_id;
+                let change = MemberChange::Remove { node_id };
+                let record = context.authorize_members(&caller, change).await?;
+                let removed = context.replica.members().remove(node_id, record);
+                removed.await.map_err(|e| context.member_failed(e))?;
+                Ok(v1::RemoveMemberResponse {})
+            })
             .await
     }
 
@@ -147,21 +134,17 @@ impl ClusterService for Cluster {
         request: Request<v1::TransferLeaderRequest>,
     ) -> Result<Response<v1::TransferLeaderResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let to = message.node_id;
-                    let change = MemberChange::TransferLeadership {
-                        node_id: Some(to).filter(|&id| id != 0),
-                    };
-                    let record = context.authorize_members(&caller, change).await?;
-                    let members = context.replica.members();
-                    let leader = members.transfer_leadership(to, record).await;
-                    let leader_id = leader.map_err(|e| context.member_failed(e))?;
-                    Ok(v1::TransferLeaderResponse { leader_id })
-                },
-                |channel, request| async { Client::new(channel).transfer_leader(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let to = message.node_id;
+                let change = MemberChange::TransferLeadership {
+                    node_id: Some(to).filter(|&id| id != 0),
+                };
+                let record = context.authorize_members(&caller, change).await?;
+                let members = context.replica.members();
+                let leader = members.transfer_leadership(to, record).await;
+                let leader_id = leader.map_err(|e| context.member_failed(e))?;
+                Ok(v1::TransferLeaderResponse { leader_id })
+            })
             .await
     }
 }

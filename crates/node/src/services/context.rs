@@ -4,10 +4,13 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::connect::{Connection, Connector};
+use api::connect::Connector;
 use api::status::{self, Reason};
+use api::unary::{self, Unary};
 use api::v1;
+use bytes::Bytes;
 use futures_util::TryFutureExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::future::Either::{Left, Right};
 use quota::{
     Change, Command, Edit, LeaseId, Mode, NEWEST_VERSION, Operation, Proposal, Refusal, Reply,
@@ -27,9 +30,6 @@ use crate::diagnosis::Diagnosis;
 use crate::forecasts::Forecasts;
 use crate::history::History;
 use crate::raft::{Gossip, Leader, Replica, RequestError, Role};
-
-/// Most bytes of an answer that this node forwards from the leader: enough for a pool with all its regions.
-pub(super) const ANSWER_BYTES: usize = 64 << 20;
 
 /// State that all services share. Cheap to clone.
 #[derive(Clone)]
@@ -95,17 +95,14 @@ impl Context {
         self.limiter.start(request.metadata(), name.as_ref())
     }
 
-    /// Carries out a call on the leader: by `here` if this node leads, otherwise by `there`, over a connection to the
-    /// leader.
-    pub fn at_leader<M, A, H, T>(
+    /// Carries out a call by `here` if this node leads. Otherwise forwards it to the leader.
+    pub fn at_leader<M: Unary, H>(
         &self,
         request: Request<M>,
         here: impl FnOnce(Self, Caller, M) -> H,
-        there: impl FnOnce(Connection, Request<M>) -> T,
-    ) -> impl Future<Output = Result<Response<A>, Status>>
+    ) -> impl Future<Output = Result<Response<M::Answer>, Status>>
     where
-        H: Future<Output = Result<A, Status>>,
-        T: Future<Output = Result<Response<A>, Status>>,
+        H: Future<Output = Result<M::Answer, Status>>,
     {
         let caller = self.caller(&request);
         let name = caller.as_ref().ok().and_then(|it| it.name.as_ref());
@@ -113,56 +110,70 @@ impl Context {
         // The metadata is freed here, and not after the commit.
         match call.and_then(|call| Ok((call, caller?))) {
             Ok(call) => Left(
-                self.carry_out(call, request.into_inner(), here, there)
+                self.carry_out(call, request.into_inner(), here, std::future::pending())
                     .map_ok(Response::new),
             ),
             Err(status) => Right(std::future::ready(Err(status))),
         }
     }
 
-    /// Like [`Context::at_leader`], for a call that has started.
-    pub async fn carry_out<M, A, H, T>(
+    /// Like [`Context::at_leader`], for a call that has started. A forwarded call fails as soon as
+    /// `give_up` has a status for it.
+    pub async fn carry_out<M: Unary, H>(
         &self,
         (call, caller): (Call, Caller),
         message: M,
         here: impl FnOnce(Self, Caller, M) -> H,
-        there: impl FnOnce(Connection, Request<M>) -> T,
-    ) -> Result<A, Status>
+        give_up: impl Future<Output = Status> + Send,
+    ) -> Result<M::Answer, Status>
     where
-        H: Future<Output = Result<A, Status>>,
-        T: Future<Output = Result<Response<A>, Status>>,
+        H: Future<Output = Result<M::Answer, Status>>,
     {
         match self.replica.leader() {
             Some(leader) if leader.is_me => call.run(here(self.clone(), caller, message)).await,
             Some(leader) if caller.is_forwarded => Err(not_leader(&leader)),
             Some(leader) => {
-                let channel = match call.is_heavy {
-                    true => self.heavy_forwarder.channel(&leader)?,
-                    false => self.forwarder.channel(&leader)?,
-                };
-                let request = forward::onward(&call, &caller, message);
-                // Boxed, because its large state would otherwise be part of every call, forwarded or not.
-                let answer = Box::pin(there(channel, request));
-                let answer = async { answer.await.map_err(|s| forward::failed(&leader, s)) };
-                // The metadata of the leader's answer is not for the caller.
-                Ok(call.run(answer).await?.into_inner())
+                let request = forward::onward(&call, &caller, message.to_bytes());
+                drop(message);
+                let answer = self.forward(call, leader, (M::PATH, request), Box::pin(give_up));
+                // Boxed, because its state would otherwise be part of every call, forwarded or not.
+                M::answer(Box::pin(answer).await?)
             }
             None => Err(self.no_leader()),
         }
     }
 
-    /// Answers a read: from the leader's state, or from that of this node if the caller accepts a `stale` answer. `answer`
-    /// reads the state, and `there` asks the leader over a connection.
-    pub async fn answer_read<M, A, T>(
+    /// Returns the leader's answer without its metadata, which is not for the caller.
+    async fn forward(
+        &self,
+        call: Call,
+        leader: Leader,
+        (path, request): (&'static str, Request<Bytes>),
+        give_up: BoxFuture<'_, Status>,
+    ) -> Result<Bytes, Status> {
+        let channel = match call.is_heavy {
+            true => self.heavy_forwarder.channel(&leader)?,
+            false => self.forwarder.channel(&leader)?,
+        };
+        let answer = async {
+            let answer = tokio::select! {
+                biased;
+                answer = unary::send(channel, path, request) => answer,
+                status = give_up => Err(status),
+            };
+            answer.map_err(|status| forward::failed(&leader, status))
+        };
+        Ok(call.run(answer).await?.into_inner())
+    }
+
+    /// Answers a read from the leader's state, or from this node's if the caller accepts a `stale`
+    /// answer.
+    pub async fn answer_read<M: Unary>(
         &self,
         request: Request<M>,
         stale: bool,
-        answer: impl FnOnce(&Self, &State, &Caller, &M) -> Result<A, Refusal> + Send,
-        there: impl FnOnce(Connection, Request<M>) -> T,
-    ) -> Result<Response<A>, Status>
-    where
-        T: Future<Output = Result<Response<A>, Status>>,
-    {
+        answer: impl FnOnce(&Self, &State, &Caller, &M) -> Result<M::Answer, Refusal> + Send,
+    ) -> Result<Response<M::Answer>, Status> {
         if stale {
             let _call = self.start_call(&request)?;
             let caller = self.caller(&request)?;
@@ -174,7 +185,7 @@ impl Context {
             context.barrier().await?;
             context.read(&caller, |state| answer(&context, state, &caller, &message))
         };
-        self.at_leader(request, here, there).await
+        self.at_leader(request, here).await
     }
 
     /// Adds a queue's part of its region's rate to an answer. The message itself can't grow.

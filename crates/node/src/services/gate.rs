@@ -1,7 +1,6 @@
 //! `GateService`: renewals of gates, which learn of each other from the answers.
 
 use api::health::{MAX_CODE_BYTES, MAX_PROBLEMS, MAX_TEXT_BYTES};
-use api::v1::gate_service_client::GateServiceClient as Client;
 use api::v1::gate_service_server::GateService;
 use api::v1::lease_service_server::LeaseService as _;
 use api::{status, v1};
@@ -41,8 +40,7 @@ impl GateService for Gates {
             let renewed = context.renew_gate(&caller, message, None).await?;
             Ok(renewed.renewal.unwrap_or_default())
         };
-        let there = |channel, request| async { Client::new(channel).renew_gate(request).await };
-        let answer = self.0.at_leader(request, here, there).await?;
+        let answer = self.0.at_leader(request, here).await?;
         Ok(self.0.with_pace(answer, |it| it.renew.as_ref()))
     }
 
@@ -59,8 +57,7 @@ impl GateService for Gates {
             let renewal = message.renewal.unwrap_or_default();
             context.renew_gate(&caller, renewal, fence).await
         };
-        let there = |channel, request| async { Client::new(channel).renew_fenced(request).await };
-        let answer = self.0.at_leader(request, here, there).await?;
+        let answer = self.0.at_leader(request, here).await?;
         Ok(self
             .0
             .with_pace(answer, |it| it.renewal.as_ref()?.renew.as_ref()))
@@ -77,8 +74,7 @@ impl GateService for Gates {
             context.diagnosis.take_report(Instant::now(), report);
             Ok(response)
         };
-        let there = |channel, request| async { Client::new(channel).report_health(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 }
 

@@ -1,13 +1,12 @@
 //! `LeaseService`: leases, for front-ends.
 
-use api::v1::lease_service_client::LeaseServiceClient as Client;
 use api::v1::lease_service_server::LeaseService;
 use api::{status, v1};
 use quota::{Command, LeaseId, Refusal, State};
 use tonic::codegen::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::context::{ANSWER_BYTES, Context, regions};
+use super::context::{Context, regions};
 use super::hold;
 use crate::forecasts::Forecasts;
 
@@ -22,17 +21,13 @@ impl LeaseService for Leases {
     ) -> Result<Response<v1::LeaseResponse>, Status> {
         let answered = self
             .0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    let reply = context
-                        .propose(&caller, Command::Take(message.into()))
-                        .await?;
-                    let grant = Some(api::grant(reply)?);
-                    Ok(v1::LeaseResponse { grant })
-                },
-                |channel, request| async { Client::new(channel).lease(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                let reply = context
+                    .propose(&caller, Command::Take(message.into()))
+                    .await?;
+                let grant = Some(api::grant(reply)?);
+                Ok(v1::LeaseResponse { grant })
+            })
             .await?;
         has_grant(answered.get_ref().grant.as_ref())?;
         Ok(answered)
@@ -42,16 +37,12 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::RenewRequest>,
     ) -> Result<Response<v1::RenewResponse>, Status> {
-        let answered =
-            self.0
-                .at_leader(
-                    request,
-                    |context, caller, message| async move {
-                        context.renew(&caller, message, None).await
-                    },
-                    |channel, request| async { Client::new(channel).renew(request).await },
-                )
-                .await?;
+        let answered = self
+            .0
+            .at_leader(request, |context, caller, message| async move {
+                context.renew(&caller, message, None).await
+            })
+            .await?;
         has_grant(answered.get_ref().grant.as_ref())?;
         Ok(self.0.with_pace(answered, |it| Some(it)))
     }
@@ -61,17 +52,13 @@ impl LeaseService for Leases {
         request: Request<v1::ReturnRequest>,
     ) -> Result<Response<v1::ReturnResponse>, Status> {
         self.0
-            .at_leader(
-                request,
-                |context, caller, message| async move {
-                    api::returned(
-                        context
-                            .propose(&caller, Command::Return(message.into()))
-                            .await?,
-                    )
-                },
-                |channel, request| async { Client::new(channel).r#return(request).await },
-            )
+            .at_leader(request, |context, caller, message| async move {
+                api::returned(
+                    context
+                        .propose(&caller, Command::Return(message.into()))
+                        .await?,
+                )
+            })
             .await
     }
 
@@ -83,8 +70,7 @@ impl LeaseService for Leases {
             let (operation, report) = context.read_report(message).await?;
             context.answer_report(report, context.propose(&caller, operation).await?)
         };
-        let there = |channel, request| async { Client::new(channel).report(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn lease_batch(
@@ -113,15 +99,12 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::GetTermsRequest>,
     ) -> Result<Response<v1::GetTermsResponse>, Status> {
-        let answer = self.0.answer_read(
-            request,
-            false,
-            |context, state, _, message| {
+        let answer = self
+            .0
+            .answer_read(request, false, |context, state, _, message| {
                 let now_ms = context.replica.time_ms(state);
                 Ok(state.terms(LeaseId(message.lease_id), now_ms)?.into())
-            },
-            |channel, request| async { Client::new(channel).get_terms(request).await },
-        );
+            });
         answer.await
     }
 
@@ -131,19 +114,10 @@ impl LeaseService for Leases {
     ) -> Result<Response<v1::InspectResponse>, Status> {
         let stale = request.get_ref().stale;
         self.0
-            .answer_read(
-                request,
-                stale,
-                |context, state, _, message| {
-                    let replica = &context.replica;
-                    inspect(state, replica.forecasts(), replica.time_ms(state), message)
-                },
-                |channel, request| async {
-                    let client = Client::new(channel);
-                    let mut client = client.max_decoding_message_size(ANSWER_BYTES);
-                    client.inspect(request).await
-                },
-            )
+            .answer_read(request, stale, |context, state, _, message| {
+                let replica = &context.replica;
+                inspect(state, replica.forecasts(), replica.time_ms(state), message)
+            })
             .await
     }
 }

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use api::v1;
-use api::v1::maintenance_service_client::MaintenanceServiceClient as Client;
 use api::v1::maintenance_service_server::MaintenanceService;
 use quota::{Command, LeaseId, MemberChange, RegionHealth, Return, Role};
 use tonic::{Request, Response, Status};
@@ -42,8 +41,7 @@ impl MaintenanceService for Maintenance {
                     .with_state(|state| state.health(state.now_ms())),
             ))
         };
-        let there = |channel, request| async { Client::new(channel).probe(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn diagnose(
@@ -82,8 +80,7 @@ impl MaintenanceService for Maintenance {
             response.releases.truncate(MAX_LISTED);
             Ok(response)
         };
-        let there = |channel, request| async { Client::new(channel).diagnose(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn ask_gates(
@@ -106,8 +103,7 @@ impl MaintenanceService for Maintenance {
             response.gates.truncate(MAX_LISTED);
             Ok(response)
         };
-        let there = |channel, request| async { Client::new(channel).ask_gates(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 
     async fn check_certificates(
@@ -156,18 +152,13 @@ impl MaintenanceService for Maintenance {
         request: Request<v1::ListOwnedLeasesRequest>,
     ) -> Result<Response<v1::ListOwnedLeasesResponse>, Status> {
         self.0
-            .answer_read(
-                request,
-                false,
-                |context, state, caller, message| {
-                    context.require_admin(state, caller, "list a caller's leases")?;
-                    let leases = state.leases_owned_by(&message.name).take(MAX_LISTED);
-                    let mut response = v1::ListOwnedLeasesResponse::default();
-                    response.leases = leases.map(|lease| api::lease(lease, None)).collect();
-                    Ok(response)
-                },
-                |channel, request| async { Client::new(channel).list_owned_leases(request).await },
-            )
+            .answer_read(request, false, |context, state, caller, message| {
+                context.require_admin(state, caller, "list a caller's leases")?;
+                let leases = state.leases_owned_by(&message.name).take(MAX_LISTED);
+                let mut response = v1::ListOwnedLeasesResponse::default();
+                response.leases = leases.map(|lease| api::lease(lease, None)).collect();
+                Ok(response)
+            })
             .await
     }
 

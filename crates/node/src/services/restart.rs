@@ -2,7 +2,6 @@
 
 use api::v1;
 use api::v1::lease_service_server::LeaseService as _;
-use api::v1::restart_service_client::RestartServiceClient as Client;
 use api::v1::restart_service_server::RestartService;
 use quota::{Command, State};
 use tonic::{Request, Response, Status};
@@ -34,7 +33,6 @@ impl RestartService for Restarts {
             let grant = Some(api::grant(context.propose(&caller, take).await?)?);
             Ok(v1::TakeOverResponse { grant })
         };
-        let there = |channel, request| async { Client::new(channel).take_over(request).await };
-        self.0.at_leader(request, here, there).await
+        self.0.at_leader(request, here).await
     }
 }

@@ -85,10 +85,7 @@ async fn configure(
         request_id: cluster::request_id(),
     };
     nodes
-        .call(PREPARE_WITHIN, |channel| {
-            let request = request.clone();
-            async move { cluster::budget(channel).configure(request).await }
-        })
+        .ask((PREPARE_WITHIN, PREPARE_WITHIN), &request)
         .await?;
     Ok(())
 }

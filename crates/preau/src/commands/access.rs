@@ -1,6 +1,6 @@
 //! `preau access`: who may do what.
 
-use admin::cluster::{self, Changed, Cluster, maintenance};
+use admin::cluster::{self, Changed, Cluster};
 use admin::failure::Failure;
 use admin::output::{Output, note, table, thousands};
 use api::v1;
@@ -197,13 +197,8 @@ async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {
 async fn live_leases(cluster: &Cluster, name: &str) -> Vec<OwnedLease> {
     let mut request = v1::ListOwnedLeasesRequest::default();
     name.clone_into(&mut request.name);
-    let list = |channel| async {
-        maintenance(channel)
-            .list_owned_leases(request.clone())
-            .await
-    };
     let leases = cluster
-        .call(list)
+        .ask(&request)
         .await
         .unwrap_or_default()
         .leases

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::cluster::{self, budget, request_id};
+use admin::cluster::{self, request_id};
 use admin::failure::Failure;
 use admin::output::{Output, counted, note, row, table};
 use api::v1;
@@ -154,12 +154,7 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
         let harm = "block its slots for a lease lifetime";
         refuse_if_running(&cluster, (&request.pool, &args.holder), harm).await?;
     }
-    let answer = cluster
-        .call(|channel| {
-            let request = request.clone();
-            async move { budget(channel).remove_holder(request).await }
-        })
-        .await?;
+    let answer = cluster.ask(&request).await?;
     if !args.stopped && answer.slots > 0 {
         note("its slots stay blocked for up to a lease lifetime; --stopped frees them at once");
     }

@@ -1,6 +1,6 @@
 //! `preau leader`: which node leads.
 
-use admin::cluster::{self, cluster as service};
+use admin::cluster::{self};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::Output;
@@ -45,9 +45,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         node_id: args.to.unwrap_or(0),
     };
     let cluster = args.cluster.cluster_to_change().await?;
-    let answer = cluster
-        .call(|channel| async move { service(channel).transfer_leader(request).await })
-        .await?;
+    let answer = cluster.ask(&request).await?;
     let transferred = Transferred {
         leader_id: answer.leader_id,
     };

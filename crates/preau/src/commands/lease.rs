@@ -2,12 +2,11 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use admin::cluster::{self, Cluster, lease};
+use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, counted, table, thousands};
 use api::v1;
-use api::v1::restart_service_client::RestartServiceClient;
 use clap::Subcommand;
 use quota::limits::MAX_SLOTS;
 use serde::Serialize;
@@ -239,18 +238,14 @@ async fn take(args: &Take, output: Output) -> Result<(), Failure> {
         wanted: args.wanted,
         kept: 0,
     };
-    let answer = cluster.call(|channel| {
-        let request = request.clone();
-        async move {
-            if !args.earlier_runs_stopped {
-                return Ok(lease(channel).lease(request).await?.map(|it| it.grant));
-            }
-            let (mut restarts, lease) = (RestartServiceClient::new(channel), Some(request));
-            let answer = restarts.take_over(v1::TakeOverRequest { lease }).await?;
-            Ok(answer.map(|it| it.grant))
+    let grant = match args.earlier_runs_stopped {
+        true => {
+            let lease = Some(request.clone());
+            cluster.ask(&v1::TakeOverRequest { lease }).await?.grant
         }
-    });
-    let grant = answer.await?.unwrap_or_default();
+        false => cluster.ask(&request).await?.grant,
+    };
+    let grant = grant.unwrap_or_default();
     let grant = Grant::new(grant, Some(request.epoch), request.seq);
     output.show(&grant, Grant::text)
 }
@@ -275,12 +270,7 @@ async fn renew(args: &Renew, output: Output) -> Result<(), Failure> {
         wanted,
         queue: None,
     };
-    let renew = |channel| {
-        let request = request.clone();
-        async move { lease(channel).renew(request).await }
-    };
-    let answer = cluster.call(renew);
-    let grant = answer.await?.grant.unwrap_or_default();
+    let grant = cluster.ask(&request).await?.grant.unwrap_or_default();
     output.show(&Grant::new(grant, None, seq), Grant::text)
 }
 
@@ -301,7 +291,7 @@ async fn give_back(args: &Return, output: Output) -> Result<(), Failure> {
         lease_id: args.lease,
         seq,
     };
-    let answer = cluster.call(|channel| async move { lease(channel).r#return(request).await });
+    let answer = cluster.ask(&request);
     let returned = Returned {
         lease_id: args.lease,
         returned: answer.await?.returned,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use admin::cluster::{self, Cluster, budget, request_id};
+use admin::cluster::{self, Cluster, request_id};
 use admin::failure::Failure;
 use admin::output::time::local_text;
 use admin::output::{Output, counted, note, thousands, warn};
@@ -106,12 +106,7 @@ async fn send(cluster: &Cluster, backup: &[u8], replace: bool) -> Result<(), Fai
             last: end == backup.len(),
             replace,
         };
-        cluster
-            .call(|channel| {
-                let request = request.clone();
-                async move { budget(channel).restore(request).await }
-            })
-            .await?;
+        cluster.ask(&request).await?;
         offset = end;
     }
     Ok(())

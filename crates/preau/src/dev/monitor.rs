@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use admin::cluster;
 use admin::failure::Failure;
 use api::v1;
 use client::Nodes;
@@ -65,10 +64,5 @@ async fn inspect(nodes: &Nodes, pool: &str) -> Result<v1::InspectResponse, Statu
         region: String::new(),
         stale: false,
     };
-    nodes
-        .call(POLL_TIMEOUT, |channel| {
-            let request = request.clone();
-            async move { Ok(cluster::lease(channel).inspect(request).await?.into_inner()) }
-        })
-        .await
+    nodes.ask((POLL_TIMEOUT, POLL_TIMEOUT), &request).await
 }

@@ -1,6 +1,6 @@
 //! `preau run --budget`: applies a file in the only moment in which the gate is not connected.
 
-use admin::cluster::{Cluster, Names, budget, request_id};
+use admin::cluster::{Cluster, Names, request_id};
 use admin::failure::Failure;
 use admin::output::note;
 use api::status::Reason;
@@ -75,8 +75,7 @@ async fn end_lease(cluster: &Cluster, gate: &gate::Config) -> Result<(), Failure
         request_id: request_id(),
         stopped: true,
     };
-    let remove = |channel| async { budget(channel).remove_holder(request.clone()).await };
-    match cluster.call(remove).await {
+    match cluster.ask(&request).await {
         Err(why) if why.is(Reason::NoSuchHolder) => Ok(()),
         removed => removed.map(|_| note("the classes have changed, so users enter again")),
     }

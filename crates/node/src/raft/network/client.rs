@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::connect::Connection;
+use api::unary;
 use api::v1;
-use api::v1::gossip_service_client::GossipServiceClient;
 use api::v1::history_copy_service_client::HistoryCopyServiceClient;
 use api::v1::peer_service_client::PeerServiceClient;
 use bytes::Bytes;
@@ -131,8 +131,7 @@ impl PeerClient {
             None => metadata::request(self.target, PeerRole::Stranger, "", Default::default()),
         };
         let connections = (self.route)().map_err(Status::unavailable)?;
-        let mut service = GossipServiceClient::new(connections.control);
-        match within(ANSWER_WITHIN, service.exchange(request)).await {
+        match within(ANSWER_WITHIN, unary::call(connections.control, request)).await {
             Ok(answer) => Ok(answer.into_inner().news.unwrap_or_default()),
             // Release 0.1.0 has no such call.
             Err(status) if status.code() == Code::Unimplemented => Ok(v1::News {

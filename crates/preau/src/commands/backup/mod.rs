@@ -5,7 +5,7 @@ mod succession;
 
 use std::path::{Path, PathBuf};
 
-use admin::cluster::{self, budget};
+use admin::cluster::{self};
 use admin::failure::Failure;
 use admin::output::time::local_text;
 use admin::output::{Output, counted};
@@ -81,9 +81,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         return inspect(&args.file, output);
     }
     let cluster = args.cluster.cluster()?;
-    let answer = cluster
-        .call(|channel| async { budget(channel).backup(v1::BackupRequest {}).await })
-        .await?;
+    let answer = cluster.ask(&v1::BackupRequest {}).await?;
     let state = State::restore(&answer.backup);
     let state = state.map_err(|error| Failure::operation(error.to_string()))?;
     let content = Content::of(&state);

@@ -6,7 +6,7 @@ mod relocate;
 
 use std::time::Duration;
 
-use admin::cluster::{self, Cluster, cluster as service};
+use admin::cluster::{self, Cluster};
 use admin::diagnosis::NO_CLUSTER;
 use admin::failure::Failure;
 use admin::flag_values::whole;
@@ -178,9 +178,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let cluster = args.cluster.cluster_to_change().await?;
             let before = cluster.leader_status().await.unwrap_or_default().members;
             let loss = history::hand_over(&cluster, args.node_id, |_| true).await;
-            cluster
-                .call(|channel| async move { service(channel).remove_member(request).await })
-                .await?;
+            cluster.ask(&request).await?;
             loss.inspect(|it| warn(it));
             warn_of_weakness(&before, args.node_id, None);
             done(args.node_id, "removed", output)
@@ -192,18 +190,14 @@ async fn add(cluster: &Cluster, member: &Member) -> Result<(), Failure> {
     let request = v1::AddMemberRequest {
         member: Some(member.into()),
     };
-    let added = cluster.call(|channel| {
-        let request = request.clone();
-        async move { service(channel).add_member(request).await }
-    });
+    let added = cluster.ask(&request);
     added.await.map(drop)
 }
 
 /// Gives a node a vote, in place of the member `replaces` if it isn't 0.
 async fn promote(cluster: &Cluster, node_id: u64, replaces: u64) -> Result<(), Failure> {
     let request = v1::PromoteMemberRequest { node_id, replaces };
-    let promoted =
-        cluster.call(|channel| async move { service(channel).promote_member(request).await });
+    let promoted = cluster.ask(&request);
     promoted.await.map(drop)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use admin::cluster::{self, Cluster, maintenance};
+use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::output::Output;
 use api::status::Reason;
@@ -111,8 +111,7 @@ async fn tell(
 ) -> Result<bool, Failure> {
     let (mut is_stored, mut failures) = (false, Vec::new());
     for node in nodes {
-        let call = |channel| async { maintenance(channel).move_members(request.clone()).await };
-        match node.call(call).await {
+        match node.ask(request).await {
             Ok(answer) => is_stored |= answer.stored,
             Err(failure) => failures.push(failure),
         }

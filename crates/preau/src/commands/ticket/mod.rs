@@ -5,7 +5,7 @@ mod find;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use admin::cluster::{self, Cluster, lease};
+use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, thousands};
@@ -111,12 +111,7 @@ async fn time_and_classes(
         region: region.into(),
         stale: false,
     };
-    let answer = cluster
-        .call(|channel| {
-            let request = request.clone();
-            async move { lease(channel).inspect(request).await }
-        })
-        .await?;
+    let answer = cluster.ask(&request).await?;
     let now_s = Duration::from_millis(answer.cluster_time_ms).as_secs();
     let rules = answer.pool.and_then(|pool| pool.rules).unwrap_or_default();
     Ok((u32::try_from(now_s).unwrap_or(u32::MAX), rules.classes))
