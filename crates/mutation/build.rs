@@ -1,4 +1,4 @@
-//! Compiles the bugs in if `PREAU_MUTATIONS=1` is set.
+//! Lets a process activate bugs if `PREAU_MUTATIONS=1` is set.
 
 fn main() {
     println!("cargo:rerun-if-env-changed=PREAU_MUTATIONS");

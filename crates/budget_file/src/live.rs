@@ -167,9 +167,7 @@ pub fn go_back(pools: &mut Vec<v1::Pool>, settings: &mut Settings, to: &v1::Revi
             settings.0.remove(name);
             settings.1.remove(name);
         }
-        if !(matches!(edit, Edit::Pool(_)) && mutation::on("undo-forgets-date")) {
-            take(pools.last_mut(), settings, edit);
-        }
+        take(pools.last_mut(), settings, edit);
     }
 }
 

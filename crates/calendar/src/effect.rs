@@ -90,10 +90,7 @@ pub(crate) fn occurrences<'a>(
 impl<'a> Calendar<'a> {
     /// Reads the entries of a timetable.
     pub fn of(timetable: &'a Timetable) -> Self {
-        let zones = timetable
-            .regions
-            .iter()
-            .filter(|_| !mutation::on("calendar-in-paris"));
+        let zones = timetable.regions.iter();
         let zones = BTreeMap::from_iter(zones.map(|it| (&it.name, it.zone.as_deref())));
         let mut this = Self::default();
         for scheduled in &timetable.calendar {

@@ -85,8 +85,7 @@ pub fn shortfalls(timetable: &Timetable, now_s: i64) -> Vec<Misfit> {
         let first = calendar
             .capacity(from_s)
             .map_or(pool.own_capacity(), |it| it.0);
-        let later = calendar.capacities(from_s, until_s).into_iter();
-        let later = later.filter(|_| !mutation::on("booking-by-today"));
+        let later = calendar.capacities(from_s, until_s);
         Vec::from_iter([(i64::MIN, first)].into_iter().chain(later))
     };
     let mut all: Vec<Misfit> = Vec::new();

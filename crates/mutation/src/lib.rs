@@ -1,11 +1,12 @@
 //! Deliberate bugs that prove that the tests find real ones.
 //!
-//! Product code asks `mutation::on("skip-dedup")` where it could go wrong. In a normal build the answer is a constant
-//! `false`, and the compiler removes the bug. A build with `PREAU_MUTATIONS=1` contains all bugs, and the environment
-//! variable `PREAU_MUTATION` activates some of them by name, with commas between the names.
+//! Each bug is a patch in `tests/planted`, which puts wrong code behind `mutation::on("its-name")`.
+//! `.ci/planted_bugs` applies all patches to a copy of the source, and builds that copy once with
+//! `PREAU_MUTATIONS=1`. The environment variable `PREAU_MUTATION` then activates bugs by name, with
+//! commas between the names. The product itself doesn't depend on this crate.
 //!
-//! `tests/simulation/src/planted/table.rs` names the seed or test that finds each bug, and a test
-//! there fails if a bug has none. The table is apart so that a new seed recompiles no product code.
+//! `tests/simulation/src/planted/table.rs` names the seed or test that finds each bug. The table is
+//! apart so that a new seed recompiles no product code.
 
 /// A deliberate bug.
 #[derive(Debug, Clone, Copy)]
@@ -285,7 +286,7 @@ pub fn on(name: &str) -> bool {
     active.iter().any(|active| active == name)
 }
 
-/// Whether this build contains the bugs.
+/// Whether this build can activate bugs.
 pub const fn planted() -> bool {
     cfg!(planted)
 }

@@ -8,12 +8,8 @@ use crate::log::Log;
 /// Starts the log, and returns what receives SIGHUP.
 ///
 /// # Errors
-/// If this build has planted bugs, and no test has chosen one.
+/// If the log can't start, or the process can't listen for signals.
 pub fn prepare(log: Log) -> Result<Hangups, Failure> {
-    if mutation::planted() && std::env::var_os("PREAU_MUTATION").is_none() {
-        let why = "this build contains deliberate bugs for tests, and must not serve";
-        return Err(Failure::usage(why).hint("Build it again without PREAU_MUTATIONS."));
-    }
     let cannot = |what, error| Failure::operation(format!("can't {what}: {error}"));
     log.start()
         .map_err(|error| cannot("start the log", error))?;

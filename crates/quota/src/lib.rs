@@ -25,8 +25,6 @@
 //! byte, and give the same answers. Therefore an entry keeps its meaning in each later release, and
 //! a new rule applies only from a new [version](State::version) on.
 //!
-//! `mutation::on(…)` marks deliberate bugs for the tests. Normal builds leave them out.
-//!
 //! # Where to look
 //!
 //! Each folder uses only those below it.

@@ -59,8 +59,8 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum What {
-    /// Check that a seed or a test finds each planted bug. Needs a build with `PREAU_MUTATIONS=1`,
-    /// and runs cargo in the current directory.
+    /// Check that a seed or a test finds each planted bug. `.ci/planted_bugs` runs this in a copy
+    /// of the source that has the bugs.
     Mutations {
         /// Test only these bugs.
         #[arg(long, value_name = "NAME,...", value_delimiter = ',')]

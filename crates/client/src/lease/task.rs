@@ -275,11 +275,6 @@ impl Task {
                 _ = ticks.tick() => {}
                 () = self.next_call() => self.admitter.with(|mut admitter| admitter.tick(clock::now())),
             }
-            if mutation::on("wait-for-disk")
-                && self.saver.iter().any(|it| it.frozen_slots().is_some())
-            {
-                continue;
-            }
             // Also during a call, which can take seconds: leases and sessions must end on time.
             if let Some((tag, request)) = self.poll() {
                 call = Some(Box::pin(self.call(tag, request)));

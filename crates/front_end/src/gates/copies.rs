@@ -44,9 +44,6 @@ impl SeatCopy {
         let until_ms = ms(sent).saturating_add(changes.valid_ms);
         // An issuer forgets a reader whose lease has ended.
         self.until_ms = until_ms.min(ms(own_deadline));
-        if mutation::on("copy-outlives-lease") {
-            self.until_ms = ms(own_deadline).saturating_add(60_000);
-        }
         (self.version, self.is_complete) = (changes.version, changes.is_complete);
         for id in &changes.ended {
             self.seats.remove(id);

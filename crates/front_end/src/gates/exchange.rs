@@ -110,7 +110,7 @@ impl Gate {
         self.queue
             .catch_up(now, Duration::from_millis(changes.arrivals_ms));
         if let Some(promise) = pull.ask.zip(changes.promise) {
-            self.hold_promise((sent, now), issuer, promise);
+            self.hold_promise(sent, issuer, promise);
         }
         for record in &pull.records {
             if self.record(record.id) == *record {

@@ -64,7 +64,6 @@ impl Gate {
         match self.joining {
             Some(_) => Some(self.obstacle_to_joining()),
             None if self.queue.is_lapsed(now) => Some(Obstacle::Lapsed),
-            None if mutation::on("unready-early") && self.is_lapsing(now) => Some(Obstacle::Lapsed),
             None if self.promises.needs_cluster() => Some(Obstacle::Unconfirmed),
             None => None,
         }
@@ -119,7 +118,7 @@ impl Gate {
                 && self.promises.has_promised(issuer)
         }));
         let is_elsewhere = |it: &(u32, &Peer)| site.is_none() || it.1.said.site != *site;
-        if witnesses.iter().any(is_elsewhere) && !mutation::on("witness-at-own-site") {
+        if witnesses.iter().any(is_elsewhere) {
             witnesses.retain(is_elsewhere);
         }
         let wanted = match self.joining {
@@ -157,7 +156,7 @@ impl Gate {
         let sent = self.queue.reports.sent;
         let running = Vec::from_iter(self.peers().map(|(issuer, _)| issuer));
         let running = (!all.is_empty()).then_some(&running[..]);
-        let until = self.promise_end(sent, now, 0);
+        let until = self.promise_end(sent, 0);
         self.promises.answered(sent, until, running);
         self.update_lapse();
         if all.is_empty() {
@@ -169,17 +168,9 @@ impl Gate {
     }
 
     /// Like a lease, a promise counts from the sending of the request, less the clock drift.
-    fn promise_end(&self, sent: Duration, answered: Duration, extra_s: u16) -> Duration {
+    fn promise_end(&self, sent: Duration, extra_s: u16) -> Duration {
         let length_ms = PROMISE_MS + 1_000 * u64::from(extra_s.min(self.promises.extra_s));
-        let length_ms = match mutation::on("promise-without-drift") {
-            true => length_ms,
-            false => self.less_drift(length_ms),
-        };
-        let from = match mutation::on("promise-from-answer") {
-            true => answered,
-            false => sent,
-        };
-        from + Duration::from_millis(length_ms)
+        sent + Duration::from_millis(self.less_drift(length_ms))
     }
 
     /// Returns the question for a promise that goes with the next pull.
@@ -203,12 +194,12 @@ impl Gate {
     /// Takes a witness's answer to the question that went out at `sent`.
     pub(super) fn hold_promise(
         &mut self,
-        (sent, now): (Duration, Duration),
+        sent: Duration,
         witness: u32,
         (ask, promise): (Ask, Promise),
     ) {
         self.is_urgent |= !self.promises.has_promised(witness);
-        let until = self.promise_end(sent, now, promise.extra_s);
+        let until = self.promise_end(sent, promise.extra_s);
         self.promises.hold(witness, ask, promise, until);
         self.update_lapse();
     }

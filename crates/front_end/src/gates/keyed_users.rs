@@ -105,7 +105,7 @@ impl Gate {
     /// can't name them. Gates' clocks differ by up to a second, so the last second is spared.
     fn end_released(&mut self, now: Duration, key: UserKey) {
         let (users, tombstone) = (&self.queue.users, self.queue.records.get(key.number()));
-        if tombstone.is_logged_out() && !mutation::on("release-unheard") {
+        if tombstone.is_logged_out() {
             let own = users.indices_within(key.ids()).map(|at| &users[at]);
             let older = own.filter(|it| it.start.saturating_add(1) < tombstone.seen_s);
             let ids = Vec::from_iter(older.map(|it| it.id));
@@ -121,7 +121,6 @@ impl Gate {
         let may_have_one = |it: &Peer| it.is_reachable() || it.pulled.is_some_and(|at| at <= since);
         let mut others = self.peers().filter(|it| !answered.contains(&it.0));
         others.any(|(_, it)| it.is_awaited() && may_have_one(it))
-            && !mutation::on("release-unheard")
     }
 
     /// Notes that the user with a key is active, and returns their session. It begins none.

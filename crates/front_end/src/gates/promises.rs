@@ -35,10 +35,7 @@ pub struct Terms {
 impl Terms {
     /// Half of the witnesses make a majority with the gate, so no lost half vouches for itself.
     pub fn among(witnesses: Vec<u32>) -> Self {
-        let needed = match witnesses.len() as u32 {
-            3 if mutation::on("half-is-enough") => 1,
-            count => count.div_ceil(2),
-        };
+        let needed = (witnesses.len() as u32).div_ceil(2);
         Self { witnesses, needed }
     }
 
@@ -94,10 +91,7 @@ impl Promises {
             let Some(last) = (terms.needed as usize).checked_sub(1) else {
                 return Duration::MAX;
             };
-            let mut ends: Vec<Duration> = match mutation::on("unknown-witness") {
-                true => self.held.values().copied().collect(),
-                false => terms.witnesses.iter().map(until).collect(),
-            };
+            let mut ends: Vec<Duration> = terms.witnesses.iter().map(until).collect();
             ends.sort_unstable_by(|a, b| b.cmp(a));
             ends.get(last).copied().unwrap_or_default()
         };
@@ -161,9 +155,7 @@ impl Promises {
         self.reported.extend(old);
         let room = MAX_GATES.saturating_sub(self.reported.len());
         self.reported.extend(new.into_iter().take(room));
-        if !mutation::on("promise-while-accusing") {
-            self.confirmed.retain(|it| self.reported.contains(it));
-        }
+        self.confirmed.retain(|it| self.reported.contains(it));
         (terms, self.reported.iter().copied().collect())
     }
 

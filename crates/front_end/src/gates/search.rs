@@ -50,7 +50,7 @@ impl Gate {
         while self.stamps.first().is_some_and(|it| *it < oldest) {
             self.stamps.pop_first();
         }
-        stamp >= oldest && self.stamps.insert(stamp) || mutation::on("release-by-key")
+        stamp >= oldest && self.stamps.insert(stamp)
     }
 
     /// Whether to answer a question. If its user has logged out meanwhile, it would seat them again.

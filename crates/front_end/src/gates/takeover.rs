@@ -214,10 +214,7 @@ impl Gate {
 
     fn restore_copied(&mut self, now: Duration, id: u64, seat: Seat) {
         let mut record = self.record(id);
-        record.seen_s = match mutation::on("idle-anew") {
-            true => NONE,
-            false => self.queue.limits.round_up(record.seen_s),
-        };
+        record.seen_s = self.queue.limits.round_up(record.seen_s);
         self.restore(now, record, seat);
         self.end_twins(now, id);
     }
@@ -250,9 +247,6 @@ impl Gate {
         self.queue.seat_on_counted_slot(at, now_s);
         if !record.is_known {
             self.new_seats.insert(id, now);
-        }
-        if mutation::on("inherit-unchecked") {
-            return;
         }
         for reader in self.queue.readers.all.values_mut() {
             if reader.is_in_doubt(now) {

@@ -37,8 +37,7 @@ impl Queue {
         if is_known && before.state == State::Waiting && before.class != class {
             self.users.dequeue(at);
             self.users[at].class = class;
-            let closed_together = self.modes.closed_s(before.class) == self.modes.closed_s(class)
-                && !mutation::on("reset-place");
+            let closed_together = self.modes.closed_s(before.class) == self.modes.closed_s(class);
             self.users[at].second = match closed_together {
                 true => before.second.max(self.modes.opened_s(before.class)),
                 false => self.arrival_second(class, now_s),
@@ -202,7 +201,7 @@ impl Queue {
         self.waits.accuracy.count(&self.users[at], now_s);
         self.users[at].state = State::Called;
         // Otherwise a page that closes during its first turn would hold the slot for two.
-        let is_second = self.users[at].has_missed && !mutation::on("second-turn-anew");
+        let is_second = self.users[at].has_missed;
         let seen_s = self.users[at].seen;
         self.set_poll_deadline(at, if is_second { seen_s } else { now_s });
         self.events.push(Event::Called(self.users.user(at)));

@@ -210,9 +210,6 @@ impl Claims {
 
     /// Claims a user that this front-end has kept.
     pub fn reclaim(&mut self, user: &Entry) {
-        if mutation::on("forget-kept") {
-            return;
-        }
         let issuer = self.unclaimed.get(&user.id).copied();
         let token = ForeignToken::of(user, issuer.unwrap_or(KEPT_BY_CLAIMER));
         self.claim(token, user.seen);

@@ -118,7 +118,7 @@ impl Readers {
                 false => reader.changed.remove(&id),
             };
         }
-        !mutation::on("free-unacknowledged") && self.hold(self.now, id)
+        self.hold(self.now, id)
     }
 
     fn hold(&mut self, now: Duration, id: u64) -> bool {
@@ -210,6 +210,6 @@ impl Readers {
     /// Whether some reader may honour inherited seats that this gate knows nothing of.
     pub fn in_doubt(&self) -> bool {
         let mut readers = self.all.values();
-        !mutation::on("inherit-unchecked") && readers.any(|it| it.is_in_doubt(self.now))
+        readers.any(|it| it.is_in_doubt(self.now))
     }
 }

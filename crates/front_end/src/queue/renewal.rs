@@ -45,9 +45,7 @@ impl Queue {
         let usage = self.slots.seats.cap(seated + idle);
         let kept = used.max(usage.limit + awaited).min(self.slots.leased);
         let in_use = used.min(kept);
-        if !mutation::on("use-given-back") {
-            self.slots.leased = kept;
-        }
+        self.slots.leased = kept;
         // Sessions on the reserve stay there until the lease has slots for them.
         let on_reserve = used - in_use;
         self.slots.reserve = self

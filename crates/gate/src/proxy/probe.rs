@@ -106,7 +106,7 @@ fn compare(room: &WaitingRoom, is_up: bool, alone_since: &mut Option<Instant>) -
                 .max()
         })
     });
-    let is_alone = !is_up && others == Some(true) && !mutation::on("ready-without-portal");
+    let is_alone = !is_up && others == Some(true);
     *alone_since = is_alone.then(|| alone_since.unwrap_or_else(Instant::now));
     room.admission.problems.set_own_fault(is_alone);
     let has_lasted = alone_since.is_some_and(|it| it.elapsed() >= ALONE_AFTER);

@@ -127,9 +127,6 @@ impl Region {
             came_s = None;
         }
         self.admission.has_news.notify_waiters();
-        if mutation::on("release-by-key") {
-            self.call_all(front_end, &Message::Release(key)).await;
-        }
         let user = User {
             key: Some(key),
             ..User::default()

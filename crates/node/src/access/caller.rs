@@ -71,7 +71,7 @@ impl Caller {
             return Ok(Self { address, ..caller });
         };
         if is_forwarded {
-            if !certificate.is_node && !mutation::on("trust-forwarded") {
+            if !certificate.is_node {
                 let what = format!("metadata {FORWARDED}: only nodes forward calls");
                 return Err(Reason::NotANode.error(what).into());
             }

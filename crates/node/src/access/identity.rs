@@ -59,6 +59,6 @@ impl Certificate {
     }
 
     pub fn is_refused(&self) -> bool {
-        self.is_refused.load(Ordering::Relaxed) && !mutation::on("ignore-revocation")
+        self.is_refused.load(Ordering::Relaxed)
     }
 }

@@ -39,9 +39,6 @@ impl ClusterClock {
         applied: impl FnOnce() -> (Option<LogId>, u64),
         now: impl FnOnce() -> Instant,
     ) -> Option<u64> {
-        if mutation::on("wall-clock") {
-            return Some(unix_time_ms() / 1_000 * 1_000);
-        }
         if let Some(start) = &self.start
             && start.leader == leader
         {
@@ -52,9 +49,6 @@ impl ClusterClock {
         let (last, mut time_ms) = applied();
         if time_ms == 0 {
             time_ms = unix_time_ms();
-        }
-        if mutation::on("clock-ahead") {
-            time_ms += 60_000;
         }
         if last.is_none_or(|id| id.leader_id != leader) {
             return None;

@@ -281,9 +281,6 @@ impl Context {
 
     /// Waits until this node has applied every command that was acknowledged before the call.
     pub async fn barrier(&self) -> Result<(), Status> {
-        if mutation::on("stale-reads") {
-            return Ok(());
-        }
         let passed = self.replica.read_barrier().await;
         passed.map_err(|error| self.request_failed(error))
     }

@@ -53,9 +53,7 @@ impl Context {
         f: impl FnOnce(&State) -> Result<R, Refusal>,
     ) -> Result<R, Status> {
         let read = self.replica.with_state(|state| {
-            if !mutation::on("unchecked-reads") {
-                self.permissions.standing(state, caller)?;
-            }
+            self.permissions.standing(state, caller)?;
             f(state)
         });
         read.map_err(|refusal| self.refused(caller, &refusal))

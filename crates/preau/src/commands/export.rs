@@ -41,7 +41,7 @@ struct Exported {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster()?;
     let (live, access) = (cluster.live("").await?, cluster.access().await?);
-    let is_own = (args.usual || live.layers.is_some()) && !mutation::on("export-in-force");
+    let is_own = args.usual || live.layers.is_some();
     let (pools, settings) = match is_own {
         true => live.budget(),
         false => (live.pools.clone(), Settings::of_cluster(&live.regions)),

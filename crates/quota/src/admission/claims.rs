@@ -130,7 +130,7 @@ impl Claims {
             .into_iter()
             .filter(|&lease| lease != claimer && contact(lease) != Contact::Gone)
             .collect();
-        if leases.is_empty() || mutation::on("claim-unasked") {
+        if leases.is_empty() {
             self.set_owner(id, now_s, Owner::Lease(claimer));
             return ClaimState::Granted;
         }

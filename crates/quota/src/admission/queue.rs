@@ -48,9 +48,7 @@ pub(crate) type TermsByClass = [ClassTerms; MAX_CLASSES];
 
 /// Counts the users of these buckets whose class is not shut.
 pub(crate) fn users_who_count(buckets: &[Bucket], terms: &TermsByClass) -> u64 {
-    let counts = |bucket: &&Bucket| {
-        !terms[usize::from(bucket.class)].is_shut || mutation::on("closed-class-waits")
-    };
+    let counts = |bucket: &&Bucket| !terms[usize::from(bucket.class)].is_shut;
     let open = buckets.iter().filter(counts);
     open.map(|bucket| u64::from(bucket.users)).sum()
 }

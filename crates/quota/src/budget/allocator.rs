@@ -43,13 +43,7 @@ impl Pool {
     /// Returns the slots that a region may take, if it first gives back `idle` of its own.
     pub fn may_take(&self, region: &Region, idle: u64) -> u64 {
         let standing = self.standing(region, idle);
-        let mut others = self.demand_beside(region);
-        if mutation::on("first-to-renew") {
-            others.lacks.guaranteed = 0;
-        }
-        if mutation::on("guarantee-up-for-grabs") {
-            (others.lacks.guaranteed, others.kept) = (others.lacks.guaranteed + others.kept, 0);
-        }
+        let others = self.demand_beside(region);
         let unheld = self.usable().saturating_sub(self.held - idle);
         let free = unheld.saturating_sub(others.kept);
         let kept = (region.kept.slots() + idle).min(unheld);

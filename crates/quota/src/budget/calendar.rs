@@ -86,10 +86,7 @@ pub(crate) fn keep_dates(before: &[Scheduled], after: &mut [Scheduled]) {
         codec::append(Vec::new(), &(&it.region, &it.class, &it.when, action))
     };
     let mut known = BTreeMap::new();
-    for it in before
-        .iter()
-        .filter(|_| !mutation::on("rename-forgets-date"))
-    {
+    for it in before {
         let since_s = known.entry(what(&it.entry)).or_insert(it.since_s);
         *since_s = it.since_s.min(*since_s);
     }

@@ -18,7 +18,7 @@ impl Pool {
     /// other region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
         let others = self.demand_beside(region);
-        let harms_none = others.lacks.all == 0 || mutation::on("keep-while-stopped");
+        let harms_none = others.lacks.all == 0;
         if !region.admits && harms_none && !self.is_frozen_above_limits(region) {
             return region.leases.own();
         }

@@ -89,9 +89,6 @@ impl Stack {
 
     pub fn set_override(&mut self, value: Value, since_s: i64, until_s: Option<i64>) {
         let fields = LENGTH | differing(self.usual(), &value);
-        if mutation::on("override-loses-own") {
-            self.own = value.clone();
-        }
         self.overridden = Some(Overridden {
             value,
             since_s,

@@ -30,9 +30,6 @@ impl Ownership {
     /// Slots that no other region may use, whatever this one's mode, demand and portal.
     pub fn unlent(self, guarantee: u64) -> u64 {
         let unlent = self.never_lent.max(self.booked);
-        match mutation::on("lend-booked") {
-            true => 0,
-            false => unlent.min(guarantee).min(self.ceiling.unwrap_or(u64::MAX)),
-        }
+        unlent.min(guarantee).min(self.ceiling.unwrap_or(u64::MAX))
     }
 }

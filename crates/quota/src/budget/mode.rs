@@ -6,9 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::admission::queue::{ClassTerms, TermsByClass};
 use crate::messages::reply::ClassMode;
-use crate::messages::settings::rules::{
-    ClassPriority, Mode, Rules, check_class_mode, check_reason,
-};
+use crate::messages::settings::rules::{Mode, Rules, check_class_mode, check_reason};
 
 /// The modes of a pool or region. The strictest one that applies to a user counts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,13 +79,9 @@ pub(crate) fn class_terms(rules: &Rules, pool: &Modes, region: &Modes) -> TermsB
         let mut own = class_statuses(&class.name, pool, region);
         let last = own.clone().fold(all, ModeStatus::last_closed);
         *terms = ClassTerms {
-            priority: match mutation::on("last-in-turn") {
-                true => ClassPriority::Normal,
-                false => class.priority,
-            },
+            priority: class.priority,
             weight: class.weight,
-            is_shut: own.any(|status| status.mode != Mode::Open)
-                && !mutation::on("closed-class-enters"),
+            is_shut: own.any(|status| status.mode != Mode::Open),
             opened_s: last.opened_s.unwrap_or(0),
         };
     }

@@ -165,10 +165,7 @@ impl Pool {
 
     /// Slots that regions can share: the capacity without the reserves.
     pub fn usable(&self) -> u64 {
-        match mutation::on("reserves-uncounted") {
-            true => self.capacity,
-            false => self.capacity.saturating_sub(self.reserved),
-        }
+        self.capacity.saturating_sub(self.reserved)
     }
 
     /// The demand of all other regions.

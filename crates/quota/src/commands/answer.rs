@@ -16,11 +16,7 @@ impl State {
     ) {
         let lease = &mut self.leases[index];
         if answer != AnswerKind::Returned {
-            let ttl_ms = if mutation::on("expire-early") {
-                u64::from(granted.ttl_ms) - 1_000
-            } else {
-                granted.ttl_ms.into()
-            };
+            let ttl_ms = u64::from(granted.ttl_ms);
             // An earlier answer may have granted the lease for longer. It never expires before that.
             lease.until = lease.until.max(self.now.plus_ms(ttl_ms));
         }

@@ -57,9 +57,8 @@ impl State {
         };
         // A witness that has stopped can't take back its last promises.
         let last_fence = |witness: u32| newest(witness).filter(|it| !self.is_replaced(it))?.fence();
-        let may_promise = |witness: u32, to: u32| match last_fence(witness) {
-            Some(fence) => fence.vouches.contains(&to),
-            None => !mutation::on("absent-witness-accuses"),
+        let may_promise = |witness: u32, to: u32| {
+            last_fence(witness).is_none_or(|fence| fence.vouches.contains(&to))
         };
         let is_fenced = |lease: &Lease| {
             let is_quiet = lease.expect_queue().reported_at.plus_ms(PROMISE_MS) <= self.now;

@@ -117,8 +117,7 @@ impl State {
             let rank = readers.iter().position(|&reader| reader == issuer)?;
             Some((lease.is_silent(self.now), rank, lease.id, other))
         });
-        let heir = ranked.min().map(|(_, _, id, other)| (other, id));
-        let Some((heir, id)) = heir.filter(|_| !mutation::on("return-shared")) else {
+        let Some((_, _, id, heir)) = ranked.min() else {
             return false;
         };
         self.set_lease(index, Phase::Closing, self.leases[index].slots, 0);

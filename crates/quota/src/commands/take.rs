@@ -158,7 +158,6 @@ impl State {
     pub(crate) fn supersede(&mut self, index: LeaseIndex) {
         let lease = &self.leases[index];
         match (lease.phase, lease.slots) {
-            (Phase::Live, _) if mutation::on("remove-early") => self.end_lease(index),
             // Even without slots, a gate may still honour the seats of others.
             (Phase::Live, 0) if lease.gate().is_none() => self.end_lease(index),
             (Phase::Live, slots) => self.set_lease(index, Phase::Closing, slots, 0),

@@ -26,9 +26,6 @@ impl State {
         if !has_slots || self.leases[index].expect_queue().waiting.is_empty() {
             return Vec::new();
         }
-        if mutation::on("seat-own-first") {
-            return self.admit_own(index, booked, free);
-        }
         let (now, settle) = (self.now, self.region_of(index).leases.with_queue > 1);
         self.admit_with(index, |priority, queue, buckets, rest| {
             let mut next = priority::next_users(&queue.classes, priority, booked, free);

@@ -28,7 +28,7 @@ impl State {
             _ => lease.pause_ms(now),
         };
         let mut more = target.saturating_sub(kept);
-        if more > 0 && !mutation::on("grow-past-capacity") {
+        if more > 0 {
             let most = region.usable().unwrap_or(u64::MAX);
             more = more
                 .min(pool.may_take(region, 0).saturating_sub(region.announced()))
@@ -52,9 +52,6 @@ impl State {
             .allow_beside(more, announced);
         let granted = pool.grant(kept + more, target);
         let may_hoard = lease.may_hoard(&granted);
-        if mutation::on("lower-at-once") {
-            self.set_lease(index, Phase::Live, granted.slots.min(target), wanted);
-        }
         if more > 0 {
             let (lease, pool) = self.lease_and_pool(index);
             pool.regions[lease.region].take_block_tokens(more, now, pause_ms);
@@ -62,7 +59,7 @@ impl State {
         }
         let granted = self.reclaim(index, granted, may_hoard);
         let lease = &mut self.leases[index];
-        lease.patience = match wished > granted.slots && !mutation::on("wish-outlives-holder") {
+        lease.patience = match wished > granted.slots {
             true => patience(lease, now),
             false => 0,
         };

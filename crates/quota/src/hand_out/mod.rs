@@ -161,6 +161,5 @@ impl Accounts for Current {
         (region.queue.others_wait() || region.lacking_class_slots() > 0)
             && !pool.has_room_alone(region)
             && !pool.has_slots_for_rate(region)
-            || mutation::on("debt-shortens-all") && pool.debt(region) > 0
     }
 }

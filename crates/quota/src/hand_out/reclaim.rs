@@ -167,11 +167,7 @@ impl State {
         let from = &self.leases[from];
         let (pool, holder, epoch) = (from.pool, from.holder.clone(), from.epoch);
         let (region, is_permitted) = (from.region, from.is_permitted);
-        let until = match mutation::on("hoard") {
-            true => ClusterTime::END,
-            false => from.until,
-        };
-        let place = (pool, region);
+        let (place, until) = ((pool, region), from.until);
         let index = self.leases.add(|id| Lease {
             is_permitted,
             ..Lease::reclaimed(id, place, holder.clone(), epoch, slots, until)

@@ -177,7 +177,6 @@ impl Lease {
         let granted = self.answer != AnswerKind::Returned;
         match seq.cmp(&self.seq) {
             Ordering::Greater => Ok(false),
-            Ordering::Equal if mutation::on("skip-dedup") => Ok(false),
             Ordering::Equal if self.phase == Phase::Ended && granted => {
                 Err(Refusal::LeaseEnded { lease: self.id })
             }

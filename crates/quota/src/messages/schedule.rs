@@ -105,7 +105,6 @@ impl Schedule {
         settle: bool,
     ) {
         self.drop_past(now_ms);
-        let settle = settle && !mutation::on("seat-unsettled");
         let (wait_ms, step_ms) = if settle { (SETTLE_MS, STEP_MS) } else { (0, 0) };
         let first_ms = now_ms.saturating_add(wait_ms);
         let latest_ms = first_ms.saturating_add(SPREAD_MS);

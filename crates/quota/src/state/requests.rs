@@ -38,7 +38,6 @@ impl Requests {
         check::text("request_id", id, MAX_REQUEST_ID_BYTES)?;
         match self.0.iter().find(|request| request.id == id) {
             None => Ok(None),
-            Some(_) if mutation::on("repeat-admin") => Ok(None),
             Some(request) if request.checksum == checksum => {
                 Ok(Some(match request.answer.clone() {
                     Answered::Configured(configured) => Reply::Configured(configured),

@@ -18,9 +18,7 @@ impl State {
     pub(crate) fn advance(&mut self, time: ClusterTime) {
         self.now = self.now.max(time);
         for lease in self.leases.expired(self.now) {
-            if !mutation::on("leak-slots") {
-                self.end_dead_lease(lease);
-            }
+            self.end_dead_lease(lease);
         }
         self.mark_stale_queues();
         if let Some(forgotten_ms) = self.now.0.checked_sub(REMEMBER_ENDED_MS) {

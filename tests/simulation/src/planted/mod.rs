@@ -14,7 +14,7 @@ use table::{FINDERS, Finder};
 /// Tests the named bugs, or all if `only` is empty. Tries at most `most` seeds for each.
 pub fn run(only: &[String], most: usize) -> ExitCode {
     if !mutation::planted() {
-        eprintln!("this build has no planted bugs; build it with PREAU_MUTATIONS=1");
+        eprintln!("this build has no planted bugs; run .ci/planted_bugs");
         return ExitCode::from(2);
     }
     let is_listed = |name: &&String| mutation::ALL.iter().any(|bug| bug.name == *name);
@@ -180,6 +180,23 @@ mod tests {
         named.sort_unstable();
         all.sort_unstable();
         assert_eq!(named, all);
+    }
+
+    #[test]
+    fn every_bug_is_a_patch_and_no_crate_of_the_product_has_one() {
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let patches = root.join("tests/planted");
+        assert_eq!(patches.read_dir().unwrap().count(), mutation::ALL.len());
+        for bug in mutation::ALL {
+            let patch = std::fs::read_to_string(patches.join(format!("{}.patch", bug.name)));
+            let switch = format!("mutation::on({:?})", bug.name);
+            assert!(patch.expect(bug.name).contains(&switch), "{switch}");
+        }
+        for folder in root.join("crates").read_dir().unwrap() {
+            let path = folder.unwrap().path().join("Cargo.toml");
+            let manifest = std::fs::read_to_string(&path).unwrap();
+            assert!(!manifest.contains("\nmutation"), "{}", path.display());
+        }
     }
 
     #[test]

@@ -50,10 +50,10 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("stale-reads", every(4, 3, "a read of pool")),
     ("grow-past-capacity", seed(0, "found Budget")),
     ("reserves-uncounted", seed(0, "found Budget")),
-    ("leak-slots", seed(3, "after all holders stopped")),
+    ("leak-slots", seed(5, "after all holders stopped")),
     ("hoard", seed(0, "after all holders stopped")),
     ("ask-again", seed(0, "simulated time stands still")),
-    ("seat-unsettled", seed(6, "found Order")),
+    ("seat-unsettled", seed(10, "found Order")),
     ("seat-own-first", seed(1, "found Order")),
     ("claim-unasked", seed(0, "has seats at two front-ends")),
     ("forget-kept", seed(1, "users were not admitted in time")),
@@ -168,7 +168,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("return-shared", gates(1, 0, "found Budget")),
     ("idle-anew", gates(1, 0, "found Idle")),
     ("release-unheard", gates(8, 325, "found Logout")),
-    ("release-by-key", gates(8, 213, "found Refused")),
+    ("release-by-key", gates(8, 277, "found Refused")),
     ("half-is-enough", gates(64, 153, "found Stall")),
     ("witness-at-own-site", gates(32, 9, "found Stall")),
     ("ready-without-portal", gates(1, 5, "found Portal")),
@@ -180,7 +180,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
     ("promise-while-accusing", gates(48, 23, "found Fence")),
     ("absent-witness-accuses", gates(48, 31, "found Fence")),
     ("unknown-witness", gates(48, 39, "found Fence")),
-    ("inherit-unchecked", gates(48, 1_631, "found Budget")),
+    ("inherit-unchecked", gates(48, 1_775, "found Budget")),
 ];
 
 const fn law(text: &'static str) -> Finder {

@@ -163,10 +163,7 @@ impl Keeper {
             slots: grant.slots.min(MAX_SEATS),
             target: grant.target.min(MAX_SEATS),
             ttl: Duration::from_millis(grant.ttl_ms.max(1)),
-            deadline: match mutation::on("deadline-from-answer") {
-                true => now + usable(grant.ttl_ms, grant.drift_ppm),
-                false => pending.first_sent + usable(grant.ttl_ms, grant.drift_ppm),
-            },
+            deadline: pending.first_sent + usable(grant.ttl_ms, grant.drift_ppm),
             is_lost: false,
         };
         self.ever_granted = true;
@@ -225,11 +222,6 @@ impl Keeper {
 /// down to the nanosecond.
 pub fn usable(ttl_ms: u64, drift_ppm: u32) -> Duration {
     const MILLION: u64 = 1_000_000;
-    let drift_ppm = if mutation::on("forget-drift") {
-        0
-    } else {
-        drift_ppm
-    };
     let kept_ppm = MILLION.saturating_sub(u64::from(drift_ppm));
     // A millisecond is a million nanoseconds, so milliseconds times millionths are nanoseconds.
     Duration::from_nanos(ttl_ms.saturating_mul(kept_ppm))

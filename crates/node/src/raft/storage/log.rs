@@ -165,9 +165,6 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        if mutation::on("forget-vote") {
-            return Ok(());
-        }
         self.votes.save(*vote).await
     }
 
@@ -197,11 +194,6 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
             return Ok(());
         };
         let records = entries.map(|entry| encode_entry(&entry)).collect();
-        if mutation::on("answer-before-flush") {
-            callback.io_completed(Ok(()));
-            self.disk.append(first, records, Box::new(|_| {}));
-            return Ok(());
-        }
         let (recent, latency) = (self.recent.clone(), self.latency.clone());
         recent.begin(Instant::now());
         let done = move |done: Result<(), store::Failure>| {

@@ -29,10 +29,7 @@ pub(crate) async fn take_snapshots(raft: Raft, state: AppliedState, config: Raft
         asked_at = snapshot.max(asked_at);
         // openraft delays a purge while it sends entries to a follower, and publishes new metrics after every step.
         // Asking again each time would keep both tasks busy for as long as the purge is delayed.
-        purged_to = match mutation::on("ask-again") {
-            true => purged,
-            false => purged.max(purged_to),
-        };
+        purged_to = purged.max(purged_to);
         let (entries, bytes) = (applied.saturating_sub(asked_at), state.bytes());
         let asked = if entries.max((bytes - asked_bytes) / ENTRY_BYTES) >= config.snapshot_every {
             (asked_at, asked_bytes) = (applied, bytes);

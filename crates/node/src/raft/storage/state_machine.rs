@@ -296,9 +296,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             Ok(state)
         });
         let state = *state.await?;
-        if !mutation::on("snapshot-ignored") {
-            *write(&self.applied.shared.state) = state;
-        }
+        *write(&self.applied.shared.state) = state;
         if let Some(log_id) = meta.last_log_id {
             let membership = meta.last_membership.clone();
             self.applied.reached(log_id, Some(membership));

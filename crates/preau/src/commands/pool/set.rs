@@ -166,14 +166,6 @@ impl Rules {
         else {
             return Vec::new();
         };
-        if mutation::on("set-ends-overrides") {
-            return lifted
-                .change()
-                .cloned()
-                .into_iter()
-                .map(Into::into)
-                .collect();
-        }
         let before = Pool::from(pool).rules;
         let mut after = before.clone();
         let length = |it: &v1::Rules| {
