@@ -70,7 +70,7 @@ enum What {
     /// Compare leases of three Préau nodes with those of three etcd members.
     CompareEtcd(compare::EtcdArgs),
     /// Compare leases of three Préau nodes with a semaphore in one Redis server, which syncs always
-    /// or every second.
+    /// or every second. Valkey is measured too if `valkey-server` is on the PATH.
     CompareRedis(compare::Args),
     /// Split the latency of a grant into disk, network and Raft.
     GrantLatency(environment::Args),

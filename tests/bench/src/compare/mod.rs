@@ -19,7 +19,7 @@ use crate::targets::cluster::Cluster;
 use crate::targets::distance::{Distance, Network};
 use crate::targets::etcd::{self, Etcd};
 use crate::targets::nodes::{FLAGS, Nodes};
-use crate::targets::redis::{self, Fsync};
+use crate::targets::redis::{Fsync, REDIS, Server, VALKEY};
 use crate::targets::{TTL_S, version};
 
 /// How long clients take leases before a measurement starts.
@@ -74,7 +74,7 @@ struct Run<'a> {
 #[derive(Clone, Copy)]
 enum Other {
     Etcd,
-    Redis(Fsync),
+    Redis(Server, Fsync),
 }
 
 /// Measures the other systems and then Préau, once per run.
@@ -100,7 +100,7 @@ async fn measure_all(
         for &other in others {
             match other {
                 Other::Etcd => run.on_etcd().await?,
-                Other::Redis(sync) => run.on_redis(sync).await?,
+                Other::Redis(server, sync) => run.on_redis(server, sync).await?,
             }
         }
         run.on_nodes(PREAU, Way::Call).await?;
@@ -144,16 +144,24 @@ pub async fn etcd(EtcdArgs { load, network }: &EtcdArgs) -> Result<(), Failure> 
     report.finish(&environment.out)
 }
 
-/// Compares Préau with one Redis server.
+/// Compares Préau with one Redis server, and with one of Valkey if that is installed.
 pub async fn redis(args: &Args) -> Result<(), Failure> {
-    let installed = version(redis::PROGRAM, redis::PACKAGE)?;
-    let environment = Environment::new(&args.common.paths, vec![installed])?;
+    let (mut servers, mut versions) = (vec![REDIS], vec![version(REDIS.program, REDIS.program)?]);
+    match version(VALKEY.program, VALKEY.program) {
+        Ok(installed) => {
+            servers.push(VALKEY);
+            versions.push(installed);
+        }
+        Err(_) => eprintln!("{} is not on the PATH, so it is left out", VALKEY.program),
+    }
+    let environment = Environment::new(&args.common.paths, versions)?;
     let mut report = Report::new(
         "compare-redis",
         "Préau compared with Redis",
         &environment.machine,
     );
-    let others = Fsync::ALL.map(Other::Redis);
+    let with_syncs = |server: &Server| Fsync::ALL.map(|sync| Other::Redis(*server, sync));
+    let others = Vec::from_iter(servers.iter().flat_map(with_syncs));
     measure_all(
         (args, Network::default()),
         &environment,
@@ -161,9 +169,13 @@ pub async fn redis(args: &Args) -> Result<(), Failure> {
         &others,
     )
     .await?;
-    report.goals = redis_goals(&report.rows, args);
+    let goals = servers
+        .iter()
+        .map(|it| redis_goals(&report.rows, args, *it));
+    report.goals = goals.flatten().collect();
     report.notes.push(
-        "Redis is one process on one disk. If the disk is lost, so is the data, and no other \
+        "Valkey, if it is installed, has the same settings as Redis. \
+         Redis is one process on one disk. If the disk is lost, so is the data, and no other \
          server takes over. With appendfsync always, Redis syncs before it answers. With \
          everysec, a power cut loses up to a second of answers. A grant is a Lua script: it \
          removes expired entries from a sorted set, then adds one if there is room. Préau's \
@@ -216,21 +228,22 @@ impl Run<'_> {
     }
 
     #[cfg(not(feature = "redis"))]
-    async fn on_redis(&mut self, _: Fsync) -> Result<(), Failure> {
+    async fn on_redis(&mut self, _: Server, _: Fsync) -> Result<(), Failure> {
         let hint = "Build it with: cargo build --profile dist -p preau -p bench --features redis";
         Err(Failure::usage("this preau-bench has no client for Redis").hint(hint))
     }
 
     #[cfg(feature = "redis")]
-    async fn on_redis(&mut self, sync: Fsync) -> Result<(), Failure> {
+    async fn on_redis(&mut self, server: Server, sync: Fsync) -> Result<(), Failure> {
         use crate::targets::redis_server::Redis;
 
         let dir = self.environment.dir()?;
         let Redis {
             mut processes,
             mut connector,
-        } = Redis::start(dir.path(), sync).await?;
-        let load = self.load(sync.target(), async |n| connector.clients(n).await);
+        } = Redis::start(dir.path(), server, sync).await?;
+        let target = server.target(sync);
+        let load = self.load(&target, async |n| connector.clients(n).await);
         tokio::select! {
             loaded = load => loaded,
             why = ended(&mut processes) => Err(Failure::operation(why)),
@@ -344,17 +357,17 @@ fn distance_goals(rows: &Rows, args: &Args) -> Vec<Goal> {
     goals
 }
 
-/// Goals against Redis with `appendfsync always`: at least as many calls per second.
-fn redis_goals(rows: &Rows, args: &Args) -> Vec<Goal> {
-    let mut goals = Vec::new();
+/// Goals against a server with `appendfsync always`: at least as many calls per second.
+fn redis_goals(rows: &Rows, args: &Args, server: Server) -> Vec<Goal> {
+    let (mut goals, theirs) = (Vec::new(), server.target(Fsync::Always));
     for clients in args.clients.iter().map(|n| *n as usize) {
         for what in Phase::ALL {
             let find = |target| rows.find(target, what.name(), clients);
             let compared = find(STREAMS)
-                .zip(find(Fsync::Always.target()))
+                .zip(find(&theirs))
                 .and_then(|(ours, theirs)| ratio(ours, theirs, |run| run.per_second));
-            let what = what.name();
-            let said = format!("{what} per second with {clients} clients, streams to Redis");
+            let (what, name) = (what.name(), server.name);
+            let said = format!("{what} per second with {clients} clients, streams to {name}");
             goals.extend(Goal::at_least(1.0, said, compared));
         }
     }
@@ -386,15 +399,19 @@ mod tests {
         let Line { args } = clap::Parser::parse_from(["redis", "--clients", "1,16,256"]);
         let mut rows = Rows::default();
         for (target, clients, calls) in [
-            (Fsync::Always.target(), 16, 100),
-            (Fsync::Always.target(), 256, 200),
+            ("Redis, always", 16, 100),
+            ("Redis, always", 256, 200),
+            ("Valkey, always", 256, 50),
             (STREAMS, 16, 400),
             (STREAMS, 256, 100),
         ] {
             rows.add(target, "grants", clients, figures(calls, 1.0));
         }
-        let goals = redis_goals(&rows, &args);
-        let reached: Vec<f64> = goals.iter().map(|goal| goal.reached.median).collect();
-        assert_eq!(reached, [4.0, 0.5]);
+        let reached = |server| {
+            let goals = redis_goals(&rows, &args, server);
+            Vec::from_iter(goals.iter().map(|goal| goal.reached.median))
+        };
+        assert_eq!(reached(REDIS), [4.0, 0.5]);
+        assert_eq!(reached(VALKEY), [2.0]);
     }
 }

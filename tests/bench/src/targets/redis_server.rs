@@ -1,4 +1,4 @@
-//! One Redis server with a widely used semaphore: a sorted set of holders by expiry time.
+//! One Redis or Valkey server with a widely used semaphore: a sorted set of holders by expiry time.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,7 @@ use redis::aio::MultiplexedConnection;
 use testkit::process::ended;
 use testkit::{Process, within};
 
-use super::redis::{Fsync, PROGRAM};
+use super::redis::{Fsync, Server};
 use super::{TTL_S, make};
 use crate::load::{Client, Phase, connections};
 
@@ -28,16 +28,6 @@ return redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[3])";
 /// Timeout for starting Redis.
 const START_WITHIN: Duration = Duration::from_secs(10);
 
-impl Fsync {
-    /// Returns the value for Redis's `appendfsync` option.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Always => "always",
-            Self::EverySecond => "everysec",
-        }
-    }
-}
-
 /// Running server.
 pub struct Redis {
     pub processes: Vec<Process>,
@@ -53,10 +43,10 @@ pub struct Connector {
 
 impl Redis {
     /// Starts a server in `dir`.
-    pub async fn start(dir: &Path, sync: Fsync) -> Result<Self, Failure> {
+    pub async fn start(dir: &Path, server: Server, sync: Fsync) -> Result<Self, Failure> {
         let dir = make(dir)?;
         let port = testkit::free_port().to_string();
-        let mut command = Command::new(PROGRAM);
+        let mut command = Command::new(server.program);
         command
             .args(["--bind", "127.0.0.1"])
             .args(["--port", &port])
