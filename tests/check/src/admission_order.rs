@@ -20,16 +20,29 @@
 //! A user who joins the queue with an older ticket takes the slot meant for another user of the
 //! same class. For the length of the slack, each such user explains one user who is passed.
 //!
-//! After the slack, admissions are as exact as a front-end's idea of cluster time: `SHARPNESS_NS`, plus the
-//! delay of the quickest of its last answers, plus clock drift since then. In three cases a user may wait
-//! until the front-end's next answer, `TOUCH_NS`:
-//! - The leader is new. Cluster time stood still during the election, and some front-ends don't know that
-//!   yet.
-//! - A later arrival second had its turn before: the user came with an old ticket, or lost their
-//!   slot to one. The cluster keeps a slot for each such user, and the front-end admits them when
-//!   it hears of it.
-//! - A front-end of the region has lost touch since the admitted user arrived. The schedule moved on without
-//!   it.
+//! # Tolerances
+//!
+//! Say that Léa arrived in second 11 and Tom in second 12, in the same class. If Tom enters 0.05 s
+//! before Léa, the checker accepts it: their front-ends know cluster time only roughly. If he
+//! enters a second before her, the run fails. The allowed lead is the *tolerance*. It follows the
+//! limits of the order that the book lists.
+//!
+//! The slack is 3 s by default. After it, the tolerance is 0.1 s (`SHARPNESS_NS`), plus the error
+//! in the front-end's estimate of cluster time. The error is the delay of the quickest of its last
+//! eight answers, and 2 % of drift since then.
+//!
+//! In these cases, the tolerance is the time until the front-end's next answer, 1.25 s
+//! (`TOUCH_NS`):
+//! - The leader is new. Cluster time stood still during the election, and some front-ends don't
+//!   know that yet.
+//! - A later arrival second had its turn before: the waiting user came with an old ticket, or lost
+//!   their slot to one. The cluster keeps a slot for each such user, and the front-end admits them
+//!   when it hears of it.
+//! - A front-end of the region has lost touch since the admitted user arrived. The schedule moved
+//!   on without it.
+//! - The admitted user has an older ticket, or belongs to the class that goes last.
+//!
+//! # Being in touch
 //!
 //! A front-end is in touch while the cluster answers its reports about once a second. After an answer without
 //! a next one, the front-end may be paused. In the history, an answer shows as a [`Use`] with a later end. A

@@ -1,5 +1,9 @@
 //! Order of admission beside a booking for a class: its first users enter at once, before the users
 //! of all other classes. The bookings of one class must not overlap.
+//!
+//! A booking of 30 slots covers the class's first 30 users. Each must be in within 6 s of their
+//! arrival or of the booking's start, whichever is later. They may pass other classes even if
+//! theirs goes last.
 
 use std::collections::{BTreeMap, BTreeSet};
 

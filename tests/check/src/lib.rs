@@ -1,4 +1,16 @@
 //! Histories of Préau's test runs, and the checkers that judge them.
+//!
+//! The simulation and the chaos test each record a [`history`]. It has the requests by call, batch
+//! and stream, and their answers. It also has the slots that each front-end may use, what each node
+//! has stored, and who waited.
+//!
+//! A request without an answer may or may not have been carried out, and the checkers allow for
+//! both. If a search for an order of the requests exceeds [`Limits::max_steps`], the run fails.
+//!
+//! A checker without input can't fail, so each one counts its comparisons in [`Judged`].
+//!
+//! [`Limits`] has the time limits. [`admission_order`] and [`sharing`] list their own tolerances
+//! and exemptions.
 
 pub mod admission_order;
 pub mod agreement;

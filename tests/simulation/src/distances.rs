@@ -1,4 +1,9 @@
 //! The lasting delay of each link. In every sixth run, the machines are far apart.
+//!
+//! Round trips then reach 600 ms between nodes, and 2 s for front-ends, which also lose 2 % of
+//! their packets. These runs have a third of the arrivals, because each slot takes longer to reach
+//! the next user. They last longer, so that slow calls finish, but the checkers' limits stay the
+//! same. Most of them judge no admission's order, so their test passes `--min-judged 0`.
 
 use std::time::Duration;
 

@@ -7,6 +7,10 @@
 //! Everything runs on one thread, and all randomness comes from the seed ([`system_calls`]). The same seed
 //! therefore always gives the same run.
 //!
+//! Two clocks differ by up to 4 %, and the pools are configured to match. A crash loses whatever
+//! was not synced. Users change their class or front-end, or miss their turn, and each must be in
+//! 60 s after the last fault. The crate `check` judges the run's history.
+//!
 //! [`gates`] runs the gates of one region on the same machines, and [`sharing`] three regions.
 
 pub mod certificates;

@@ -2,6 +2,40 @@
 //!
 //! The checkers know nothing of targets or weights, and share no code with the allocator. They
 //! judge every [`Census`], and report the first violation of each promise in each region.
+//!
+//! # Tolerance
+//!
+//! A census has only what the portals count each second: sessions, waiting users, arrivals and
+//! admissions. A change gets 5 s and two rounds of renewals to show there: the *lag*. Each user who
+//! enters during the lag counts as served. The checkers therefore miss a shortfall that is smaller
+//! than the number of users who come and go in that time.
+//!
+//! # Exemptions
+//!
+//! - **A region is cut off.** It is promised nothing, and may refill borrowed slots. Meanwhile,
+//!   idle slots are not judged in the whole pool.
+//! - **A region's own operator or front-ends have kept its users out.** It is promised nothing from
+//!   then on.
+//! - **A region has a rate.** Its users must enter at that rate, less the part of its dead
+//!   front-ends. It counts as short only if it is too slow both before and after that moment, each
+//!   time for 20 s plus the lag. Slots may idle for its waiting and made-up users, up to its
+//!   guarantee or a minute's users.
+//! - **A region's own users wait beyond its guarantee.** Its debts are not judged.
+//! - **A block holder ignores its target.** It may fill the slots that it has until the reclaim,
+//!   but gets no new one. Reclaimed slots count as given back.
+//! - **The cluster can't know that slots are idle**, because they belong to block holders, dead
+//!   front-ends or made-up users. They may idle, and count towards their region's guarantee.
+//! - **A queue stalls.** It may keep slots idle for its region's waiting and made-up users, because
+//!   it looks like a queue whose users are about to enter.
+//! - **A region has booked slots, or doesn't lend them.** They may idle. The checkers look ahead by
+//!   the lag, so they leave out the last seconds of a booking above the nominal.
+//! - **A class has booked slots.** They may idle, and the region's other users are promised that
+//!   many fewer. If the booked slots take the region beyond its guarantee, its debts are not
+//!   judged. The module `class_bookings` checks that the class's users enter at once.
+//! - **A region that isn't short has had arrivals** in the last 20 s plus the lag. If it has
+//!   queues, it may keep spare slots: half as many as those arrivals, and two for each queue.
+//! - **Any other slot idles while users wait.** That is a violation only after 10 s, because the
+//!   cluster honours a silent holder's request for that long.
 
 mod timeline;
 

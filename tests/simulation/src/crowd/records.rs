@@ -144,6 +144,7 @@ impl Inner {
     /// that may still be used.
     ///
     /// A front-end that is cut off is an exception, because it can't know that another one took the ticket over.
+    /// The exception lasts while the cluster may not know that a front-end has the user.
     pub(super) fn record_seat(&mut self, ticket: u64, front_end: u64) {
         self.waits_no_more(ticket, front_end, true);
         // A front-end may admit parents until it hears of the closure. A lease begins when the front-end asks for it.

@@ -3,12 +3,59 @@
 //! | finding | promise |
 //! | --- | --- |
 //! | Budget | the gates together never let more sessions through than there are slots |
+//! | Fence | no gate serves on a lease that the cluster has given to its heir |
 //! | Twice | one person has one session |
 //! | Logout, Idle | a confirmed logout frees its slot, and a silent user's slot frees on time |
 //! | Refused, Place | a session or a place ends only by its own logout or limit |
 //! | Closed | no one reads that an open portal is closed |
 //! | Stall | free slots go to those who wait |
 //! | Portal | the balancer soon avoids a gate that alone can't reach the portal |
+//!
+//! Three quarters of the runs have one fault at a time, and all findings count. The others have
+//! several faults at once, and only `Budget`, `Fence` and `Closed` count. In every run, the portal
+//! must be full again within 200 s after the last fault.
+//!
+//! # While a fault may delay slots
+//!
+//! `Twice`, `Logout`, `Idle` and `Stall` don't count at these times, which `faults` announces:
+//!
+//! - in the first 15 s of a run, and for 7 s after each repair;
+//! - for `fence_s` plus 6 s after a fault begins, unless the fault only cuts the way to the portal;
+//! - for 4 s more for each further gate that may have to step aside after a cut between gates;
+//! - for as long as messages are late and lost.
+//!
+//! `Stall` is left out for another 10 s after each of these times.
+//!
+//! Without the cluster, a third of the slots may idle: `Stall` then asks for only 24 of the 36.
+//! This holds while some or all gates are cut from the cluster alone, or their disks hang, and for
+//! 17 s after the repair. Slots that were at the cluster stay there meanwhile, and the judge
+//! doesn't count them.
+//!
+//! # Margins
+//!
+//! - `Stall`: a slot counts as used for 10 s after its session has ended. One run in eight has room
+//!   for all users, and judges no stall.
+//! - `Refused`: a session may end 2 s before its limit, or once its user begins to log out.
+//! - `Idle`: a session may end 5 s after its limit of 40 s, or of 70 s at work.
+//! - `Logout`: a session may last 0.5 s after a confirmed logout, and 22 s after a logout page. An
+//!   unconfirmed logout need not end it.
+//! - `Twice`: a session doesn't count once its user begins to log out.
+//! - `Place`: a user may get another place, if its arrival second is no later.
+//! - `Portal`: a gate may get pages for 10 s after it has lost the portal. If all gates have lost
+//!   it, they may get pages until the repair.
+//!
+//! # Cases that are no finding
+//!
+//! - During a cut, Léa's telephone and laptop each get a place or a session, and one of the two
+//!   ends afterwards. She has lost nothing if she keeps the earlier place, or either session. The
+//!   requests of both devices count as activity of the session that stays.
+//! - The answer that gave Léa a session is lost, so none of her devices knows it. The judge then
+//!   believes the gates that the session is hers.
+//! - Her session ends before all gates have a copy of it, and she is let in on a new one. She has
+//!   lost nothing, because the old session may have died with its gate.
+//! - A gate serves a request while it is cut off from everything, or within 0.3 s before it is cut
+//!   off like that, dies or freezes. The request need not keep its session alive, and a logout page
+//!   need not end it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;

@@ -3,6 +3,20 @@
 //! The gates are real, from their HTTP endpoints to their lease files, and so is their node. Only
 //! sockets, threads and clocks are simulated. `people` use the portal through a `balancer` while
 //! `faults` happen, and `judge` takes the people's side. No step cleans up before a verdict.
+//!
+//! A run has two to six gates in one to three sites. Any message between them can be late, lost,
+//! doubled or cut one way. Gates stop, die and freeze, their disks hang, and they lose the portal.
+//! Users come by cookie, identity token or the session API. Only the gates' own limits end the
+//! sessions that they leave behind.
+//!
+//! Two cases are not simulated:
+//!
+//! - **Going on with a session after its logout.** Say that Léa logs out and queues again, and a
+//!   gate that is cut off still accepts her old session. A real user might go on with it, and the
+//!   slot for her new place would stand idle for two minutes. A simulated user waits for the new
+//!   session.
+//! - **A lost lease file among several faults, with the default lease lifetime.** The gate's slots
+//!   could then need an operator. Runs with short leases do have this fault.
 
 mod balancer;
 mod device;
