@@ -1,7 +1,8 @@
 """Checks the book and the README: every page is in the summary, every link and picture leads somewhere. Alerts name a
 paragraph of the book, which must exist too.
 
-mdBook builds the pages and says nothing about a dead link.
+mdBook builds the pages and says nothing about a dead link. It also expands directives such as
+`{{#include}}`, which a forge shows raw, so the book may have none.
 """
 
 import pathlib
@@ -11,7 +12,8 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BOOK = ROOT / "docs" / "src"
 ROOT_PAGES = [ROOT / name for name in ("README.md", "CONTRIBUTING.md", "SECURITY.md")]
-ROOT_PAGES += [ROOT / "CHANGELOG.md", ROOT / "deploy" / "accessibilite" / "grille.md"]
+ROOT_PAGES += [ROOT / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "tests/README.md")]
+ROOT_PAGES += [ROOT / "deploy" / "accessibilite" / "grille.md"]
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)|(?:src|srcset|href)=\"([^\"]+)\"")
 FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]*`")
@@ -46,6 +48,10 @@ def main():
     listed = {(BOOK / target).resolve() for target in links(summary)}
     pages = {page.resolve() for page in BOOK.rglob("*.md")} - {summary.resolve()}
     wrong = [f"{page.relative_to(ROOT)}: not in SUMMARY.md" for page in sorted(pages - listed)]
+    for page in [summary, *sorted(pages)]:
+        for number, line in enumerate(page.read_text("utf-8").splitlines(), 1):
+            if "{{#" in line:
+                wrong.append(f"{page.relative_to(ROOT)}:{number}: a forge shows {line.strip()} raw")
     checked = 0
     for page in [*ROOT_PAGES, summary, *sorted(pages)]:
         for target in links(page):

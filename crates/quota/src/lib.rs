@@ -51,8 +51,7 @@
 //! - *Who may do what?* `commands/permissions.rs` has the rules.
 //! - *Who has changed what?* [`State::audit`] tells. `messages/audit.rs` lists what is recorded, and `state/audit.rs`
 //!   keeps the records.
-//! - *How do I add a command or a setting?* See "How to add something" in
-//!   `docs/src/explanation/code.md`.
+//! - *How do I add a command or a setting?* See "How to add something" in `CONTRIBUTING.md`.
 
 mod admission;
 mod budget;

@@ -25,7 +25,7 @@ pub struct RegionFigures {
     pub longest_standstill_s: u32,
     /// Its users who read an estimate on arrival, and were admitted.
     pub estimates: u64,
-    /// The part of these users who were in by the higher figure.
+    /// How many of these users were in by the higher figure.
     pub estimates_within_p90: u64,
 }
 

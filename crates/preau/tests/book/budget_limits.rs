@@ -56,7 +56,7 @@ pub fn table_of_limits() -> String {
         "The same before cluster version 6" MAX_CHANGES;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;
         "Leases of all pools, including ended ones that the cluster remembers" MAX_LEASES;
-        "Leases up to which a region can still take more then, out of a further 48,576" FEW_LEASES;
+        "At that limit, regions with fewer leases than this share 48,576 more" FEW_LEASES;
         "Leases of one holder in one pool, including superseded ones that still count" MAX_CLOSING_PER_HOLDER;
         "How long the cluster remembers an ended lease, in ms" REMEMBER_ENDED_MS;
         "Buckets in one report of a queue" MAX_BUCKETS;

@@ -150,10 +150,10 @@ fn gate_reference_has_every_setting_with_its_default_and_range() {
 
 #[test]
 fn gate_reference_has_the_limit_of_users() {
-    let page = page("reference/gate-limits");
+    let page = page("reference/gate-operations");
     let users = preau::test_support::thousands(client::queue::MAX_USERS as u64);
     let row = format!("| users at one gate, waiting and in | {users} |");
-    assert!(page.text.contains(&row), "reference/gate-limits.md: {row}");
+    assert!(page.text.contains(&row), "{}: {row}", page.name);
 }
 
 /// The packaged file is valid with all of its examples, and each lease file can be written.

@@ -31,6 +31,7 @@ use pages::pages;
 fn generate(name: &str) -> Option<String> {
     Some(match name {
         "commands" => command_reference::text(),
+        "moodle-connector" => excerpt("php", "deploy/connectors/php/moodle.php", "connect"),
         "node-settings" => node_settings::table_of_settings(),
         "budget-limits" => budget_limits::table_of_limits(),
         "class-options" => budget_file::table_of_class_options(),
@@ -39,6 +40,14 @@ fn generate(name: &str) -> Option<String> {
         "gate-metrics" => metrics::table_of_metrics(&gate::metric_descriptions()),
         _ => return None,
     })
+}
+
+/// Returns a block of code with a file's lines between `ANCHOR: name` and `ANCHOR_END: name`.
+fn excerpt(language: &str, file: &str, name: &str) -> String {
+    let text = std::fs::read_to_string(testkit::paths::repository().join(file)).unwrap();
+    let (_, rest) = text.split_once(&format!("// ANCHOR: {name}\n")).unwrap();
+    let (code, _) = rest.split_once(&format!("// ANCHOR_END: {name}")).unwrap();
+    format!("```{language}\n{code}```")
 }
 
 #[test]
@@ -52,7 +61,9 @@ fn generated_regions_are_up_to_date() {
                 .unwrap_or_else(|| panic!("{}: {name:?} is not a generated region", page.name))
         });
         if update {
-            std::fs::write(&page.path, &generated).unwrap();
+            if generated != page.text {
+                std::fs::write(&page.path, &generated).unwrap();
+            }
         } else if let Some((found, expected)) = std::iter::zip(page.text.lines(), generated.lines())
             .find(|(found, expected)| found != expected)
         {

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod readme;
 mod run;
 
 use serde_json::Value;

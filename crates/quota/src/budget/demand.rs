@@ -1,6 +1,6 @@
 //! The figures by which the [allocator](super::allocator) knows a region, and their sum in a pool.
 //!
-//! [`need`](super::need) derives them. `docs/src/explanation/code.md` has a worked example.
+//! [`need`](super::need) derives them. `ARCHITECTURE.md` has a worked example.
 
 /// The demand of a region, or the sum over a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
