@@ -101,7 +101,7 @@ spec:
       containers:
         - name: node
           args: [serve]
-          image: registry.example/preau:0.5.0
+          image: registry.example/preau:0.6.0
           resources:
             requests:
               cpu: 500m

@@ -4,7 +4,7 @@
 
   <groupId>preau</groupId>
   <artifactId>preau-connector</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <name>Préau connector</name>
   <description>Client and servlet filter that ask Préau's gates who may enter a portal</description>
   <licenses>

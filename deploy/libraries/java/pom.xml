@@ -4,7 +4,7 @@
 
   <groupId>preau</groupId>
   <artifactId>preau-lease</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <name>Préau lease</name>
   <description>Leases slots from a Préau cluster, and admits users from them</description>
   <licenses>
