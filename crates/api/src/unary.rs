@@ -13,7 +13,7 @@ use crate::codec::settings;
 use crate::connect::Connection;
 
 /// Most bytes of an answer. A pool with all its regions is far above gRPC's default of 4 MiB.
-const MAX_ANSWER_BYTES: usize = 64 << 20;
+pub const MAX_ANSWER_BYTES: usize = 64 << 20;
 
 /// The request of a unary method. The build script implements this for each of them.
 pub trait Unary {

@@ -3,13 +3,11 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use api::connect::Connection;
+use api::unary::MAX_ANSWER_BYTES;
 use api::v1::budget_service_client::BudgetServiceClient;
 use api::v1::cluster_service_client::ClusterServiceClient;
 use api::v1::lease_service_client::LeaseServiceClient;
 use api::v1::maintenance_service_client::MaintenanceServiceClient;
-
-/// A page of pools can be far larger than gRPC's default limit of 4 MiB.
-const MAX_ANSWER_BYTES: usize = 64 << 20;
 
 /// Returns a client of the service for operators: pools, regions, holders and leases.
 pub fn budget(channel: Connection) -> BudgetServiceClient<Connection> {

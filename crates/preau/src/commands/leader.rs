@@ -1,6 +1,6 @@
 //! `preau leader`: which node leads.
 
-use admin::cluster::{self};
+use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::Output;

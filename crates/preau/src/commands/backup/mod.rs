@@ -5,7 +5,7 @@ mod succession;
 
 use std::path::{Path, PathBuf};
 
-use admin::cluster::{self};
+use admin::cluster;
 use admin::failure::Failure;
 use admin::output::time::local_text;
 use admin::output::{Output, counted};
