@@ -82,6 +82,55 @@ async fn upgrade_in_an_emergency_changes_nothing_in_force_and_undo_works_across_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: builds the release"]
+async fn lowered_pool_of_the_last_release_keeps_its_capacity_and_exports_a_plain_file() {
+    let Some(old) = releases::last() else {
+        return;
+    };
+    let mut cluster = start_in_an_emergency(&old, 3_600).await;
+    // Below the nominals, against the calendar, and too low for the booking.
+    for line in [
+        "pool reset ent",
+        "pool capacity ent 70",
+        "region set ent bretagne --ceiling 50",
+    ] {
+        by_release(&old, &cluster, line, "").ok();
+    }
+    let (before, former) = (
+        in_force_by(&old, &cluster),
+        by_release(&old, &cluster, "export", "").ok(),
+    );
+    assert!(
+        former.contains("lowered") && former.contains("set-by-hand"),
+        "{former}"
+    );
+    cluster.restart_with(&program(), &[1, 2, 3]).await;
+    let is_raised = async || cluster.run(&["status"]).contains("cluster version 7");
+    until("the new cluster version", is_raised).await;
+
+    let export = cluster.run(&["export"]);
+    assert!(
+        !export.contains("lowered") && !export.contains("set-by-hand"),
+        "{export}"
+    );
+    for file in [&former, &export] {
+        let said = cluster.preau_with(&["apply", "-f", "-"], file).ok();
+        assert!(said.contains("nothing to change"), "{said}");
+    }
+    assert_eq!(in_force(&cluster), before);
+    Cluster::start(1)
+        .await
+        .preau_with(&["apply", "-f", "-"], &export)
+        .ok();
+    for _ in 0..2 {
+        cluster.operate("budget undo").await;
+    }
+    assert_eq!(in_force(&cluster)[0], 70);
+    cluster.operate("pool reset ent --all").await;
+    assert_eq!(in_force(&cluster)[0], 150);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: builds the release"]
 async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() {
     let Some(old) = releases::last() else {
         return;
@@ -113,7 +162,21 @@ async fn emergency_commands_work_through_any_node_in_the_middle_of_an_upgrade() 
                 "pool pause ent --reason x",
                 json!([90, "paused", closed, 60]),
             );
+            check(
+                "pool open ent --everyone",
+                json!([1_000_000_000_000_u64, "open", ["open", "open"], 60]),
+            );
             check("pool reset ent", json!([150, "open", closed, 60]));
+            check(
+                "region set ent corse --weight 2 --lending-limit 9",
+                json!([150, "open", closed, 60]),
+            );
+            assert!(
+                cluster
+                    .run(&["export"])
+                    .contains("lending_limit = 9\nweight = 2")
+            );
+            check("budget undo", json!([150, "open", closed, 60]));
         }
     }
     assert_eq!(cluster.run(&["export", "--usual"]), budget);

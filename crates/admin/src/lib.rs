@@ -7,10 +7,10 @@
 #![allow(missing_docs, reason = "only the `preau` command uses this crate")]
 
 pub mod budget_file;
-pub mod capacity;
+
 pub mod cluster;
 pub mod diagnosis;
-pub mod emergency;
+
 pub mod failure;
 pub mod flag_values;
 pub mod output;

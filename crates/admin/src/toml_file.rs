@@ -12,6 +12,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use input::{echo, name, number};
+use quota::Refusal;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -106,6 +107,16 @@ impl<'i> TomlTable<'i> {
         format!("{}: {given} given, expected {expected}", self.path(field))
     }
 
+    /// Returns the error for values of this table that the rules refuse.
+    pub fn refused(&self, refusal: &Refusal) -> String {
+        match in_fields(refusal) {
+            Some((field, value, expected)) => {
+                self.invalid(&field.replace('.', ": "), &value, &expected)
+            }
+            None => refusal.to_string(),
+        }
+    }
+
     /// Returns the error for a field that must be set.
     pub(crate) fn missing(&self, field: &str, expected: &str) -> String {
         let error = self.invalid(field, "nothing", expected);
@@ -171,6 +182,24 @@ impl<'i> TomlTable<'i> {
         self.table.contains_key(field)
     }
 
+    /// Whether a field is there, and has a text.
+    pub(crate) fn has_text(&self, field: &str) -> bool {
+        self.table
+            .get(field)
+            .is_some_and(|it| it.get_ref().is_str())
+    }
+
+    /// Takes a flag that only the files of earlier releases have. No error suggests it.
+    pub(crate) fn former_flag(&mut self, field: &'static str) -> Result<bool, String> {
+        self.flag(field).inspect(|_| _ = self.known.pop())
+    }
+
+    /// Takes such a number, which has no effect.
+    pub(crate) fn former_number(&mut self, field: &'static str) -> Result<(), String> {
+        self.number(field, 0..=u64::MAX)
+            .map(|_| _ = self.known.pop())
+    }
+
     /// Takes a whole number in `range`.
     pub fn number(
         &mut self,
@@ -182,25 +211,6 @@ impl<'i> TomlTable<'i> {
         self.value(field, &(number_in(&range) + &cure), |value| {
             whole(value.get_ref()).filter(|number| range.contains(number))
         })
-    }
-
-    /// Takes a whole number in `range`, or a word that stands for a number.
-    pub(crate) fn number_or(
-        &mut self,
-        field: &'static str,
-        range: RangeInclusive<u64>,
-        (word, number): (&str, u64),
-    ) -> Result<Option<u64>, String> {
-        match self.table.get(field).map(Spanned::get_ref) {
-            Some(DeValue::String(_)) => {
-                let expected = format!("{}, or {word:?}", number_in(&range));
-                self.parsed(field, &expected, |text| match name::plain(text) == word {
-                    true => Some(number),
-                    false => number::whole(text).filter(|number| range.contains(number)),
-                })
-            }
-            _ => self.number(field, range),
-        }
     }
 
     /// Takes a whole number in `range` that must be set.
@@ -404,6 +414,35 @@ impl<'i> TomlTable<'i> {
         flatten("", self.table, &mut flat);
         flat
     }
+}
+
+/// Returns the key that the rules refuse, its value, and what they expect.
+pub fn in_fields(refusal: &Refusal) -> Option<(String, String, String)> {
+    let (capacity, expected) = match refusal {
+        Refusal::Invalid {
+            field,
+            value,
+            expected,
+        } => return Some((field.clone(), value.clone(), expected.clone())),
+        Refusal::NominalsOverCapacity {
+            nominals, capacity, ..
+        } => (
+            capacity,
+            format!("at least {nominals}, the sum of its regions' nominals"),
+        ),
+        Refusal::ReservesOverCapacity {
+            nominals,
+            reserves,
+            capacity,
+            ..
+        } => {
+            let all = nominals.saturating_add(*reserves);
+            let of = format!("its regions' nominals ({nominals}) and reserves ({reserves})");
+            (capacity, format!("at least {all}, the sum of {of}"))
+        }
+        _ => return None,
+    };
+    Some(("capacity".into(), capacity.to_string(), expected))
 }
 
 /// Returns a text, or a date or time as the file has it: TOML has those without quotes too.

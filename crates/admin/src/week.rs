@@ -3,8 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::budget_file::settings::Settings;
-use api::v1;
 use calendar::{DEFAULT_ZONE, Rule, hides, zone};
 use jiff::civil::Date;
 use jiff::{Timestamp, ToSpan};
@@ -58,51 +56,46 @@ pub struct Change {
 }
 
 impl Week {
-    /// Lists the local day of `from_s` and the six next ones. Each region comes with its time zone.
+    /// Lists the local day of `from_s` and the six next ones. Each region comes with its time zone
+    /// and its bookings.
     pub fn new<'a>(
         pool: &str,
-        regions: impl Iterator<Item = (&'a str, &'a str)>,
-        calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
-        settings: &Settings,
+        regions: impl Iterator<Item = (&'a str, &'a str, &'a [Booking])>,
+        calendar: impl IntoIterator<Item = &'a CalendarEntry>,
         from_s: i64,
     ) -> Self {
-        let regions = regions.map(|(name, zone)| (name, zone, None));
-        Self::with_guarantees(pool, regions, calendar, settings, from_s)
+        let regions = regions.map(|(name, zone, bookings)| (name, zone, bookings, None));
+        Self::with_guarantees(pool, regions, calendar, from_s)
     }
 
     /// The same, with the hours in which a region has its guarantee at once. Each region also comes
     /// with the slots that it has to book for that: its nominal, or 0 if it lends none.
     pub fn with_guarantees<'a>(
         pool: &str,
-        regions: impl Iterator<Item = (&'a str, &'a str, Option<u64>)>,
-        calendar: impl IntoIterator<Item = &'a v1::CalendarEntry>,
-        settings: &Settings,
+        regions: impl Iterator<Item = (&'a str, &'a str, &'a [Booking], Option<u64>)>,
+        calendar: impl IntoIterator<Item = &'a CalendarEntry>,
         from_s: i64,
     ) -> Self {
-        let entries = calendar
-            .into_iter()
-            .cloned()
-            .flat_map(CalendarEntry::try_from);
-        let entries: Vec<CalendarEntry> = entries.collect();
+        let entries = Vec::from_iter(calendar.into_iter().cloned());
         let mut weeks: Vec<RegionsWeek> = Vec::new();
         let mut known = BTreeMap::new();
-        for (region, zone, to_book) in regions {
+        for (region, zone, bookings, to_book) in regions {
             let zone = if zone.is_empty() { DEFAULT_ZONE } else { zone };
             // A pool can have thousands of regions without entries of their own.
             let own = entries
                 .iter()
                 .find_map(|it| it.region.as_deref().filter(|it| *it == region));
-            let bookings = settings.of(pool, region).bookings;
+
             let days = known.entry((
                 own.or(bookings.first().map(|_| region)),
                 zone,
                 to_book.map(|it| it > 0),
             ));
             let days = days.or_insert_with(|| {
-                let mut days = days_of(&entries, &bookings, region, zone, from_s)?;
+                let mut days = days_of(&entries, bookings, region, zone, from_s)?;
                 for day in &mut days {
                     day.at_once =
-                        to_book.and_then(|slots| hours_at_once(day, &bookings, zone, slots));
+                        to_book.and_then(|slots| hours_at_once(day, bookings, zone, slots));
                 }
                 Some(days)
             });

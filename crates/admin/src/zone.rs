@@ -7,6 +7,11 @@ use jiff::tz::TimeZone;
 
 use crate::output::warn;
 
+/// Returns this machine's time, in seconds since 1970.
+pub fn now_s() -> i64 {
+    jiff::Timestamp::now().as_second()
+}
+
 /// Names the operators' time zone on a machine that keeps UTC.
 const FILE: &str = "/etc/preau/timezone";
 

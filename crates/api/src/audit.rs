@@ -1,6 +1,6 @@
 //! Converts records of the audit trail.
 
-use quota::{AuditEvent, AuditRecord, MemberChange, Setting};
+use quota::{AuditEvent, AuditRecord, MemberChange, Subject};
 
 use crate::v1;
 use crate::v1::audit_record::Event;
@@ -26,6 +26,20 @@ impl From<AuditEvent> for Event {
             AuditEvent::Changed { before, after } => Self::SettingChanged(v1::SettingChanged {
                 before: before.into_iter().map(Into::into).collect(),
                 after: Some(after.into()),
+            }),
+            AuditEvent::Set {
+                before,
+                after,
+                is_cleared,
+                is_hidden,
+            } => Self::ValuesSet(v1::ValuesSet {
+                before: before
+                    .into_iter()
+                    .map(|it| v1::SettingValue::new(it.0, Some(it.1)))
+                    .collect(),
+                after: Some(after.into()),
+                cleared: is_cleared,
+                hidden: is_hidden,
             }),
             AuditEvent::LongChange(setting) => Self::LongChange(v1::LongChange {
                 setting: Some(setting.into()),
@@ -57,14 +71,14 @@ impl From<AuditEvent> for Event {
     }
 }
 
-impl From<Setting> for v1::long_change::Setting {
-    fn from(setting: Setting) -> Self {
+impl From<Subject> for v1::long_change::Setting {
+    fn from(setting: Subject) -> Self {
         match setting {
-            Setting::Pool(pool) => Self::Pool(pool),
-            Setting::Rules(pool) => Self::Rules(pool),
-            Setting::Calendar(pool) => Self::Calendar(pool),
-            Setting::Region { pool, region: name } => Self::Region(v1::RegionName { pool, name }),
-            Setting::Access { name, role } => Self::Access(v1::CallerRole {
+            Subject::Pool(pool) => Self::Pool(pool),
+            Subject::Rules(pool) => Self::Rules(pool),
+            Subject::Calendar(pool) => Self::Calendar(pool),
+            Subject::Region { pool, region: name } => Self::Region(v1::RegionName { pool, name }),
+            Subject::Access { name, role } => Self::Access(v1::CallerRole {
                 name,
                 role: role.map_or(v1::Role::Unspecified, Into::into).into(),
             }),

@@ -147,17 +147,6 @@ impl v1::Weekly {
     }
 }
 
-impl v1::CalendarEntry {
-    /// Returns the dates to which a weekly entry is limited.
-    pub fn dates_mut(&mut self) -> Option<&mut v1::Dated> {
-        match self.when.as_mut()? {
-            proto::When::Dated(dated) => Some(dated),
-            proto::When::WeeklyPeriod(it) => it.starts.as_mut(),
-            _ => None,
-        }
-    }
-}
-
 impl v1::Dated {
     fn parts(self) -> ((u8, u16, Option<String>), Dates) {
         let except = self.except.iter().map(|it| (it.first_day, it.last_day));

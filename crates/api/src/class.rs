@@ -15,6 +15,13 @@ impl From<&Class> for v1::Class {
     }
 }
 
+impl v1::Class {
+    /// Returns the class, unless only a newer release knows its priority.
+    pub fn known(self) -> Option<Class> {
+        class("class", self).ok()
+    }
+}
+
 /// Converts a class. `field` is its path for error messages.
 pub(crate) fn class(field: &str, class: v1::Class) -> Result<Class, Refusal> {
     Ok(Class {

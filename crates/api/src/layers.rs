@@ -99,6 +99,7 @@ impl From<Edit> for v1::Edit {
             Edit::Change(it) => v1::edit::Edit::Change(it.into()).into(),
             Edit::Region(it) => it.into(),
             Edit::Pool(it) => it.into(),
+            Edit::Set(it) => v1::edit::Edit::Set(it.into()).into(),
         }
     }
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use quota::limits::MAX_SLOTS;
 use quota::{Booking, ClassSlots, EditRegion, RegionSetting, RegionTimetable, Timetable};
 
-pub use crate::fit::{Misfit, misfit, shortfalls};
+pub use crate::fit::{Misfit, misfit, shortfalls, unfit};
 use crate::recurrence::Rule;
 
 /// The times at which a booking claims slots.

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 
 use jiff::Timestamp;
-use quota::{Action, RegionTimetable, Timetable, When};
+use quota::{Action, RegionTimetable, SET_BY_HAND, Timetable, When};
 
 use crate::bookings::{Claim, claims};
 use crate::effect::Calendar;
@@ -30,6 +30,10 @@ pub struct Misfit {
 }
 
 impl Misfit {
+    pub(crate) fn key(&self) -> (&str, &str) {
+        (&self.region, &self.booking)
+    }
+
     /// Describes it as a booking of this pool.
     pub fn text(&self, pool: &str) -> String {
         let Self {
@@ -45,6 +49,15 @@ impl Misfit {
     }
 }
 
+/// Finds a booking of the budget file that fits no capacity. Those of operators don't count, or a
+/// region could keep an admin from changing the budget.
+pub fn unfit(mut timetable: Timetable, now_s: i64) -> Option<Misfit> {
+    for region in &mut timetable.regions {
+        region.settings.bookings.retain(|it| !it.stays());
+    }
+    misfit(&timetable, now_s, |_, _| true)
+}
+
 /// Finds a booking that is still to end, and fits no capacity that the budget has by then.
 /// `is_judged` chooses bookings by their region and name.
 pub fn misfit(
@@ -55,6 +68,7 @@ pub fn misfit(
     let entries = timetable
         .calendar
         .iter()
+        .filter(|it| it.entry.name != SET_BY_HAND)
         .filter_map(|it| match it.entry.action {
             Action::SetCapacity(slots) => Some(match it.entry.when {
                 When::At { unix_s } | When::Period { from_s: unix_s, .. } => (unix_s, slots),

@@ -1,7 +1,6 @@
 //! Entry points for fuzzing: the parsers of all files that operators write.
 
-use admin::budget_file::Budget;
-use api::v1;
+use quota::{Budget, Edit};
 
 use crate::serve::config;
 use crate::serve::flags::Overrides;
@@ -35,13 +34,10 @@ pub fn holidays(text: &str) -> Result<Vec<Vec<(i32, i32)>>, String> {
     Ok(found.map(|it| it.periods).collect())
 }
 
-/// Parses a budget file into the changes that create its pools.
+/// Parses a budget file into the edits that create its pools.
 ///
 /// # Errors
 /// The message that `preau apply` prints.
-pub fn budget(text: &str) -> Result<Vec<v1::Change>, String> {
-    let budget = Budget::parse(text)?;
-    budget.check_bookings()?;
-    let changes = budget.changes().into_iter();
-    Ok(changes.map(Into::into).collect())
+pub fn budget(text: &str) -> Result<Vec<Edit>, String> {
+    Ok(admin::budget_file::parse(text)?.edits(&Budget::default(), 0))
 }

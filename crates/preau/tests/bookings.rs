@@ -60,7 +60,7 @@ async fn leader_begins_and_ends_a_booking_and_the_audit_trail_has_the_values() {
     cluster.run(&words("booking remove ent corse Bac"));
     let trail = cluster.run(&words("audit --region corse"));
     for line in [
-        "lending_limit none → 25",
+        "added, nominal 30, lending_limit 25",
         r#"booking "bac" none → 40 slots"#,
         "booked 0 → 40",
         "Paris → none",
@@ -86,13 +86,11 @@ async fn booking_that_does_not_fit_is_refused_and_a_backup_keeps_the_others() {
     );
     assert!(book("15:00").failed(2).contains("expected a later time"));
     book("12:01").ok();
-    let said = cluster
+    // A command has the verdict of a file.
+    let lower = cluster
         .preau(&words("region set ent corse --ceiling 40"))
-        .to_string();
-    assert!(
-        said.contains("no longer fits") && said.contains("at most 40"),
-        "{said}"
-    );
+        .failed(1);
+    assert!(lower.contains("45 given, expected at most 40"), "{lower}");
     cluster.run(&words("pool capacity ent 60"));
     cluster.wait_for_finding("no longer fits").await;
     cluster.run(&words("pool capacity ent 100"));

@@ -21,8 +21,8 @@ weight = 2
 async fn apply_prints_the_difference_and_makes_it_once() {
     let cluster = Cluster::start(1).await;
     let added = "\
-+ pool \"ent\": capacity 1,000, ttl_ms 3,600,000, drift_ppm 10,000
-+ region \"a\" of pool \"ent\": nominal 400, weight 1
++ pool \"ent\": capacity 1,000, ttl_ms 3,600,000
++ region \"a\" of pool \"ent\": nominal 400
 + region \"b\" of pool \"ent\": nominal 300, ceiling 800, weight 2
 ";
     let dry = cluster
@@ -54,7 +54,7 @@ async fn apply_prints_the_difference_and_makes_it_once() {
     let left =
         "not in the file, left unchanged (--prune removes them): region \"a\" of pool \"ent\"\n";
     let changes = "\
-+ region \"c\" of pool \"ent\": nominal 100, weight 1
++ region \"c\" of pool \"ent\": nominal 100
 ~ region \"b\" of pool \"ent\": ceiling 800 -> none, weight 2 -> 3
 ";
     let dry = cluster
@@ -129,19 +129,18 @@ async fn an_apply_that_fails_changes_nothing() {
     // Pools and regions whose slots are in use can't be removed.
     let without =
         "[[pool]]\nname = \"ent\"\ncapacity = 1000\n[[pool.region]]\nname = \"b\"\nnominal = 200";
-    let err = cluster
-        .preau_with(&["apply", "-f", "-", "--prune"], without)
-        .failed(1);
-    assert!(err.contains("region \"a\" of pool \"ent\" can't be removed: front-ends hold 5 of its slots\nhint: Set its nominal and ceiling to 0"), "{err}");
-    let err = cluster
-        .preau_with(&["apply", "-f", "-", "--prune", "--allow-empty"], "")
-        .failed(1);
-    assert!(
-        err.contains(
-            "pool \"ent\" can't be removed: front-ends hold 5 of its slots\nhint: Set its capacity and its regions' nominals to 0"
+    for (file, flag, expected) in [
+        (
+            without,
+            "--prune",
+            "region \"a\" of pool \"ent\" has 5 slots out; set its nominal and ceiling to 0",
         ),
-        "{err}"
-    );
+        ("", "--prune --allow-empty", "pool \"ent\" has 5 slots out"),
+    ] {
+        let line = format!("apply -f - {flag}");
+        let ran = cluster.preau_with(&Vec::from_iter(line.split(' ')), file);
+        assert!(ran.code == 1 && ran.err.contains(expected), "{ran}");
+    }
     assert_eq!(cluster.terms(), terms);
 }
 

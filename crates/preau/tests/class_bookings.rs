@@ -136,7 +136,7 @@ async fn operator_books_for_a_class_within_the_guarantee_of_her_own_region() {
 
     let export = cluster.run(&["export"]);
     assert!(
-        export.contains("class = \"lessons\"\non_top = true\nslots = 20"),
+        !export.contains("lessons\"\non_top") && !export.contains("latin"),
         "{export}"
     );
     let said = cluster.preau_with(&["apply", "-f", "-"], &export).ok();
@@ -166,7 +166,14 @@ async fn file_keeps_the_bookings_of_operators() {
         let line = format!("booking set ent corse {what} --class lessons");
         run(&cluster, caller, &line).ok();
     }
-    let export = cluster.run(&["export"]);
+    // An export has no bookings of operators.
+    let booked = || {
+        let mut all = cluster.json(&["booking", "list"])["bookings"].take();
+        let all = all.as_array_mut().unwrap().iter_mut();
+        Vec::from_iter(all.map(|it| format!("{} {}", it["name"].take(), it["slots"].take())))
+            .join(", ")
+    };
+    let (export, first) = (cluster.run(&["export"]), booked());
     for flags in ["", "--keep-overrides=false", "--prune"] {
         let said = apply(flags, BUDGET);
         let note = r#"bookings of operators stay: "bac" of region "corse", "greek""#;
@@ -188,16 +195,16 @@ async fn file_keeps_the_bookings_of_operators() {
         said.contains(r#"all its slots: pool "ent": booking "latin""#),
         "{said}"
     );
-    assert_eq!(cluster.run(&["export"]), export);
+    assert_eq!(booked(), first);
 
     let said = apply("--prune --keep-overrides=false", BUDGET).err;
     assert!(
         said.contains("removes or changes bookings of operators"),
         "{said}"
     );
-    assert!(!cluster.run(&["export"]).contains("latin"));
+    assert!(!booked().contains("latin"));
     cluster.run(&["budget", "undo"]);
-    assert_eq!(cluster.run(&["export"]), export);
+    assert_eq!(booked(), first);
 
     // The file's own bookings follow the file, and only the file.
     let before = cluster.json(&["budget", "history"])["revision"].to_string();
@@ -222,10 +229,10 @@ async fn file_keeps_the_bookings_of_operators() {
     run(&cluster, "corse", &format!("{greek} --slots 6")).ok();
     cluster.run(&["budget", "undo", "--to-revision", &before]);
     assert!(apply("", &export).ok().contains("nothing to change"));
-    assert!(cluster.run(&["export"]).contains("slots = 6"));
+    assert!(booked().contains(r#""greek" 6"#));
     run(&cluster, "corse", &format!("{greek} --slots 5")).ok();
     run(&cluster, "corse", "booking remove ent corse later").ok();
-    assert_eq!(cluster.run(&["export"]), export);
+    assert_eq!(booked(), first);
 
     let brief = "booking set ent corse brief --class lessons --slots 1 --at now --ends 2s";
     run(&cluster, "corse", brief).ok();
@@ -239,7 +246,7 @@ async fn file_keeps_the_bookings_of_operators() {
     run(&cluster, "corse", "booking remove ent corse brief").ok();
     run(&cluster, "corse", &brief.replace("2s", "15m")).ok();
     cluster.run(&["budget", "undo"]);
-    assert_eq!(cluster.run(&["export"]), export);
+    assert_eq!(booked(), first);
 }
 
 #[tokio::test]

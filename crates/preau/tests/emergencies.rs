@@ -84,7 +84,7 @@ async fn limit_of_a_region_leaves_its_guarantee_and_is_named_after_a_reset() {
     assert_eq!(corse(&cluster)["portal"]["slots"], 7);
     let said = run(&cluster, "pool reset ent --all", "");
     let (_, cure) = said
-        .split_once("at most 7 slots, by a signal; to end that: preau ")
+        .split_once("at most 7 slots, by a signal; to lift that: preau ")
         .unwrap();
     run(&cluster, cure.lines().next().unwrap(), "");
     assert_eq!(corse(&cluster)["portal"]["slots"], Value::Null);
@@ -135,4 +135,51 @@ async fn file_removes_no_lesson_that_is_over() {
         "{said}"
     );
     assert_eq!(cluster.run(&["audit"]), trail);
+}
+
+#[tokio::test]
+async fn tools_name_the_lowest_limit_and_its_command_lifts_it() {
+    let cluster = Cluster::start(1).await;
+    run(&cluster, "pool set ent --capacity 100", "");
+    for line in [
+        "region set ent bretagne --nominal 30",
+        "region set ent corse --nominal 30 --ceiling 50",
+        "region set ent corse --portal-slots 40",
+        "pool open ent --slots 20",
+        "pool open ent --region corse --slots 10",
+        "pool pause ent --reason x",
+    ] {
+        run(&cluster, line, "");
+    }
+    let limit = || cluster.json(&["region", "show", "ent", "corse"])["limits"]["binding"].take();
+    let lift = |setting: &str, layer: &str| {
+        let limit = limit();
+        assert_eq!([&limit["setting"], &limit["layer"]], [setting, layer]);
+        let command = limit["lift"].as_str().unwrap();
+        assert!(run(&cluster, "region show ent corse", "").contains(command));
+        run(
+            &cluster,
+            &command.replace("SLOTS", "200")["preau ".len()..],
+            "",
+        );
+    };
+    // The pool's reset ends its pause and its limit together.
+    lift("mode", "override");
+    lift("portal_slots", "override");
+    lift("portal_slots", "signal");
+    lift("ceiling", "budget");
+    lift("capacity", "budget");
+    assert_eq!(limit()["most"], 200);
+
+    run(&cluster, "pool capacity ent 45", "");
+    run(&cluster, "lease take ent corse portal --wanted 90", "");
+    for tool in ["status", "doctor"] {
+        let said = cluster.preau(&[tool]).to_string();
+        assert!(
+            said.contains(
+                "has a capacity of 45, by hand; to lift that: preau pool capacity ent SLOTS"
+            ),
+            "{said}"
+        );
+    }
 }

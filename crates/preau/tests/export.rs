@@ -95,25 +95,34 @@ async fn every_key_comes_back_also_in_an_emergency() {
 }
 
 #[tokio::test]
-async fn the_file_of_a_lowered_pool_takes_another_capacity_and_hours_that_apply_at_once() {
+async fn a_capacity_below_the_nominals_is_no_part_of_the_file_and_outlasts_new_hours() {
     let cluster = Cluster::start(1).await;
     let apply = |file: &str| cluster.preau_with(&["apply", "-f", "-"], file);
-    apply("[[pool]]\nname = 'ent'\ncapacity = 50\nregion = [{ name = 'a', nominal = 50 }]").ok();
+    apply("[[pool]]\nname = 'ent'\ncapacity = 50\nregion = [{ name = 'a', nominal = 50 }, { name = 'b', nominal = 0 }]").ok();
     cluster.run(&["pool", "capacity", "ent", "30"]);
-    let file = check_round_trip(&cluster).replace("capacity = 30", "capacity = 20")
+    let file = check_round_trip(&cluster)
         + "[[pool.calendar]]\nname = 'x'\ndays = 'mon-sun'\ntime = '1:00'\n"
         + "action = 'close'\nreason = 'x'";
     apply(&file).ok();
     let pool = cluster
         .preau(&["pool", "show", "ent", "--output", "json"])
         .json();
-    assert!(pool["mode"] == "closed" && pool["capacity"] == 20, "{pool}");
+    assert!(pool["mode"] == "closed" && pool["capacity"] == 30, "{pool}");
+    assert!(
+        file.contains("capacity = 50") && !file.contains("lowered"),
+        "{file}"
+    );
+    // Release 0.6.0 has exported such a pool.
+    let old = file.replace("capacity = 50", "capacity = 20\nlowered = true");
+    apply(&old).ok();
+    assert_eq!(cluster.json(&["pool", "show", "ent"])["capacity"], 20);
+    assert!(apply(&old).ok().contains("nothing to change"));
 
     cluster.run(&["pool", "open", "ent", "--everyone"]);
     let file = cluster.run(&["export"]);
     cluster.run(&["pool", "reset", "ent"]);
     assert!(apply(&file).ok().contains("nothing to change"));
-    let unlimited = file.replace("capacity = 20", "capacity = 1000000000000");
+    let unlimited = file.replace("capacity = 50", "capacity = 1000000000000");
     assert!(
         apply(&unlimited)
             .err
@@ -207,4 +216,17 @@ async fn hours_of_four_classes_with_wednesdays_and_decades_of_holidays_fit_180_r
     for kept in ["2099-05-07".into(), format!("{}-05-08", year + 1)] {
         assert_eq!(file.matches(&kept).count(), 180 * 16, "{kept}");
     }
+}
+
+#[tokio::test]
+async fn export_of_a_lone_region_has_the_capacity_that_a_command_has_lowered() {
+    let cluster = Cluster::start(1).await;
+    let file = "[[pool]]\nname = 'ent'\ncapacity = 50\nregion = [{ name = 'a', nominal = 50 }]";
+    cluster.preau_with(&["apply", "-f", "-"], file).ok();
+    let said = cluster.preau(&["pool", "capacity", "ent", "30"]).err;
+    assert!(said.contains("only region is 30 slots"), "{said}");
+    let export = check_round_trip(&cluster);
+    assert!(export.contains("capacity = 30"), "{export}");
+    cluster.preau_with(&["apply", "-f", "-"], file).ok();
+    assert_eq!(cluster.json(&["pool", "show", "ent"])["capacity"], 50);
 }

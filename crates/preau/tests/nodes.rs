@@ -106,7 +106,7 @@ async fn the_audit_trail_shows_who_changed_what_and_why() {
     assert!(lines[0].starts_with("WHEN "), "{text}");
     let expected = [
         "pool \"ent\": capacity 4,000,000 → 2,600,000  one data centre is down",
-        "pool \"ent\": added, capacity 4,000,000, ttl_ms 1,500,000, drift_ppm 10,000  new school year",
+        "pool \"ent\": added, capacity 4,000,000  new school year",
     ];
     for (line, expected) in lines[1..].iter().zip(expected) {
         assert!(line.contains("  127.0.0.1  "), "{text}");
@@ -120,18 +120,14 @@ async fn the_audit_trail_shows_who_changed_what_and_why() {
     let log = cluster.log(1);
     let line = log.lines().find(|line| line.contains("2600000"));
     let line = line.unwrap_or_else(|| panic!("no line in {log}"));
-    let set_pool =
-        r#"{"set_pool":{"name":"ent","capacity":4000000,"ttl_ms":1500000,"drift_ppm":10000}}"#;
     for part in [
         " audit: recorded a change log_index=".into(),
         " number=".into(),
         " unix_ms=".into(),
         format!(r#" caller={:?} address="127.0.0.1""#, testkit::account()),
-        r#" comment="one data centre is down" event={"changed":"#.into(),
-        format!(
-            r#"{{"before":[{set_pool}],"after":{}}}"#,
-            set_pool.replace("4000000", "2600000")
-        ),
+        r#" comment="one data centre is down" event={"set":"#.into(),
+        r#""before":[["capacity",{"number":4000000}]]"#.into(),
+        r#""layer":"budget","values":[["capacity",{"number":2600000}]]"#.into(),
     ] {
         assert!(line.contains(&part), "{part} is missing in {line}");
     }

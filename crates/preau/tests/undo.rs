@@ -66,7 +66,7 @@ async fn file_keeps_what_its_dated_entries_have_done() {
     run(&cluster, "apply -f -", &file);
     let trail = cluster.run(&["audit"]);
     assert!(
-        trail.contains("170 → 150") && !trail.contains("0 → 120"),
+        trail.contains("170 → 150") && trail.contains("170 → 120, in the budget alone"),
         "{trail}"
     );
 }
@@ -227,7 +227,7 @@ async fn apply_says_what_the_difference_alone_would_hide() {
         "{said}"
     );
     run(&cluster, "budget undo", "");
-    assert_eq!(limits(&cluster)[1], None, "no old signal comes back");
+    assert_eq!(limits(&cluster)[1], Some(0), "the signal comes back");
 
     run(&cluster, "pool open ent --slots 20", "");
     run(
@@ -340,7 +340,7 @@ async fn backup_keeps_the_audit_trail_once_and_restore_points_to_undo() {
     );
     let trail = cluster.run(&["audit"]);
     assert_eq!(
-        trail.matches("new_users_per_minute none → 900").count(),
+        trail.matches("new_users_per_minute 900").count(),
         1,
         "{trail}"
     );

@@ -57,7 +57,6 @@ async fn apply_sets_rules_reserves_and_the_calendar() {
 + pool \"ent\":
     capacity 1,000
     ttl_ms 3,600,000
-    drift_ppm 10,000
     priority_after_s 300
     reclaim shorten
     reclaim_after_s 1,800
@@ -69,8 +68,8 @@ async fn apply_sets_rules_reserves_and_the_calendar() {
     calendar \"morning/a\" mon-fri 08:45 local: open (region \"a\")
     calendar \"morning/b\" mon-fri 08:45 local: open (region \"b\")
     calendar \"repairs\" Wed 2099-07-01 22:00:00 Europe/Paris, for good: pause, \"repairs\"
-+ region \"a\" of pool \"ent\": nominal 400, weight 1, zone Indian/Reunion, reserve 20, reserve of \"portal-1\" 5
-+ region \"b\" of pool \"ent\": nominal 300, weight 1
++ region \"a\" of pool \"ent\": nominal 400, zone Indian/Reunion, reserve 20, reserve of \"portal-1\" 5
++ region \"b\" of pool \"ent\": nominal 300
 ";
     let dry = cluster
         .preau_with(&["apply", "-f", "-", "--dry-run"], FILE)
@@ -136,7 +135,7 @@ async fn apply_sets_rules_reserves_and_the_calendar() {
     class \"everyone\" (number 2, weight 4) -> (number 2, weight 2)
     calendar \"repairs\" Wed 2099-07-01 22:00:00 Europe/Paris, for good: pause, \"repairs\" -> \
 Wed 2099-07-01 23:00:00 Europe/Paris, for good: pause, \"repairs\"
-~ region \"a\" of pool \"ent\": reserve 20 -> none, reserve of \"portal-1\" 5 -> none
+~ region \"a\" of pool \"ent\": reserve 20 -> 0, reserve of \"portal-1\" 5 -> none
 ";
     let made = cluster.preau_with(&["apply", "-f", "-"], &less).ok();
     assert_eq!(
@@ -181,8 +180,7 @@ async fn a_class_has_a_mode_of_its_own() {
     assert!(audit.contains("class \"everyone\" closed"), "{audit}");
 
     let opened = cluster.run(&["pool", "open", "ent", "--region", "a"]);
-    let hint =
-        "class \"everyone\" is still closed; to open it: preau pool open ent --class everyone\n";
+    let hint = "class \"everyone\" of pool \"ent\" is closed, by hand; to lift that: preau pool open ent --class everyone\n";
     assert!(opened.ends_with(hint), "{opened}");
     let opened = cluster.preau(&["pool", "open", "ent", "--class", "everyone"]);
     let opened = opened.ok();
@@ -237,7 +235,7 @@ async fn modes_apply_to_a_pool_or_a_region() {
     let opened = cluster.run(&["pool", "open", "ent"]);
     assert!(
         opened.ends_with(
-            "region \"a\" is still closed; to open it: preau pool open ent --region a\n"
+            "region \"a\" of pool \"ent\" is closed, by hand; to lift that: preau pool open ent --region a\n"
         ),
         "{opened}"
     );
@@ -318,7 +316,7 @@ async fn modes_apply_to_a_pool_or_a_region() {
         (
             &["pool", "set", "ent", "--class", "x", "--class", "x"],
             1,
-            "rules.classes[1].name",
+            "class[1].name",
         ),
         (
             &["pool", "set", "ent", "--session-idle-s", "3601"],

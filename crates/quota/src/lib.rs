@@ -36,6 +36,7 @@
 //! | `view`, `snapshot` | reads the state; writes it to bytes and restores it |
 //! | `hand_out` | the slots and admissions that a renewal gets |
 //! | `draft` | the settings as a request would leave them, and each setting as a change |
+//! | `plan` | the operator's side: the edits for a file or a command, and the limit that binds |
 //! | `state` | the whole state with the access list and the audit trail, and what happens as time passes |
 //! | `budget` | pools and regions, sharing, reserves, modes, calendars, passes |
 //! | `leases`, `admission` | leases and their holders; queues, class priority, walk-in, token claims |
@@ -43,8 +44,8 @@
 //!
 //! - *Where does a region lend a slot to another?* `budget/sharing.rs` computes how many slots each region may have, and
 //!   `budget/allocator.rs` how many of them it may take now.
-//! - *Which value is in force?* `budget/layers.rs` says so, and `draft/layers.rs` which layer a
-//!   change writes.
+//! - *Which value is in force?* `budget/layers.rs` says so, and `draft/set.rs` writes a layer.
+//! - *Which settings are there?* `messages/settings/setting.rs` declares them.
 //! - *Why can't a lease expire early?* See the top of `state/timers.rs`.
 //! - *What if a front-end never returns a slot?* `hand_out/reclaim.rs` reclaims it for others.
 //! - *What if the cluster loses all its data?* `commands/recover.rs` learns from front-ends which slots are in use.
@@ -64,6 +65,7 @@ mod index;
 mod leases;
 pub mod limits;
 mod messages;
+mod plan;
 mod replay;
 mod snapshot;
 mod state;
@@ -78,7 +80,7 @@ pub use codec::DecodeError;
 pub use forecast::{Forecast, Outlook, PastDays};
 pub use index::{CallerId, LeaseId};
 pub use leases::LOST_CLUSTER;
-pub use messages::audit::{AuditEvent, AuditRecord, Setting};
+pub use messages::audit::{AuditEvent, AuditRecord, Subject};
 pub use messages::batch::{EncodeError, LogEntry};
 pub use messages::call::{Origin, Proposal};
 pub use messages::command::{
@@ -98,6 +100,7 @@ pub use messages::reply::{
 };
 pub use messages::schedule::{Schedule, Step};
 pub use messages::settings::access::{AccessEntry, Role};
+pub use messages::settings::budget::{Budget, PoolBudget, RegionBudget};
 pub use messages::settings::calendar::{Action, CalendarEntry, NEVER, SET_BY_HAND, When};
 pub use messages::settings::change::{Change, SetPool, SetRegion, Term};
 pub use messages::settings::class_booking::{BookedClass, ClassSlots};
@@ -111,7 +114,12 @@ pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;
 pub use messages::settings::region::{Booking, EditRegion, RegionSetting, RegionSettings};
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};
+pub use messages::settings::set::{Layer, Set};
+pub use messages::settings::setting::{Declaration, Kind, Setting, Settings, Unit, Words};
+pub use messages::settings::value::Value;
 pub use messages::version::{FIRST_VERSION, NEWEST_VERSION, OLDEST_SERVED_VERSION};
+pub use plan::limit::Limit;
+pub use plan::live::{LivePool, Override};
 pub use state::State;
 pub use state::revisions::Revision;
 pub use view::audit::AuditFilter;

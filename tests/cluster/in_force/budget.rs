@@ -10,8 +10,7 @@ pub const HOUR: i64 = 3_600;
 pub const DAY: i64 = 24 * HOUR;
 pub const NOMINAL: u64 = 30;
 pub const UNLIMITED: u64 = 1_000_000_000_000;
-/// The entry with which a command sets the capacity of a pool that has a calendar for it.
-pub const BY_HAND: &str = "set-by-hand";
+
 /// The reclaim time and a lease lifetime.
 const LEAD_S: i64 = 601;
 pub const REGIONS: [(&str, &str); 3] = [
@@ -84,6 +83,8 @@ pub struct Budget {
     pub limits: BTreeMap<Limit, u64>,
     pub entries: Vec<Entry>,
     pub booking: Option<Booking>,
+    /// The capacity that a command has set by hand, and when. No file has it, but an undo does.
+    pub by_hand: Option<(u64, i64)>,
 }
 
 impl Entry {
@@ -175,8 +176,10 @@ impl Budget {
         let own = self.entries.iter().filter(|it| it.place == place);
         for entry in own.filter(|it| it.periods(now_s).is_empty()) {
             let times = entry.occurrences(now_s).into_iter();
-            past.extend(times.map(|at_s| (at_s, entry.name == BY_HAND, entry.action)));
+            past.extend(times.map(|at_s| (at_s, false, entry.action)));
         }
+        let by_hand = self.by_hand.filter(|it| place == ("", "") && it.1 <= now_s);
+        past.extend(by_hand.map(|it| (it.1, true, Action::Capacity(std::cmp::Reverse(it.0)))));
         past.sort();
         past.into_iter().map(|it| it.2).collect()
     }
@@ -255,9 +258,28 @@ impl Budget {
         self.booking.filter(claims).map_or(0, |it| it.slots)
     }
 
+    /// Returns the budget as a file has it.
+    pub fn exported(&self) -> Self {
+        Self {
+            by_hand: None,
+            ..self.clone()
+        }
+    }
+
+    /// Returns all that a file says about the capacity.
+    pub fn capacities(&self) -> (u64, Vec<String>) {
+        let all = self
+            .entries
+            .iter()
+            .filter(|it| matches!(it.action, Action::Capacity(_)));
+        let mut all = Vec::from_iter(all.map(|it| format!("{:?}", (it.when, it.action))));
+        all.sort();
+        (self.limits[&CAPACITY], all)
+    }
+
     /// A booking is refused only if no capacity of the budget has room for it by then.
     pub fn verdict(&self, now_s: i64) -> Verdict {
-        if self.is_unclear() {
+        if self.is_unclear() || self.limits[&CAPACITY] < 3 * NOMINAL {
             return Verdict::Refused;
         }
         let Some(Booking { at_s, slots }) = self.booking else {

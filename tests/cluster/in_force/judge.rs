@@ -93,9 +93,8 @@ fn law_of(step: Step) -> u8 {
 /// Returns what the console's page sends for a step, if it can take it.
 fn order_of(step: Step) -> Option<Value> {
     let (region, action, hours) = match step {
-        Step::Set(("capacity" | "ceiling", region), slots) => {
-            (region, json!({ "capacity": slots }), None)
-        }
+        Step::Capacity(slots) => ("", json!({ "capacity": slots }), None),
+        Step::Set(("ceiling", region), slots) => (region, json!({ "capacity": slots }), None),
         Step::Mode(verb @ ("open" | "pause"), (region, ""), hours) => (region, json!(verb), hours),
         Step::Slots(region, slots) => (region, json!({ "step": slots }), None),
         Step::Reset(region) => (region, json!("reset"), None),
@@ -143,7 +142,11 @@ impl Judge<'_> {
                 let (found, expected) = (verdict_of(&ran), self.model.take(step));
                 let is_booking = matches!(step, Step::Book(..));
                 if found != expected && (is_booking || found.max(expected) == Verdict::Refused) {
-                    let law = if is_booking { 6 } else { law };
+                    let law = if is_booking || matches!(step, Step::Set(..)) {
+                        6
+                    } else {
+                        law
+                    };
                     return Err((law, format!("expected {expected:?}: {ran}")));
                 }
                 said = ran.to_string();
@@ -219,7 +222,7 @@ impl Judge<'_> {
         };
         match step {
             Step::Undo => "budget undo".into(),
-            Step::Set(("capacity", _), 100) => "pool capacity ent 100".into(),
+            Step::Capacity(slots) => format!("pool capacity ent {slots}"),
             Step::Set(("capacity", _), slots) => format!("pool set ent --capacity {slots}"),
             Step::Set((name, ""), value) => {
                 format!("pool set ent --session-{} {value}", name.replace('_', "-"))
@@ -256,12 +259,13 @@ impl Judge<'_> {
     fn apply(&mut self, edit: Edit, flag: &str) -> Result<String, (u8, String)> {
         let budget = self.model.edited(edit);
         let (file, mut said) = (budget.text(), String::new());
-        let expected = self.model.apply(budget, !flag.is_empty());
+        // A plan knows no capacity by hand.
+        let planned = budget.exported().verdict(self.model.now_s);
+        let applied = self.model.apply(budget, !flag.is_empty());
         for command in ["plan -f -", "apply -f - --dry-run", "apply -f -"] {
-            let flag = if command.starts_with("plan") {
-                ""
-            } else {
-                flag
+            let (flag, expected) = match command.starts_with("plan") {
+                true => ("", planned),
+                false => (flag, applied),
             };
             let ran = self.site.preau(&format!("{command} {flag}"), &file);
             if verdict_of(&ran) != expected {
@@ -285,6 +289,12 @@ impl Judge<'_> {
 
     async fn export(&self) -> Result<(), String> {
         let file = succeeded(self.site.preau("export", ""))?;
+        if let Some(word) = ["lowered", "set-by-hand", "stays", "late"]
+            .iter()
+            .find(|it| file.contains(*it))
+        {
+            return Err(format!("the export has {word}: {file}"));
+        }
         let said = succeeded(self.site.preau("apply -f - --prune", &file))?;
         if !said.contains("nothing to change") {
             return Err(format!("the export changes its own cluster: {said}"));
@@ -292,12 +302,15 @@ impl Judge<'_> {
         let Model { now_s, budget, .. } = &self.model;
         let new = Site::start(self.stage.program, 1, *now_s).await;
         succeeded(new.preau("apply -f -", &file))?;
-        new.reaches(&Model::new(*now_s, budget.clone()).in_force())
+        new.reaches(&Model::new(*now_s, budget.exported()).in_force())
             .await
     }
 
     fn plan(&self, hours: i64) -> Result<(), String> {
-        let (budget, at_s) = (&self.model.budget, self.model.now_s + hours * HOUR);
+        let (budget, at_s) = (
+            self.model.budget.exported(),
+            self.model.now_s + hours * HOUR,
+        );
         let file = succeeded(self.site.preau("export", ""))?;
         let line = format!("plan -f - --output json --at {}", moment(at_s));
         let plan = succeeded(self.site.preau(&line, &file))?;

@@ -73,7 +73,40 @@ fn findings<J: Send>(
 #[test]
 fn settings_that_work_alone_work_in_pairs() {
     let program = testkit::paths::program();
-    let more: [&[Step]; 9] = [
+    let more: [&[Step]; 13] = [
+        &[
+            Step::Autoscale("corse", 60),
+            Apply(Edit::Limit(("portal_slots", "corse"), 40)),
+            Undo,
+            Undo,
+            Step::Autoscale("corse", 50),
+            Undo,
+        ],
+        &[
+            Book(-9_000, 50),
+            Export,
+            Book(3, 50),
+            Set(CAPACITY, 100),
+            Apply(Edit::Limit(CAPACITY, 100)),
+            Step::Capacity(100),
+            Export,
+        ],
+        &[
+            Step::Capacity(60),
+            Export,
+            Apply(Edit::Nothing),
+            Undo,
+            Undo,
+            Step::Capacity(210),
+        ],
+        &[
+            Apply(Edit::NightCapacity(50)),
+            Step::Capacity(100),
+            Export,
+            Apply(Edit::Limit(CAPACITY, 120)),
+            Undo,
+            Wait(900),
+        ],
         &[
             Step::Mode("close", POOL, None),
             Wait(90),
@@ -144,7 +177,7 @@ async fn the_console_ends_an_emergency_only_by_its_reset() {
         Step::Slots("", 10),
         Step::Slots("reunion", 10),
         Step::Mode("pause", ("corse", ""), Some(2)),
-        Set(CAPACITY, 210),
+        Step::Capacity(210),
         Set(("ceiling", "reunion"), 80),
         Undo,
         Reset(""),

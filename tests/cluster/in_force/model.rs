@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::budget::{
-    Action, BY_HAND, Booking, Budget, CAPACITY, Entry, HOUR, Limit, Mode, OPEN, Place, REGIONS,
-    UNLIMITED, Verdict, When, places,
+    Action, Booking, Budget, CAPACITY, Entry, HOUR, Limit, Mode, OPEN, Place, REGIONS, UNLIMITED,
+    Verdict, When, places,
 };
 use super::steps::{Edit, Step};
 
@@ -33,6 +33,8 @@ pub struct Model {
     /// The last one that an entry has ended, and when.
     ended: BTreeMap<Place, ((Mode, i64), i64)>,
     signals: BTreeMap<Limit, u64>,
+    /// The signals as they would be without the last change of the budget.
+    earlier_signals: BTreeMap<Limit, u64>,
     names: u32,
 }
 
@@ -149,7 +151,7 @@ impl Model {
             Edit::Remove(nth) if nth < budget.entries.len() => drop(budget.entries.remove(nth)),
             Edit::Rename => {
                 budget.entries.reverse();
-                for entry in budget.entries.iter_mut().filter(|it| it.name != BY_HAND) {
+                for entry in budget.entries.iter_mut() {
                     self.names += 1;
                     entry.name = format!("entry-{}", self.names);
                 }
@@ -160,7 +162,9 @@ impl Model {
     }
 
     /// Makes a budget the present one, and returns how `apply` judges it.
-    pub fn apply(&mut self, budget: Budget, ends_overrides: bool) -> Verdict {
+    pub fn apply(&mut self, mut budget: Budget, ends_overrides: bool) -> Verdict {
+        let is_same = budget.capacities() == self.budget.capacities();
+        budget.by_hand.take_if(|_| ends_overrides || !is_same);
         let verdict = budget.verdict(self.now_s);
         if verdict != Verdict::Refused {
             self.limits.retain(|_, _| !ends_overrides);
@@ -173,12 +177,13 @@ impl Model {
         let lines = |it: &Budget| {
             let mut sorted = it.clone();
             sorted.entries.sort_by(|a, b| a.name.cmp(&b.name));
-            sorted.text()
+            (sorted.text(), it.by_hand)
         };
-        // The latest value counts.
-        self.signals
-            .retain(|it, _| budget.limits.get(it) == self.budget.limits.get(it));
         if lines(&budget) != lines(&self.budget) {
+            self.earlier_signals.clone_from(&self.signals);
+            // The latest value counts.
+            self.signals
+                .retain(|it, _| budget.limits.get(it) == self.budget.limits.get(it));
             self.earlier = Some(std::mem::replace(&mut self.budget, budget));
         }
     }
@@ -188,14 +193,19 @@ impl Model {
         match step {
             Step::Restore(_) => self.earlier = None,
             Step::Undo => return self.undo(),
-            Step::Set(limit, value) => self.set(limit, value),
-            Step::Book(hours, _) if hours < 0 => return Verdict::Refused,
+            Step::Set(limit, value) => return self.set(limit, value),
+            Step::Capacity(slots) => self.set_capacity(slots),
+
             Step::Book(hours, slots) => {
                 let budget = self.edited(Edit::Booking(hours, slots));
                 return self.apply(budget, false);
             }
             Step::Autoscale(region, slots) => {
-                self.signals.insert(("portal_slots", region), slots);
+                let limit = ("portal_slots", region);
+                if self.usual(limit) != Some(slots) {
+                    self.signals.insert(limit, slots);
+                    self.earlier_signals.insert(limit, slots);
+                }
             }
             Step::Mode(verb, place, hours) => self.set_mode(verb, place, hours),
             Step::Slots(region, slots) => self.step_up(region, slots),
@@ -209,7 +219,12 @@ impl Model {
                     .retain(|it, _| it.1 != region || it.0 == "ceiling");
                 self.modes.retain(|it, _| it.0 != region);
             }
-            Step::ResetAll => (self.limits, self.modes, self.plain) = Default::default(),
+            Step::ResetAll => {
+                (self.limits, self.modes, self.plain) = Default::default();
+                if self.by_hand().is_some() {
+                    self.revise(self.budget.exported());
+                }
+            }
             _ => {}
         }
         Verdict::Accepted
@@ -276,28 +291,44 @@ impl Model {
                 entry.since_s = same.map_or(self.now_s, |it| it.since_s);
             }
         }
+        let signals = self.earlier_signals.clone();
         self.revise(earlier);
+        self.signals = signals;
         Verdict::Accepted
     }
 
-    fn set(&mut self, limit: Limit, value: u64) {
-        let (mut budget, now_s) = (self.budget.clone(), self.now_s);
+    /// A command has the verdict of a file with the same value.
+    fn set(&mut self, limit: Limit, value: u64) -> Verdict {
+        let mut budget = self.budget.clone();
         budget.limits.insert(limit, value);
-        if limit == CAPACITY && budget.capacity(now_s) != value {
-            budget.entries.retain(|it| it.name != BY_HAND);
-            budget.entries.push(Entry {
-                name: BY_HAND.into(),
-                place: ("", ""),
-                when: When::At(now_s),
-                action: Action::Capacity(Reverse(value)),
-                since_s: now_s,
-            });
+        let verdict = budget.verdict(self.now_s);
+        match limit {
+            _ if verdict == Verdict::Refused => {}
+            CAPACITY => self.set_capacity(value),
+            _ => self.revise(budget),
         }
-        // The session limits are lifted together, and so they come back together.
-        if let Some(it) = self.limits.get_mut(&limit).filter(|_| limit.0 == "max_s") {
-            it.value = Some(value);
+        verdict
+    }
+
+    /// The number counts at once. The budget takes it only if a file could.
+    fn set_capacity(&mut self, slots: u64) {
+        let mut budget = self.budget.exported();
+        budget.limits.insert(CAPACITY, slots);
+        if budget.verdict(self.now_s) == Verdict::Refused {
+            budget = self.budget.exported();
         }
+        let wanted = Some(slots).filter(|it| *it != budget.capacity(self.now_s));
+        budget.by_hand = match wanted == self.by_hand() {
+            true => self.budget.by_hand,
+            false => wanted.map(|it| (it, self.now_s)),
+        };
         self.revise(budget);
+    }
+
+    /// Returns the capacity by hand, while it counts.
+    fn by_hand(&self) -> Option<u64> {
+        let slots = self.budget.by_hand.map(|it| it.0);
+        slots.filter(|it| *it == self.budget.capacity(self.now_s))
     }
 
     fn until<T>(&self, value: T, until_s: Option<i64>, is_regional: bool) -> Override<T> {

@@ -143,35 +143,39 @@ impl Site {
         let nodes = self.cluster.nodes().addresses();
         let operator = admin::cluster::Cluster::new(nodes, Default::default(), CALL_TIMEOUT);
         let read = operator.unwrap().pools("", false).await;
-        let mut read = read.map_err(|it| it.to_string())?;
-        let (pool, details) = (read.pools.pop().ok_or("there is no pool")?, read.regions);
-        let (status, mut all) = (pool.status.as_ref().unwrap(), InForce::new());
+        let pool = read
+            .map_err(|it| it.to_string())?
+            .live()
+            .pop()
+            .ok_or("there is no pool")?;
+        let mut all = InForce::new();
+        let given = |name: &str| Some(name.to_owned()).filter(|it| !it.is_empty());
         for place in places() {
-            let mode = admin::output::modes::mode_of(&pool, place.0, place.1);
-            let (mode, reason) = mode.unwrap_or((v1::Mode::Open, ""));
+            let at = quota::Place::new(given(place.0), given(place.1));
+            let quota::Value::Mode(mode, reason) = pool.value(quota::Setting::Mode, &at) else {
+                return Err(format!("{place:?} has no mode"));
+            };
             let mode = admin::output::modes::mode_name(mode);
             all.insert(format!("mode {place:?}"), format!("{mode} {reason}"));
         }
-        let session = status.rules.as_ref().unwrap().session.unwrap_or_default();
+        let (pool, session) = (&pool.in_force, pool.in_force.rules.session);
         let mut limits = vec![
-            (("capacity", ""), Some(status.capacity)),
+            (("capacity", ""), Some(pool.capacity)),
             (("idle_s", ""), session.idle_s.map(u64::from)),
             (("max_s", ""), session.max_s.map(u64::from)),
         ];
-        for ((name, _), (region, more)) in REGIONS.iter().zip(pool.regions.iter().zip(&details)) {
-            let portal = region.portal.and_then(|it| it.settings?.slots);
-            let rate = more.known_settings().new_users_per_minute;
+        for ((name, _), region) in REGIONS.iter().zip(&pool.regions) {
             limits.push((("ceiling", name), region.ceiling));
-            limits.push((("portal_slots", name), portal));
-            limits.push((("new_users_per_minute", name), rate));
+            limits.push((("portal_slots", name), region.portal.slots));
+            limits.push((
+                ("new_users_per_minute", name),
+                region.settings.new_users_per_minute,
+            ));
         }
         for (limit, value) in limits {
             all.extend(value.map(|it| (format!("{limit:?}"), it.to_string())));
         }
-        all.insert(
-            "booked".into(),
-            details[0].known_settings().booked.to_string(),
-        );
+        all.insert("booked".into(), pool.regions[0].settings.booked.to_string());
         Ok(all)
     }
 }

@@ -50,6 +50,8 @@ pub enum Step {
     ApplyOverAll(Edit),
     Undo,
     Set(Limit, u64),
+    /// `pool capacity`, which also takes a number that the budget has no room for.
+    Capacity(u64),
     Book(i64, u64),
     Autoscale(&'static str, u64),
     /// `open`, `close`, `pause` or `freeze`, for good or for some hours.
@@ -119,7 +121,7 @@ impl Dice {
         let until = self.one(&[None, None, Some(2), Some(20)]);
         let exam = (self.one(&[-9_000, 1, 3, 16, 26]), self.one(&[50, 70, 150]));
         let limits = [
-            (CAPACITY, self.one(&[100, 120, 210])),
+            (CAPACITY, self.one(&[80, 100, 120, 210])),
             (("idle_s", ""), self.one(&[600, 900])),
             (("max_s", ""), self.one(&[3_600, 7_200])),
             (("ceiling", "reunion"), self.one(&[40, 80])),
@@ -134,6 +136,7 @@ impl Dice {
             2 => return Step::Outage(self.one(&[1, 14, 170])),
             3 => return Step::Restore(self.one(&[1, 14, 170])),
             4 => return Step::Undo,
+            5 if self.rng.u8(..3) == 0 => return Step::Capacity(self.one(&[60, 100, 120, 210])),
             5 => return Step::Set(limit, value),
             6 => return Step::Book(exam.0, exam.1),
             7 => return Step::Autoscale(region, self.one(&[0, 40, 50, 60])),

@@ -72,14 +72,14 @@ pub fn holidays(data: &[u8]) {
 
 /// Applies a budget file that has been parsed. The rules may still refuse it, for example if its nominals
 /// exceed the capacity.
-fn configure(changes: Vec<api::v1::Change>) {
-    let edits = changes.into_iter().map(api::v1::edit::Edit::Change);
+fn configure(edits: Vec<quota::Edit>) {
     let request = api::v1::EditBudgetRequest {
         request_id: "file".into(),
         expected_revision: 0,
-        changes: edits.map(Into::into).collect(),
+        changes: edits.iter().cloned().map(Into::into).collect(),
     };
     let configure = EditBudget::try_from(request).expect("a budget file gives valid changes");
+    assert_eq!(configure.changes, edits, "the protocol must carry them");
     if configure.changes.is_empty() || configure.changes.len() > quota::limits::MAX_CHANGES {
         return;
     }

@@ -4,8 +4,8 @@ use crate::common::*;
 use quota::limits::*;
 use quota::{
     Action, AuditEvent, AuditFilter, AuditRecord, CalendarEntry, CallerId, Change, Command,
-    LogEntry, MemberChange, Mode, Origin, Proposal, RecordMembers, Role, RunCalendarEntry, Setting,
-    State, When,
+    LogEntry, MemberChange, Mode, Origin, Proposal, RecordMembers, Role, RunCalendarEntry, State,
+    Subject, When,
 };
 
 fn trail(state: &State) -> Vec<&AuditRecord> {
@@ -30,7 +30,7 @@ fn values_that_are_too_long_are_left_out() {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let operator = set_access("luca", Role::Operator, &[], &names);
     run(&mut state, 0, configure("1", vec![operator])).unwrap();
-    let setting = Setting::Access {
+    let setting = Subject::Access {
         name: "luca".into(),
         role: Some(Role::Operator),
     };

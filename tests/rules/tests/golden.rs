@@ -7,6 +7,7 @@
 
 mod classes;
 mod layers;
+mod sets;
 
 use std::collections::HashSet;
 use std::fmt::Write as _;
@@ -15,7 +16,7 @@ use std::path::PathBuf;
 
 use quota::{CallerId, Command, Edit, LeaseId, LogEntry, State};
 
-const NAMES: [&str; 13] = [
+const NAMES: [&str; 14] = [
     "access",
     "allocator",
     "allowances",
@@ -28,6 +29,7 @@ const NAMES: [&str; 13] = [
     "overtaken",
     "queues",
     "revocation",
+    "sets",
     "versions",
 ];
 
@@ -117,6 +119,7 @@ fn stories_of_the_newest_version_are_recorded() {
     let stories = [
         ("classes", classes::story(), classes::tail()),
         ("layers", layers::story(), layers::tail()),
+        ("sets", sets::story(), sets::tail()),
     ];
     for (name, story, tail) in stories {
         if std::env::var_os("UPDATE_GOLDEN").is_some() && !path(&format!("{name}-log.txt")).exists()

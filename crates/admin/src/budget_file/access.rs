@@ -1,9 +1,8 @@
 //! The access list in a budget file: who has which role, and where.
 
 use crate::toml_file::TomlTable;
-use api::v1;
-use api::v1::{AccessEntry, Role};
 use quota::limits::{MAX_ACCESS_PLACES, MAX_CALLER_BYTES, MAX_NAME_BYTES};
+use quota::{AccessEntry, Role};
 
 use super::values::{Values, text};
 
@@ -50,25 +49,17 @@ pub(crate) fn take(table: &mut TomlTable<'_>) -> Result<AccessEntry, String> {
         pools: names("pools")?,
         regions: names("regions")?,
         name,
-        role: role.into(),
+        role,
     })
 }
 
 /// Returns the fields of an entry.
 pub(crate) fn values(entry: &AccessEntry) -> Values {
-    let mut values = vec![text("role", role_name(entry.role()))];
+    let mut values = vec![text("role", role_name(entry.role))];
     for (field, names) in [("pools", &entry.pools), ("regions", &entry.regions)] {
         if !names.is_empty() {
             values.push(text(field, names.join(", ")));
         }
     }
     values
-}
-
-/// Returns the change that makes an entry what it is in the file, unless it is that already.
-pub(crate) fn changes(entry: &AccessEntry, now: Option<&AccessEntry>) -> Vec<v1::change::Change> {
-    match now {
-        Some(now) if now == entry => Vec::new(),
-        _ => vec![v1::change::Change::SetAccess(entry.clone())],
-    }
 }

@@ -3,24 +3,30 @@
 //! Each event has a line in the terms of budget files, which `preau audit` prints, and a title for
 //! the readers of the console and the report.
 
-use crate::terminal::calendar::{action_text, local_time, when_text};
+use crate::terminal::calendar::local_time;
 use crate::terminal::modes::mode_name;
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;
 use api::v1::set_term::Term;
 use api::v1::{long_change, members_changed};
+use quota::{CalendarEntry, Layer, Set, Setting, Words};
 use serde::Serialize;
 
 use crate::budget_file::access::{self, role_name};
-use crate::budget_file::class_options::Words;
-use crate::budget_file::values::{Field, Value, Values, differences, number, text, value_text};
-use crate::budget_file::{portal, rules, settings};
+
+use crate::budget_file::values::{
+    self, Field, Value, Values, differences, number, text, value_text,
+};
 
 /// A line names further fields up to this length. The JSON has all of them.
 const MAX_LINE_BYTES: usize = 160;
 const POOL_REMOVED: Words = ("pool supprimé", "pool removed");
 const REGION_REMOVED: Words = ("région retirée", "region removed");
+const HIDDEN: Words = (
+    "réglages modifiés, sans effet immédiat",
+    "budget changed, for later",
+);
 const CALENDAR_CHANGED: Words = ("calendrier modifié", "calendar changed");
 
 /// A change, and the pool or region that it concerns.
@@ -40,6 +46,12 @@ pub struct Event {
     /// In French and English, without the place. Empty if the changed settings say all.
     #[serde(skip)]
     pub title: (String, String),
+    /// Whether it creates its pool or region.
+    #[serde(skip)]
+    pub is_new: bool,
+    /// The settings that it changes, each with its values before and after.
+    #[serde(skip)]
+    pub settings: Vec<(Setting, Option<quota::Value>, quota::Value)>,
 }
 
 /// Whether a node of release 0.6.0 has left out the values of an edit of a region.
@@ -78,12 +90,21 @@ impl Event {
                     })) => it.until_unix_s,
                     _ => None,
                 });
-                let mut event = Self::changed(before.into_iter().next(), after);
-                if let Some(until) = until_s.map(|it| local_time(it, "")) {
-                    event.what += &format!(" until {until}");
-                    event
-                        .fields
-                        .extend(differences(Values::new(), vec![text("until", until)]));
+                let event = Self::changed(before.into_iter().next(), after);
+                event.until(until_s)
+            }
+            Some(Recorded::ValuesSet(it)) => {
+                let before = it
+                    .before
+                    .into_iter()
+                    .filter_map(v1::SettingValue::known)
+                    .collect();
+                let set = it.after.and_then(v1::Set::known);
+                let mut event =
+                    set.map_or_else(Self::unknown, |set| Self::set(before, set, it.cleared));
+                if it.hidden {
+                    event.what += ", in the budget alone";
+                    event = event.titled(HIDDEN);
                 }
                 event
             }
@@ -119,16 +140,65 @@ impl Event {
         let [before, after] = [edit.before, edit.after].map(|it| {
             it.and_then(v1::RegionSetting::known)
                 .as_ref()
-                .map(settings::values)
+                .map(values::of_edit)
                 .unwrap_or_default()
         });
         let fields = differences(before, after);
-        let event = Self::about(
-            pool,
-            region,
-            &what(false, &Change::SetOption(Default::default()), &fields),
-        );
+        let event = Self::about(pool, region, &fields_text(false, &fields));
         Self { fields, ..event }
+    }
+
+    /// Describes a change of settings. Without values `before` it, its place is new.
+    fn set(before: Vec<(Setting, quota::Value)>, after: Set, is_cleared: bool) -> Self {
+        let (is_new, region) = (before.is_empty(), after.place.region.unwrap_or_default());
+        let earlier = |setting| Some(before.iter().find(|it| it.0 == setting)?.1.clone());
+        let named = after.values.into_iter();
+        let named = Vec::from_iter(named.filter_map(|it| Some((it.0, earlier(it.0), it.1?))));
+        let from = named
+            .iter()
+            .flat_map(|it| it.1.iter().flat_map(|old| values::of_setting(it.0, old)));
+        let to = named.iter().flat_map(|it| values::of_setting(it.0, &it.2));
+        let fields = differences(from.collect(), to.collect());
+        let mut what = match fields.is_empty() && !is_new {
+            true => Vec::from_iter(named.iter().map(|it| it.0.name())).join(", ") + " as before",
+            false => fields_text(is_new, &fields),
+        };
+        what += match (after.layer, is_cleared) {
+            (Layer::Budget, _) => "",
+            (Layer::Signal, false) => ", by a signal",
+            (Layer::Signal, true) => ", as its signal ends",
+            (Layer::ByHand, false) => ", by hand",
+            (Layer::ByHand, true) => ", no longer by hand",
+            (Layer::Override { .. }, false) => ", by an override",
+            (Layer::Override { .. }, true) => ", as its override ends",
+        };
+        let title = match (is_new, region.is_empty()) {
+            (true, true) => ("pool créé", "pool created"),
+            (true, false) => ("région ajoutée", "region added"),
+            (false, _) => ("", ""),
+        };
+        let settings = named
+            .into_iter()
+            .filter(|it| it.1.as_ref() != Some(&it.2))
+            .collect();
+        let event = Self::about(&after.pool, &region, &what).titled(title);
+        Self {
+            fields,
+            is_new,
+            settings,
+            ..event
+        }
+        .until(after.layer.until_s())
+    }
+
+    /// Adds the end of an override.
+    fn until(mut self, until_s: Option<i64>) -> Self {
+        if let Some(until) = until_s.map(|it| local_time(it, "")) {
+            self.what += &format!(" until {until}");
+            self.fields
+                .extend(differences(Values::new(), vec![text("until", until)]));
+        }
+        self
     }
 
     /// Adds words to the title.
@@ -197,6 +267,15 @@ impl Event {
     }
 
     fn changed(before: Option<v1::Change>, after: Option<v1::Change>) -> Self {
+        let as_set = |it: &Option<v1::Change>| quota::Change::try_from(it.clone()?).ok()?.as_set();
+        if let Some(set) = as_set(&after) {
+            let before = as_set(&before).into_iter().flat_map(|it| it.values);
+            return Self::set(
+                before.filter_map(|it| Some((it.0, it.1?))).collect(),
+                set,
+                false,
+            );
+        }
         let before = before.and_then(|change| change.change);
         let Some(after) = after.and_then(|change| change.change) else {
             return Self::unknown();
@@ -207,11 +286,8 @@ impl Event {
         );
         let what = what(before.is_none(), &after, &fields);
         let about = |pool, region| Self::about(pool, region, &what);
-        let if_new = |title| if before.is_none() { title } else { ("", "") };
+
         let event = match &after {
-            Change::SetPool(it) => {
-                about(&it.name, "").titled(if_new(("pool créé", "pool created")))
-            }
             Change::RemovePool(it) => about(&it.name, "").titled(POOL_REMOVED),
             Change::RecoverPool(it) => about(&it.name, "").titled((
                 "reprise après la perte des données",
@@ -219,24 +295,15 @@ impl Event {
             )),
             Change::SetTerm(it) => {
                 let what = "budget changed, but nothing in force; see `preau budget history`";
-                let title = (
-                    "réglages modifiés, sans effet immédiat",
-                    "budget changed, for later",
-                );
-                Self::about(&it.pool, "", what).titled(title)
+
+                Self::about(&it.pool, "", what).titled(HIDDEN)
             }
             Change::SetCalendar(it) => about(&it.pool, "").titled(CALENDAR_CHANGED),
-            Change::SetRules(v1::SetRules { pool, .. })
-            | Change::SetCapacity(v1::SetCapacity { pool, .. }) => about(pool, ""),
-            Change::SetRegion(it) => {
-                about(&it.pool, &it.name).titled(if_new(("région ajoutée", "region added")))
-            }
+
             Change::RemoveRegion(it) => about(&it.pool, &it.name).titled(REGION_REMOVED),
             Change::SetMode(set) => Self::about_class(&set.pool, &set.region, &set.class, &what)
                 .titled(mode_title(set.mode(), &fields)),
-            Change::SetZone(v1::SetZone { pool, region, .. })
-            | Change::SetOption(v1::SetOption { pool, region, .. })
-            | Change::SetPortal(v1::SetPortal { pool, region, .. })
+            Change::SetOption(v1::SetOption { pool, region, .. })
             | Change::SetReserve(v1::SetReserve { pool, region, .. }) => about(pool, region),
             Change::SetPass(set) => Self::about_pass(set, &what, ("laissez-passer", "pass")),
             Change::RemovePass(it) => {
@@ -248,6 +315,7 @@ impl Event {
             }
             Change::SetAccess(it) => Self::about_access(&it.name, it.role(), &what),
             Change::RemoveAccess(it) => Self::about_access(&it.name, v1::Role::Unspecified, &what),
+            _ => return Self::unknown(),
         };
         Self { fields, ..event }
     }
@@ -268,7 +336,10 @@ impl Event {
             Some(Setting::Access(caller)) => {
                 let what = match caller.role() {
                     v1::Role::Unspecified => "removed".into(),
-                    role => format!("role {}, many pools or regions", role_name(role)),
+                    role => format!(
+                        "role {}, many pools or regions",
+                        role.known().map_or("unknown", role_name)
+                    ),
                 };
                 Self::about_access(&caller.name, caller.role(), &what)
             }
@@ -332,7 +403,6 @@ fn mode_title(mode: v1::Mode, fields: &[Field]) -> Words {
 
 /// Returns a change in words: `capacity 4,000,000 → 2,600,000`.
 fn what(is_new: bool, after: &Change, fields: &[Field]) -> String {
-    let shown = |value: &Option<Value>| value_text(value.as_ref());
     match after {
         Change::RemovePool(_)
         | Change::RemoveRegion(_)
@@ -345,6 +415,11 @@ fn what(is_new: bool, after: &Change, fields: &[Field]) -> String {
         }
         _ => {}
     }
+    fields_text(is_new, fields)
+}
+
+fn fields_text(is_new: bool, fields: &[Field]) -> String {
+    let shown = |value: &Option<Value>| value_text(value.as_ref());
     let field = |f: &Field| match is_new {
         true => format!("{} {}", f.field, shown(&f.to)),
         false => format!("{} {} → {}", f.field, shown(&f.from), shown(&f.to)),
@@ -371,40 +446,25 @@ fn values(change: &Change) -> Values {
         (field.to_owned(), value.map(Value::Text))
     };
     match change {
-        Change::SetPool(set) => vec![
-            number("capacity", set.capacity),
-            number("ttl_ms", set.ttl_ms),
-            number("drift_ppm", set.drift_ppm.map(u64::from)),
-        ],
-        Change::SetCapacity(set) => vec![number("capacity", set.capacity)],
-        Change::SetRegion(set) => vec![
-            number("nominal", set.nominal),
-            number("ceiling", set.ceiling),
-            number("weight", set.weight.map(u64::from)),
-        ],
-        Change::SetRules(set) => set.rules.as_ref().map(rules::values).unwrap_or_default(),
         Change::SetMode(set) => vec![
             text("mode", mode_name(set.mode())),
             given("reason", &set.reason),
         ],
-        Change::SetZone(set) => vec![given("zone", &set.zone)],
-        Change::SetOption(set) => crate::budget_file::option_values(set.option),
-        Change::SetPortal(set) => portal::values(&set.portal.unwrap_or_default().into()),
-        Change::SetReserve(set) => {
-            let field = match set.holder.as_str() {
-                "" => "reserve".into(),
-                holder => format!("reserve of {holder:?}"),
-            };
-            vec![number(&field, set.slots)]
-        }
+        Change::SetReserve(set) => vec![number(&format!("reserve of {:?}", set.holder), set.slots)],
         Change::SetCalendar(set) => {
-            let entry = |entry: &v1::CalendarEntry| {
-                let value = format!("({}: {})", when_text(entry), action_text(entry));
-                text(format!("calendar {:?}", entry.name), value)
-            };
-            set.entries.iter().map(entry).collect()
+            let entries = set
+                .entries
+                .iter()
+                .cloned()
+                .flat_map(CalendarEntry::try_from);
+            entries.map(|it| values::of_entry(&it)).collect()
         }
-        Change::SetAccess(entry) => access::values(entry),
+        Change::SetAccess(entry) => entry
+            .clone()
+            .known()
+            .iter()
+            .flat_map(access::values)
+            .collect(),
         Change::SetPass(set) => {
             let pass = set.pass.clone().unwrap_or_default();
             vec![
@@ -413,12 +473,7 @@ fn values(change: &Change) -> Values {
                 text("until", local_time(pass.until_unix_s, "")),
             ]
         }
-        Change::RemovePass(_)
-        | Change::SetTerm(_)
-        | Change::RemovePool(_)
-        | Change::RemoveRegion(_)
-        | Change::RemoveAccess(_)
-        | Change::RecoverPool(_) => Vec::new(),
+        _ => Vec::new(),
     }
 }
 
@@ -426,7 +481,7 @@ fn values(change: &Change) -> Values {
 mod tests {
     use quota::{
         AccessEntry, AuditEvent, AuditRecord, Change, MemberChange, Mode, Origin, Role, Rules,
-        SetRegion, Setting,
+        SetRegion, Subject,
     };
 
     use super::*;
@@ -554,7 +609,7 @@ mod tests {
                 "pool \"ent\": class \"parents\" closed",
             ),
             (
-                AuditEvent::LongChange(Setting::Calendar("ent".into())),
+                AuditEvent::LongChange(Subject::Calendar("ent".into())),
                 "pool \"ent\": calendar changed",
             ),
             (

@@ -1,18 +1,20 @@
 //! Bookings in a budget file, and in words.
 
-use crate::terminal::calendar::{local_time, when_text};
+use std::collections::BTreeMap;
+
+use crate::terminal::calendar::{local_time, minute_text, times_text};
 use crate::terminal::{counted, thousands};
 use crate::toml_file::TomlTable;
-use api::v1;
+
 use calendar::zone;
 use input::date;
 use jiff::Timestamp;
 use quota::limits::{BOOKING_S, MAX_BOOKINGS, MAX_CALENDAR_ENTRIES, MAX_SLOTS};
-use quota::{BookedClass, Booking, ClassSlots, RegionSetting, When};
+use quota::{BookedClass, Booking, ClassSlots, PoolBudget, RegionBudget, RegionSetting, When};
 
-use super::region::{Region, Regions};
+use super::region::Regions;
 use super::school::Schools;
-use super::settings::ByRegion;
+
 use super::times::{Times, parse_minute};
 
 const DAY_MINUTES: i64 = 24 * 60;
@@ -23,10 +25,10 @@ const ENDS_EXPECTED: &str =
 /// Takes the bookings of a pool, and adds them to the settings of their regions.
 pub(super) fn take_all(
     table: &mut TomlTable<'_>,
-    (regions, rules): (&[Region], &v1::Rules),
+    pool: &mut PoolBudget,
     schools: &Schools,
-    settings: &mut ByRegion,
 ) -> Result<(), String> {
+    let (regions, rules, mut all) = (&pool.regions[..], &pool.rules, BTreeMap::new());
     let by_name = Regions::new(regions);
     let classes = Vec::from_iter(rules.classes.iter().map(|it| it.name.as_str()));
     for mut table in table.tables("booking", MAX_CALENDAR_ENTRIES)? {
@@ -42,11 +44,12 @@ pub(super) fn take_all(
         };
         let (class, percent) = (take_class(&mut table, &classes)?, take_percent(&mut table)?);
         for (region, mut booking) in regions.iter().zip(take(&mut table, regions, schools)?) {
-            let of_nominal =
-                |percent: u64| (region.terms.nominal * percent / 100).clamp(1, MAX_SLOTS);
+            let of_nominal = |percent: u64| (region.nominal * percent / 100).clamp(1, MAX_SLOTS);
             booking.slots = booking.slots.or(percent.map(of_nominal));
             booking.class.clone_from(&class);
-            let own = settings.entry(region.name.clone()).or_default();
+            let own = all
+                .entry(region.name.clone())
+                .or_insert_with(|| region.settings.clone());
             if let RegionSetting::Booking(twice) = own.set(RegionSetting::Booking(booking)) {
                 return Err(table.duplicate(&twice.name, "booking of a region"));
             }
@@ -57,12 +60,17 @@ pub(super) fn take_all(
         }
         table.finish()?;
     }
+    for region in &mut pool.regions {
+        if let Some(booked) = all.remove(&region.name) {
+            region.settings = booked;
+        }
+    }
     Ok(())
 }
 
 fn take_class(table: &mut TomlTable<'_>, classes: &[&str]) -> Result<Option<BookedClass>, String> {
     let class = table.one_of("class", "a class of this pool in the file", classes)?;
-    let stays = table.flag("stays")?;
+    let stays = table.former_flag("stays")?;
     match (class, table.flag("on_top")?) {
         (None, _) if stays => Err(table.missing("class", "a class, to go with stays")),
         (None, false) => Ok(None),
@@ -92,7 +100,7 @@ fn take_percent(table: &mut TomlTable<'_>) -> Result<Option<u64>, String> {
 /// notes on how they were read.
 pub fn of_fields(
     fields: &[(&str, &str)],
-    region: &Region,
+    region: &RegionBudget,
 ) -> Result<(Booking, Vec<String>), String> {
     let text =
         toml::Table::from_iter(fields.iter().map(|&(key, it)| (key.into(), it.into()))).to_string();
@@ -109,7 +117,7 @@ pub fn of_fields(
 /// Returns a table's booking for each of these regions.
 fn take(
     table: &mut TomlTable<'_>,
-    regions: &[Region],
+    regions: &[RegionBudget],
     schools: &Schools,
 ) -> Result<Vec<Booking>, String> {
     let (name, slots) = (
@@ -121,14 +129,12 @@ fn take(
         .text("ends", 64)?
         .ok_or_else(|| table.missing("ends", ENDS_EXPECTED))?;
     let bookings = regions.iter().map(|region| {
-        let when = times
-            .when(
-                table,
-                Some(region),
-                (schools, std::slice::from_ref(region)),
-                false,
-            )?
-            .into();
+        let when = times.when(
+            table,
+            Some(region),
+            (schools, std::slice::from_ref(region)),
+            false,
+        )?;
         let duration_s = duration_s(&when, &ends, times.zone_in(Some(region)));
         let duration_s = duration_s
             .and_then(|it| it.try_into().ok())
@@ -182,21 +188,16 @@ pub fn ends_text(booking: &Booking, zone: &str) -> String {
         When::Weekly { minute, .. }
         | When::Dated { minute, .. }
         | When::WeeklyPeriod { minute, .. } => {
-            let minute = (i64::from(minute) + duration_s / 60) % DAY_MINUTES;
-            format!("{:02}:{:02}", minute / 60, minute % 60)
+            minute_text(u32::from(minute) + booking.duration_s / 60)
         }
     }
 }
 
 /// Returns when a booking begins. A single date is in this time zone.
 pub fn begins_text(booking: &Booking, zone: &str) -> String {
-    match booking.when.clone() {
-        When::At { unix_s } => local_time(unix_s, zone),
-        when => when_text(&v1::CalendarEntry {
-            region: "its own".into(),
-            when: Some(when.into()),
-            ..Default::default()
-        }),
+    match &booking.when {
+        When::At { unix_s } => local_time(*unix_s, zone),
+        when => times_text(when, true),
     }
 }
 

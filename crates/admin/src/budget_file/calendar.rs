@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 
 use crate::toml_file::TomlTable;
 use api::v1;
-use api::v1::calendar_entry::{Action, When};
+
 use prost::Message as _;
 use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SLOTS};
+use quota::{Action, CalendarEntry, PoolBudget, RegionBudget, Rules, When};
 
 use super::dates::Limits;
 use super::ends;
-use super::pool::Pool;
-use super::region::{Region, Regions};
+
+use super::region::Regions;
 use super::school::Schools;
-use super::settings::Marks;
+
 use super::time_zones;
 use super::times::Times;
 pub use super::times::parse_minute;
@@ -23,23 +24,22 @@ const ACTIONS: [&str; 5] = ["open", "close", "pause", "resume", "capacity"];
 const MAX_BYTES: usize = 2_000_000;
 
 /// The entries that one table makes, and its dates.
-type Group = (Vec<v1::CalendarEntry>, Option<Limits>);
+type Group = (Vec<CalendarEntry>, Option<Limits>);
 
 /// Takes the calendar of a pool. An entry `for_each_region` becomes one entry for each.
 pub(super) fn take(
     table: &mut TomlTable<'_>,
-    pool: &Pool,
+    pool: &PoolBudget,
     schools: &Schools,
-    marks: &mut Marks,
-) -> Result<Vec<v1::CalendarEntry>, String> {
+) -> Result<Vec<CalendarEntry>, String> {
     let (mut groups, mut names, regions) =
         (Vec::new(), BTreeSet::new(), Regions::new(&pool.regions));
+    // An export of release 0.6.0 has marked the closures that were meant to last.
+    let mut lasting = BTreeSet::new();
     for mut table in table.tables("calendar", MAX_CALENDAR_ENTRIES)? {
         let (entries, limits) = take_entry(&mut table, &regions, &pool.rules, schools)?;
-        if table.flag("late")? {
-            marks
-                .since_s
-                .extend(entries.iter().map(|it| (it.name.clone(), i64::MIN)));
+        if table.former_flag("late")? {
+            lasting.extend(entries.iter().map(|it| it.name.clone()));
         }
         if let Some(twice) = entries.iter().find(|it| !names.insert(it.name.clone())) {
             return Err(table.duplicate(&twice.name, "entry of a calendar"));
@@ -65,9 +65,7 @@ pub(super) fn take(
     }
     let mut entries = Vec::from_iter(groups.into_iter().flat_map(|(entries, _)| entries));
     entries.sort_by(|a, b| a.name.cmp(&b.name));
-    // An export of release 0.6.0 has marked a closure that was meant to last.
-    let is_meant = |name: &str| marks.since_s.contains_key(name);
-    ends::check(&entries, &pool.regions, is_meant).map_err(unclear)?;
+    ends::check(&entries, &pool.regions, |it| lasting.contains(it)).map_err(unclear)?;
     if let Some(close) = never_opened(&entries) {
         let name = &close.name;
         table.note(
@@ -84,10 +82,12 @@ fn fit(table: &TomlTable<'_>, groups: &mut [Group]) -> Result<(), String> {
     let mut bytes = 0;
     for (entries, limits) in groups {
         for entry in entries {
-            if let (Some(limits), Some(dated)) = (&limits, entry.dates_mut()) {
-                limits.drop_distant_holidays(dated);
+            if let (Some(limits), When::Dated { dates, .. } | When::WeeklyPeriod { dates, .. }) =
+                (&limits, &mut entry.when)
+            {
+                limits.drop_distant_holidays(dates);
             }
-            bytes += entry.encoded_len();
+            bytes += v1::CalendarEntry::from(entry.clone()).encoded_len();
         }
     }
     if bytes > MAX_BYTES {
@@ -98,19 +98,14 @@ fn fit(table: &TomlTable<'_>, groups: &mut [Group]) -> Result<(), String> {
 }
 
 /// Finds an entry that closes every week, while no entry of its place opens as often.
-fn never_opened(all: &[v1::CalendarEntry]) -> Option<&v1::CalendarEntry> {
-    let is_dated = |it: &v1::CalendarEntry| matches!(it.when, Some(When::Dated(_)));
-    let openings = all
-        .iter()
-        .filter(|it| matches!(it.action, Some(Action::Open(_))));
+fn never_opened(all: &[CalendarEntry]) -> Option<&CalendarEntry> {
+    let is_dated = |it: &CalendarEntry| matches!(it.when, When::Dated { .. });
+    let openings = all.iter().filter(|it| it.action == Action::Open);
     let openings = BTreeSet::from_iter(openings.map(|it| (&it.region, &it.class, is_dated(it))));
     all.iter().find(|close| {
         let opens = |is_dated| openings.contains(&(&close.region, &close.class, is_dated));
-        matches!(close.action, Some(Action::Close(_)))
-            && !matches!(
-                close.when,
-                Some(When::AtUnixS(_) | When::Period(_) | When::WeeklyPeriod(_))
-            )
+        matches!(close.action, Action::Close { .. })
+            && matches!(close.when, When::Weekly { .. } | When::Dated { .. })
             && !opens(false)
             && !opens(is_dated(close))
     })
@@ -119,7 +114,7 @@ fn never_opened(all: &[v1::CalendarEntry]) -> Option<&v1::CalendarEntry> {
 fn take_entry(
     table: &mut TomlTable<'_>,
     regions: &Regions<'_>,
-    rules: &v1::Rules,
+    rules: &Rules,
     schools: &Schools,
 ) -> Result<Group, String> {
     let name = table.required_name()?;
@@ -135,11 +130,11 @@ fn take_entry(
     let action = take_action(table, is_for_pool)?;
     let times = Times::take(table)?;
     let ends = table.text("ends", 64)?;
-    if let (Some(ends), Action::Resume(_)) = (&ends, &action) {
+    if let (Some(ends), Action::Resume) = (&ends, &action) {
         let expected = "none for a resumption: give it to the pause";
         return Err(table.invalid("ends", &format!("{ends:?}"), expected));
     }
-    let is_hours = ends.is_some() && times.is_weekly() && matches!(action, Action::Open(_));
+    let is_hours = ends.is_some() && times.is_weekly() && action == Action::Open;
     let closed = match is_hours {
         true => table
             .text("reason", MAX_REASON_BYTES)?
@@ -155,7 +150,7 @@ fn take_entry(
     {
         table.note_on_file(warning);
     }
-    let targets: Vec<(String, Option<&Region>)> = if for_each {
+    let targets: Vec<(String, Option<&RegionBudget>)> = if for_each {
         let regions = regions.iter();
         regions
             .map(|region| (format!("{name}/{}", region.name), Some(region)))
@@ -163,19 +158,19 @@ fn take_entry(
     } else {
         vec![(name, region)]
     };
-    let entry = |(name, region): (String, Option<&Region>)| {
+    let entry = |(name, region): (String, Option<&RegionBudget>)| {
         let within = region.map_or(regions, std::slice::from_ref);
         let starts = times.when(table, region, (schools, within), sets_capacity)?;
         let when = match &ends {
             Some(ends) => times.period(table, region, starts, ends)?,
             None => starts,
         };
-        Ok(v1::CalendarEntry {
+        Ok(CalendarEntry {
             name,
-            region: region.map(|region| region.name.clone()).unwrap_or_default(),
-            class: class.map(|class| class.name.clone()).unwrap_or_default(),
-            when: Some(when),
-            action: Some(action.clone()),
+            region: region.map(|region| region.name.clone()),
+            class: class.map(|class| class.name.clone()),
+            when,
+            action: action.clone(),
         })
     };
     let entries: Result<Vec<_>, String> = targets.into_iter().map(entry).collect();
@@ -198,14 +193,14 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
             .ok_or_else(|| table.missing("reason", "a message that tells users why"))
     };
     Ok(match ACTIONS[action] {
-        "close" => Action::Close(v1::CloseAction { reason: reason()? }),
-        "pause" => Action::Pause(v1::PauseAction { reason: reason()? }),
-        "resume" => Action::Resume(v1::ResumeAction {}),
+        "close" => Action::Close { reason: reason()? },
+        "pause" => Action::Pause { reason: reason()? },
+        "resume" => Action::Resume,
         "capacity" if !is_for_pool => {
             let expected = "another action: only the pool has a capacity, not a region or class";
             return Err(table.invalid("action", "\"capacity\"", expected));
         }
         "capacity" => Action::SetCapacity(table.required_number("capacity", 0..=MAX_SLOTS)?),
-        _ => Action::Open(v1::OpenAction {}),
+        _ => Action::Open,
     })
 }

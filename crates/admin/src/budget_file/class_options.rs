@@ -4,10 +4,10 @@
 use std::ops::RangeInclusive;
 
 use crate::toml_file::TomlTable;
-use api::v1;
-use api::v1::ClassPriority;
+
 use input::{name, number};
 use quota::limits::{MAX_NAME_BYTES, MAX_WEIGHT};
+use quota::{Class, ClassPriority, Words};
 
 /// Every option, in the order in which operators see them.
 pub const OPTIONS: &[ClassOption] = &[
@@ -15,8 +15,8 @@ pub const OPTIONS: &[ClassOption] = &[
         key: "weight",
         meaning: "Its part of the freed slots, among the classes of normal priority.",
         values: Values::Number(1..=MAX_WEIGHT, ("poids", "weight")),
-        get: |class| class.weight.unwrap_or(1),
-        set: |class, weight| class.weight = Some(weight),
+        get: |class| class.weight,
+        set: |class, weight| class.weight = weight,
     },
     ClassOption {
         key: "priority",
@@ -34,34 +34,32 @@ pub const OPTIONS: &[ClassOption] = &[
                 ("passe en dernier", "goes last"),
             ),
         ]),
-        get: |class| match class.priority() {
-            ClassPriority::Unspecified => ClassPriority::Normal as u32,
-            priority => priority as u32,
+        get: |class| class.priority as u32,
+        set: |class, at| {
+            use ClassPriority::{First, Last, Normal};
+            let mut all = [First, Normal, Last].into_iter();
+            class.priority = all.find(|it| *it as u32 == at).unwrap_or_default();
         },
-        set: |class, priority| class.priority = priority.cast_signed(),
     },
 ];
 
-// A new field of the message stops the compiler here: it needs an entry above.
-const _: fn(v1::Class) = |v1::Class {
-                              name: _,
-                              weight: _,
-                              priority: _,
-                          }| {};
+// A new field of a class stops the compiler here: it needs an entry above.
+const _: fn(Class) = |Class {
+                          name: _,
+                          weight: _,
+                          priority: _,
+                      }| {};
 
-/// A text in French and in English.
-pub type Words = (&'static str, &'static str);
-
-/// An option of a class. Its value is a number; for a choice, the one in the protocol.
+/// An option of a class. Its value is a number; for a choice, its position.
 pub struct ClassOption {
     /// Its name in files, flags and JSON.
     pub key: &'static str,
     /// One sentence for `--help` and the book.
     pub meaning: &'static str,
     pub values: Values,
-    /// Returns the value, or the default if it is unset.
-    get: fn(&v1::Class) -> u32,
-    set: fn(&mut v1::Class, u32),
+
+    get: fn(&Class) -> u32,
+    set: fn(&mut Class, u32),
 }
 
 /// The values that an option takes.
@@ -74,7 +72,7 @@ pub enum Values {
 
 impl ClassOption {
     /// Returns a class's value as JSON has it.
-    pub fn json(&self, class: &v1::Class) -> serde_json::Value {
+    pub fn json(&self, class: &Class) -> serde_json::Value {
         let value = (self.get)(class);
         match self.values {
             Values::Number(..) => value.into(),
@@ -87,7 +85,7 @@ impl ClassOption {
     }
 
     /// Returns a class's value as tables show it.
-    pub(crate) fn text(&self, class: &v1::Class) -> String {
+    pub(crate) fn text(&self, class: &Class) -> String {
         let value = self.json(class);
         value
             .as_str()
@@ -133,24 +131,12 @@ fn one_of(names: impl Iterator<Item = String>) -> String {
 }
 
 /// Returns a class whose options all have their defaults.
-pub fn named(name: impl Into<String>) -> v1::Class {
-    let mut class = v1::Class {
-        name: name.into(),
-        ..v1::Class::default()
-    };
-    set_defaults(&mut class);
-    class
-}
-
-/// Sets each unset option to its default, so that two classes can be compared.
-pub(crate) fn set_defaults(class: &mut v1::Class) {
-    for option in OPTIONS {
-        (option.set)(class, (option.get)(class));
-    }
+pub fn named(name: impl Into<String>) -> Class {
+    Class::new(name, 1, ClassPriority::default())
 }
 
 /// Takes a class from its table in a budget file.
-pub(crate) fn take(table: &mut TomlTable<'_>) -> Result<v1::Class, String> {
+pub(crate) fn take(table: &mut TomlTable<'_>) -> Result<Class, String> {
     let mut class = named(table.required_name()?);
     for option in OPTIONS {
         let value = match &option.values {
@@ -169,7 +155,7 @@ pub(crate) fn take(table: &mut TomlTable<'_>) -> Result<v1::Class, String> {
 }
 
 /// Parses a class in a flag, which has the form of [`flag_syntax`].
-pub fn parse_flag(text: &str) -> Result<v1::Class, String> {
+pub fn parse_flag(text: &str) -> Result<Class, String> {
     let mut parts = number::split_list(text).into_iter();
     let name = parts.next().unwrap_or_default();
     if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
@@ -205,7 +191,7 @@ pub fn flag_syntax() -> String {
 
 /// Returns a class's options in words: `weight 3, goes first`.
 pub fn in_words(
-    class: &v1::Class,
+    class: &Class,
     language: impl Fn(Words) -> &'static str,
     number: impl Fn(u64) -> String,
 ) -> String {
@@ -248,7 +234,6 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_the_rules() {
-        let everyone = v1::Class::from(&quota::Rules::default().classes[0]);
-        assert_eq!(named("everyone"), everyone);
+        assert_eq!([named("everyone")], *quota::Rules::default().classes);
     }
 }

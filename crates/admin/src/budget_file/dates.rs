@@ -1,7 +1,7 @@
 //! The dates of a weekly calendar entry in a budget file.
 
 use crate::toml_file::TomlTable;
-use api::v1;
+
 use calendar::days::{day_text, today};
 use calendar::{date_of, day_of};
 use input::date;
@@ -80,13 +80,13 @@ impl Limits {
     }
 
     /// Drops the holidays of past years, and those after the end of the school calendar.
-    pub fn drop_distant_holidays(&self, dated: &mut v1::Dated) {
+    pub fn drop_distant_holidays(&self, dates: &mut Dates) {
         // In steps of a year, so that `apply` doesn't find a change after each holiday.
         let first = (today() - 31) / 365 * 365;
-        let near = (first, dated.known_until_day.unwrap_or(Day::MAX));
-        dated.except.retain(|off| {
+        let near = (first, dates.known_until.unwrap_or(Day::MAX));
+        dates.except.retain(|off| {
             let mut kept = [&near].into_iter().chain(&self.own.except);
-            kept.any(|&(first, last)| off.first_day <= last && first <= off.last_day)
+            kept.any(|&(first, last)| off.0 <= last && first <= off.1)
         });
     }
 }

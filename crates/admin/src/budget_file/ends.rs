@@ -2,22 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::v1;
-use api::v1::calendar_entry::{Action, When};
 use calendar::Rule;
+use quota::{Action, CalendarEntry, Dates, Place, RegionBudget, When};
 
-use super::region::Region;
 use super::times::DAY_MINUTES;
 use crate::terminal::calendar::local_time;
 
 /// A closing before this minute may end the day before.
-const DAWN: u32 = 6 * 60;
-
-type Place<'a> = (&'a str, &'a str);
+const DAWN: u16 = 6 * 60;
 
 /// An entry without `ends`.
 struct Timed<'a> {
-    entry: &'a v1::CalendarEntry,
+    entry: &'a CalendarEntry,
     rule: Rule,
     zone: &'a str,
 }
@@ -31,30 +27,36 @@ impl Timed<'_> {
     }
 
     fn stops(&self) -> bool {
-        matches!(self.entry.action, Some(Action::Close(_) | Action::Pause(_)))
+        matches!(
+            self.entry.action,
+            Action::Close { .. } | Action::Pause { .. }
+        )
     }
 
     fn ends(&self, stop: &Self) -> bool {
         matches!(
             (&stop.entry.action, &self.entry.action),
-            (Some(Action::Close(_)), Some(Action::Open(_)))
-                | (Some(Action::Pause(_)), Some(Action::Resume(_)))
+            (Action::Close { .. }, Action::Open) | (Action::Pause { .. }, Action::Resume)
         )
     }
 }
 
 fn by_place<'a>(
-    entries: &'a [v1::CalendarEntry],
-    regions: &'a [Region],
+    entries: &'a [CalendarEntry],
+    regions: &'a [RegionBudget],
 ) -> impl Iterator<Item = Vec<Timed<'a>>> {
     let zones = BTreeMap::from_iter(regions.iter().map(|it| (&it.name, &*it.zone)));
-    let mut places = BTreeMap::<Place<'_>, Vec<_>>::new();
+    let mut places = BTreeMap::<Place, Vec<_>>::new();
     for entry in entries {
-        let zone = zones.get(&entry.region).copied().unwrap_or_default();
-        let when = entry.when.clone().map(quota::When::from);
-        let when = when.filter(|it| !it.is_period());
-        let rule = when.and_then(|it| Rule::of(&it, Some(zone).filter(|it| !it.is_empty())));
-        let own = places.entry((&entry.region, &entry.class)).or_default();
+        let zone = entry
+            .region
+            .as_ref()
+            .and_then(|it| zones.get(it))
+            .copied()
+            .unwrap_or_default();
+        let when = Some(&entry.when).filter(|it| !it.is_period());
+        let rule = when.and_then(|it| Rule::of(it, Some(zone).filter(|it| !it.is_empty())));
+        let own = places.entry(entry.place()).or_default();
         own.extend(rule.map(|rule| Timed { entry, rule, zone }));
     }
     places.into_values()
@@ -64,7 +66,7 @@ fn by_place<'a>(
 fn has_end(all: &[Timed<'_>], stop: &Timed<'_>, from_s: i64) -> bool {
     let mut later = all.iter().filter(|it| it.ends(stop));
     // A closure replaces a pause, so the opening after it ends both.
-    let closes = |it: &Timed<'_>| matches!(it.entry.action, Some(Action::Close(_)));
+    let closes = |it: &Timed<'_>| matches!(it.entry.action, Action::Close { .. });
     let closures = all.iter().filter(|it| closes(it) && !closes(stop));
     let closures = closures.filter_map(|it| Some((it.rule.next(from_s)?, it)));
     let first = || closures.min_by_key(|it| it.0);
@@ -74,8 +76,8 @@ fn has_end(all: &[Timed<'_>], stop: &Timed<'_>, from_s: i64) -> bool {
 
 /// Returns the names of the closures and pauses for one date that last for good.
 pub(super) fn unended<'a>(
-    entries: &'a [v1::CalendarEntry],
-    regions: &'a [Region],
+    entries: &'a [CalendarEntry],
+    regions: &'a [RegionBudget],
 ) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
     for all in by_place(entries, regions) {
@@ -88,8 +90,8 @@ pub(super) fn unended<'a>(
 
 /// Refuses a closure or pause for one date that has no end, or could have either of two.
 pub(super) fn check(
-    entries: &[v1::CalendarEntry],
-    regions: &[Region],
+    entries: &[CalendarEntry],
+    regions: &[RegionBudget],
     is_meant_to_last: impl Fn(&str) -> bool,
 ) -> Result<(), String> {
     check_weekly_periods(entries)?;
@@ -107,63 +109,64 @@ pub(super) fn check(
 }
 
 /// Returns the entry that keeps a place closed outside the hours of a weekly opening.
-pub(super) fn closing(opening: &v1::CalendarEntry, reason: &str) -> Option<v1::CalendarEntry> {
-    let Some(When::WeeklyPeriod(hours)) = &opening.when else {
+pub(super) fn closing(opening: &CalendarEntry, reason: &str) -> Option<CalendarEntry> {
+    let When::WeeklyPeriod {
+        minute,
+        zone,
+        dates,
+        minutes,
+        ..
+    } = &opening.when
+    else {
         return None;
     };
-    let starts = hours.starts.as_ref()?;
-    let mut daily = starts.weekly.clone()?;
-    (daily.days, daily.minute) = (127, (daily.minute + hours.minutes) % DAY_MINUTES);
-    let dates = quota::Dates {
-        from: starts.from_day,
-        ..Default::default()
+    let (days, minute, zone) = (127, (minute + minutes) % DAY_MINUTES, zone.clone());
+    let dates = Dates {
+        from: dates.from,
+        ..Dates::default()
     };
-    Some(v1::CalendarEntry {
+    Some(CalendarEntry {
         name: format!("{}/closed", opening.name),
-        when: Some(match dates.from {
-            Some(_) => When::Dated(v1::Dated::new(daily, &dates)),
-            None => When::Weekly(daily),
-        }),
-        action: Some(Action::Close(v1::CloseAction {
+        when: match dates.from {
+            Some(_) => When::Dated {
+                days,
+                minute,
+                zone,
+                dates,
+            },
+            None => When::Weekly { days, minute, zone },
+        },
+        action: Action::Close {
             reason: reason.into(),
-        })),
+        },
         ..opening.clone()
     })
 }
 
 /// Refuses a weekly opening of a place that is always open, and a dated opening or closure that a
 /// weekly period would undo.
-fn check_weekly_periods(entries: &[v1::CalendarEntry]) -> Result<(), String> {
-    let mut places = BTreeMap::<Place<'_>, Vec<_>>::new();
+fn check_weekly_periods(entries: &[CalendarEntry]) -> Result<(), String> {
+    let mut places = BTreeMap::<Place, Vec<_>>::new();
     for entry in entries {
-        if matches!(entry.action, Some(Action::Open(_) | Action::Close(_))) {
-            places
-                .entry((&entry.region, &entry.class))
-                .or_default()
-                .push(entry);
+        if matches!(entry.action, Action::Open | Action::Close { .. }) {
+            places.entry(entry.place()).or_default().push(entry);
         }
     }
     for all in places.values() {
         let Some(weekly) = all
             .iter()
-            .find(|it| matches!(it.when, Some(When::WeeklyPeriod(_))))
+            .find(|it| matches!(it.when, When::WeeklyPeriod { .. }))
         else {
             continue;
         };
         let name = &weekly.name;
-        if all
-            .iter()
-            .all(|it| matches!(it.action, Some(Action::Open(_))))
-        {
+        if all.iter().all(|it| matches!(it.action, Action::Open)) {
             return Err(format!(
                 "{name:?} opens what no entry closes. To close it outside these hours, give {name:?} \
                  a reason that tells users why"
             ));
         }
-        if let Some(dated) = all
-            .iter()
-            .find(|it| matches!(it.when, Some(When::AtUnixS(_))))
-        {
+        if let Some(dated) = all.iter().find(|it| matches!(it.when, When::At { .. })) {
             return Err(format!(
                 "the weekly period {name:?} would go before {:?}. Give that one its end, as in \
                  ends = \"2027-04-06 14:00\"",
@@ -202,23 +205,19 @@ fn two_ends(all: &[Timed<'_>], stop: &Timed<'_>) -> Option<String> {
 /// Lets a closing at midnight end the school day before it, also on the eve of the holidays.
 /// `school` has the names of the entries with `school_days`.
 pub(super) fn end_school_days<'a>(
-    entries: impl Iterator<Item = &'a mut v1::CalendarEntry>,
+    entries: impl Iterator<Item = &'a mut CalendarEntry>,
     school: &BTreeSet<String>,
 ) -> Result<(), String> {
     let mut places = BTreeMap::<_, Vec<_>>::new();
     for entry in entries {
-        let weekly = match &entry.when {
-            Some(When::Weekly(it)) => Some(it),
-            Some(When::Dated(it)) => it.weekly.as_ref(),
-            _ => None,
-        };
-        let is_door = matches!(entry.action, Some(Action::Open(_) | Action::Close(_)));
-        if let Some((minute, days)) = weekly.filter(|_| is_door).map(|it| (it.minute, it.days)) {
-            let own = places.entry((entry.region.clone(), entry.class.clone()));
+        let weekly = entry.when.weekly().filter(|_| !entry.when.is_period());
+        let is_door = matches!(entry.action, Action::Open | Action::Close { .. });
+        if let Some((days, minute)) = weekly.filter(|_| is_door) {
+            let own = places.entry(entry.place());
             own.or_default().push((minute, days, entry));
         }
     }
-    let closes = |it: &v1::CalendarEntry| matches!(it.action, Some(Action::Close(_)));
+    let closes = |it: &CalendarEntry| matches!(it.action, Action::Close { .. });
     for day in places.values_mut() {
         day.sort_by_key(|it| (it.0, closes(it.2)));
         let [(minute, _, closing), .., (opens_at, days, opening)] = &mut day[..] else {
@@ -236,19 +235,22 @@ pub(super) fn end_school_days<'a>(
                  stay open, take it out of {opening:?}"
             ));
         }
-        if let Some(When::Dated(dated)) = &mut closing.when {
-            add_next_days(dated, *days);
+        if let When::Dated {
+            days: own, dates, ..
+        } = &mut closing.when
+        {
+            add_next_days((own, dates), *days);
         }
     }
     Ok(())
 }
 
 /// Lets an entry also run on the day after each of these weekdays, unless that one was left out.
-fn add_next_days(dated: &mut v1::Dated, days: u32) {
-    dated.weekly.get_or_insert_default().days |= (days << 1 | days >> 6) & 127;
-    dated.until_day = dated.until_day.map(|it| it + 1);
-    dated.except.retain_mut(|it| {
-        it.first_day += 1;
-        it.first_day <= it.last_day
+fn add_next_days((own, dates): (&mut u8, &mut Dates), days: u8) {
+    *own |= (days << 1 | days >> 6) & 127;
+    dates.until = dates.until.map(|it| it + 1);
+    dates.except.retain_mut(|(first, last)| {
+        *first += 1;
+        first <= last
     });
 }

@@ -1,33 +1,24 @@
 //! Writes a cluster's budget as a file in which `preau apply` finds nothing to change.
 
-use std::collections::BTreeSet;
-
-use crate::terminal::calendar::days_text;
-use api::v1;
-use api::v1::calendar_entry::{Action, When};
+use calendar::Rule;
 use calendar::days::day_text;
 use jiff::Timestamp;
-use quota::RegionSettings;
+use quota::{Action, Booking, Budget, CalendarEntry, Dates, PoolBudget, Setting, Settings, When};
 use toml::Value;
 
 use super::access::role_name;
 use super::booking::ends_text;
-use super::ends;
-use super::pool::Pool;
-use super::region::Region;
-use super::settings::Settings;
-use crate::budget_file::class_options::OPTIONS;
-use crate::budget_file::rules::reclaim_name;
+use super::class_options::{OPTIONS, named};
+use super::{ends, keys};
+use crate::terminal::calendar::{days_text, minute_text};
 
-/// Returns the text of the file. It leaves out what has its default.
-pub fn text(pools: &[v1::Pool], settings: &Settings, access: &[v1::AccessEntry]) -> String {
+/// Returns the text of the file. It leaves out what has its default, and what operators own.
+pub fn text(budget: &Budget) -> String {
     let mut file = File::default();
-    for pool in pools {
-        file.pool(&Pool::with_regions(pool), settings);
-    }
-    for entry in access {
+    budget.pools.iter().for_each(|it| file.pool(it));
+    for entry in &budget.access {
         file.table("access", &entry.name);
-        file.set("role", role_name(entry.role()));
+        file.set("role", role_name(entry.role));
         file.unless("pools", entry.pools.clone(), Vec::new());
         file.unless("regions", entry.regions.clone(), Vec::new());
     }
@@ -49,190 +40,141 @@ impl File {
         self.0 += &format!("{key} = {value}\n");
     }
 
+    fn given(&mut self, key: &str, value: Option<impl Into<Value>>) {
+        value.into_iter().for_each(|it| self.set(key, it));
+    }
+
     fn unless<T: Into<Value> + PartialEq>(&mut self, key: &str, value: T, default: T) {
-        if value != default {
-            self.set(key, value);
+        self.given(key, Some(value).filter(|it| *it != default));
+    }
+
+    fn settings(&mut self, all: impl Iterator<Item = Setting>, of: &impl Settings) {
+        for (setting, value) in all.map(|it| (it, of.get(it))) {
+            if setting.declared().is_required || value != setting.default_value() {
+                self.given(keys::split(setting).1, keys::toml(setting, &value));
+            }
         }
     }
 
-    fn number(&mut self, key: &str, value: Option<impl Into<u64>>) {
-        if let Some(value) = value {
-            self.set(key, value.into().cast_signed());
-        }
-    }
-
-    fn pool(&mut self, pool: &Pool, settings: &Settings) {
-        let (rules, usual) = (&pool.rules, Pool::new("", 0));
+    fn pool(&mut self, pool: &PoolBudget) {
         self.table("pool", &pool.name);
-        self.number("capacity", Some(pool.capacity));
-        let is_lowered = pool.lowering().is_some() || settings.is_lowered(&pool.name);
-        self.unless("lowered", is_lowered, false);
-        self.number("ttl_ms", Some(pool.ttl_ms).filter(|&it| it != usual.ttl_ms));
-        self.unless("drift_ppm", pool.drift_ppm, usual.drift_ppm);
-        let is_own = |it: &u32| Some(*it) != usual.rules.priority_after_s;
-        self.number("priority_after_s", rules.priority_after_s.filter(is_own));
-        self.unless(
-            "reclaim",
-            reclaim_name(rules.reclaim()),
-            reclaim_name(usual.rules.reclaim()),
-        );
-        self.number("reclaim_after_s", rules.reclaim_after_s);
-        self.unless("proof_of_work", rules.proof_of_work, false);
-        if let Some(session) = rules
-            .session
-            .filter(|it| *it != v1::SessionRules::default())
-        {
+        self.settings(keys::in_table(Setting::of_pools(), ""), pool);
+        if pool.rules.session != Default::default() {
             self.0 += "\n[pool.session]\n";
-            self.number("max_s", session.max_s);
-            self.number("idle_s", session.idle_s);
-            self.number("when_waiting_s", session.when_waiting_s);
-            self.unless("warning_s", session.warning_s, 0);
+            self.settings(keys::in_table(Setting::of_pools(), "session"), pool);
         }
-        for class in &rules.classes {
+        for class in &pool.rules.classes {
             self.table("pool.class", &class.name);
             for option in OPTIONS
                 .iter()
-                .filter(|it| it.json(class) != it.json(&v1::Class::default()))
+                .filter(|it| it.json(class) != it.json(&named("")))
             {
                 self.0 += &format!("{} = {}\n", option.key, option.json(class));
             }
         }
-        pool.regions
-            .iter()
-            .for_each(|it| self.region(it, &settings.of(&pool.name, &it.name)));
-        // Earlier releases ignored an entry that came after its date. In a file, it would count.
-        let ignored = pool.dated().filter(|it| {
-            let since_s = settings.since_s(&pool.name, &it.message.name);
-            since_s.is_some_and(|since_s| !it.counts(since_s))
-        });
-        let ignored = BTreeSet::from_iter(ignored.map(|it| &it.message.name));
-        let mut entries = pool.calendar.clone();
-        entries.retain(|it| !ignored.contains(&it.name));
+        for region in &pool.regions {
+            self.table("pool.region", &region.name);
+            self.settings(Setting::of_regions(), region);
+            for (holder, reserve) in &region.holders {
+                self.table("pool.region.holder", holder);
+                self.set("reserve", reserve.cast_signed());
+            }
+        }
+        let entries = Vec::from_iter(pool.calendar.iter().filter(|it| counts(pool, it)).cloned());
         let unended = ends::unended(&entries, &pool.regions);
         for entry in &entries {
             self.entry(entry);
-            if unended.contains(&*entry.name) {
-                self.set("ends", "never");
-            }
+            self.given("ends", unended.get(&*entry.name).map(|_| "never"));
         }
         for region in &pool.regions {
-            for booking in settings.of(&pool.name, &region.name).bookings {
-                self.table("pool.booking", &booking.name);
-                self.set("region", &*region.name);
-                self.unless("stays", booking.stays(), false);
-                if let Some(class) = &booking.class {
-                    self.set("class", &*class.name);
-                    self.unless("on_top", class.is_on_top, false);
-                }
-                self.number("slots", booking.slots);
-                self.when(&booking.when.clone().into());
-                self.set(
-                    "ends",
-                    match booking.when {
-                        quota::When::At { unix_s } => {
-                            moment(unix_s.saturating_add(booking.duration_s.into()))
-                        }
-                        _ => ends_text(&booking, ""),
-                    },
-                );
-            }
+            let own = region.settings.bookings.iter().filter(|it| !it.stays());
+            own.for_each(|it| self.booking(&region.name, it));
         }
     }
 
-    fn region(&mut self, region: &Region, settings: &RegionSettings) {
-        let usual = Region::new("");
-        self.table("pool.region", &region.name);
-        self.number("nominal", Some(region.terms.nominal));
-        self.number("ceiling", region.terms.ceiling);
-        self.number("lending_limit", settings.lending_limit);
-        self.number("new_users_per_minute", settings.new_users_per_minute);
-        self.unless("weight", region.terms.weight, usual.terms.weight);
-        self.unless("zone", region.zone.as_str(), "");
-        self.number("reserve", Some(region.reserve).filter(|&slots| slots > 0));
-        self.unless("min_gates", region.min_gates, usual.min_gates);
-        self.unless(
-            "portal_slow_ms",
-            region.portal.slow_ms,
-            usual.portal.slow_ms,
-        );
-        self.number("portal_slots", region.portal.slots);
-        for (holder, &reserve) in &region.holders {
-            self.table("pool.region.holder", holder);
-            self.number("reserve", Some(reserve));
+    fn booking(&mut self, region: &str, booking: &Booking) {
+        self.table("pool.booking", &booking.name);
+        self.set("region", region);
+        if let Some(class) = &booking.class {
+            self.set("class", &*class.name);
+            self.unless("on_top", class.is_on_top, false);
         }
+        self.given("slots", booking.slots.map(u64::cast_signed));
+        self.when(&booking.when);
+        let ends = match booking.when {
+            When::At { unix_s } => moment(unix_s.saturating_add(booking.duration_s.into())),
+            _ => ends_text(booking, ""),
+        };
+        self.set("ends", ends);
     }
 
-    fn entry(&mut self, entry: &v1::CalendarEntry) {
+    fn entry(&mut self, entry: &CalendarEntry) {
         self.table("pool.calendar", &entry.name);
-        self.unless("region", entry.region.as_str(), "");
-        self.unless("class", entry.class.as_str(), "");
-        entry.when.iter().for_each(|when| self.when(when));
+        self.given("region", entry.region.as_deref());
+        self.given("class", entry.class.as_deref());
+        self.when(&entry.when);
         let (action, reason, capacity) = match &entry.action {
-            Some(Action::Close(it)) => ("close", &*it.reason, None),
-            Some(Action::Pause(it)) => ("pause", &*it.reason, None),
-            Some(Action::SetCapacity(slots)) => ("capacity", "", Some(*slots)),
-            Some(Action::Resume(_)) => ("resume", "", None),
-            Some(Action::Open(_)) | None => ("open", "", None),
+            Action::Close { reason } => ("close", Some(&**reason), None),
+            Action::Pause { reason } => ("pause", Some(&**reason), None),
+            Action::SetCapacity(slots) => ("capacity", None, Some(slots.cast_signed())),
+            Action::Resume => ("resume", None, None),
+            Action::Open => ("open", None, None),
         };
         self.set("action", action);
-        self.unless("reason", reason, "");
-        self.number("capacity", capacity);
+        self.given("reason", reason);
+        self.given("capacity", capacity);
     }
 
     fn when(&mut self, when: &When) {
-        match when {
-            When::AtUnixS(at_s) => self.set("at", moment(*at_s)),
-            When::Period(it) => {
-                self.set("at", moment(it.from_unix_s));
-                match it.until_unix_s {
+        if let Some((days, minute)) = when.weekly() {
+            self.set("days", days_text(days));
+            self.set("time", minute_text(minute.into()));
+            self.given("zone", when.zone());
+        }
+        when.dates().into_iter().for_each(|it| self.dates(it));
+        match *when {
+            When::At { unix_s } => self.set("at", moment(unix_s)),
+            When::Period { from_s, until_s } => {
+                self.set("at", moment(from_s));
+                match until_s {
                     quota::NEVER => self.set("ends", "never"),
-                    until_s => self.set("ends", moment(until_s)),
+                    _ => self.set("ends", moment(until_s)),
                 }
             }
-            When::Weekly(weekly) => self.weekly(weekly),
-            When::Dated(dated) => self.dated(dated),
-            When::WeeklyPeriod(it) => {
-                it.starts.iter().for_each(|dated| self.dated(dated));
-                self.set("ends", crate::terminal::calendar::end_text(it));
+            When::WeeklyPeriod {
+                minute, minutes, ..
+            } => {
+                self.set("ends", minute_text(u32::from(minute) + u32::from(minutes)));
             }
+            When::Weekly { .. } | When::Dated { .. } => {}
         }
-    }
-
-    fn weekly(&mut self, weekly: &v1::Weekly) {
-        self.set("days", days_text(weekly.days));
-        self.set(
-            "time",
-            format!("{:02}:{:02}", weekly.minute / 60, weekly.minute % 60),
-        );
-        self.unless("zone", weekly.zone.as_str(), "");
     }
 
     /// The cluster has the days off, and not the files that they came from.
-    fn dated(&mut self, dated: &v1::Dated) {
-        dated.weekly.iter().for_each(|weekly| self.weekly(weekly));
-        let days = [
-            ("from", dated.from_day),
-            ("until", dated.until_day),
-            ("known_until", dated.known_until_day),
-        ];
-        for (key, day) in days {
-            self.unless(key, day.map(day_text).unwrap_or_default(), String::new());
-        }
-        let periods = dated
+    fn dates(&mut self, dates: &Dates) {
+        self.given("from", dates.from.map(day_text));
+        self.given("until", dates.until.map(day_text));
+        self.given("known_until", dates.known_until.map(day_text));
+        let periods = dates
             .except
             .iter()
-            .map(|it| match it.first_day == it.last_day {
-                true => format!("  \"{}\",\n", day_text(it.first_day)),
-                false => format!(
-                    "  \"{}..{}\",\n",
-                    day_text(it.first_day),
-                    day_text(it.last_day)
-                ),
+            .map(|&(first, last)| match first == last {
+                true => format!("  \"{}\",\n", day_text(first)),
+                false => format!("  \"{}..{}\",\n", day_text(first), day_text(last)),
             });
-        if !dated.except.is_empty() {
+        if !dates.except.is_empty() {
             self.0 += &format!("except = [\n{}]\n", String::from_iter(periods));
         }
     }
+}
+
+/// Earlier releases ignored an entry that came after its date. In a file, it would count.
+fn counts(pool: &PoolBudget, entry: &CalendarEntry) -> bool {
+    pool.since_s.get(&entry.name).is_none_or(|since_s| {
+        let region = entry.region.as_ref().and_then(|it| pool.region(it));
+        let rule = Rule::of(&entry.when, region.and_then(|it| it.own_zone()));
+        rule.is_none_or(|it| it.counts_from(*since_s))
+    })
 }
 
 fn moment(unix_s: i64) -> String {

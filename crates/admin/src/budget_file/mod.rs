@@ -1,7 +1,6 @@
-//! Budget files: pools, regions and roles as a TOML file describes them.
+//! Reads and writes a [`quota::Budget`] as a TOML file, and puts its changes into words.
 //!
-//! `preau apply` compares a file with the cluster (`diff.rs`); `preau pool set` and `preau region set` change the same
-//! fields by flags.
+//! Each key follows from the declaration of its [`quota::Setting`].
 
 pub mod access;
 pub mod audit_event;
@@ -14,26 +13,21 @@ pub mod diff;
 mod ends;
 pub mod export;
 pub mod holidays;
-pub mod live;
+pub mod keys;
 mod names;
-mod past;
-mod planned;
 mod pool;
-pub mod portal;
 mod region;
-pub mod rules;
 mod school;
-pub mod settings;
 mod spelling;
 mod time_zones;
 mod times;
 pub mod values;
+pub mod warnings;
 
 #[cfg(test)]
 mod tests;
 
-pub use budget::Budget;
+pub use budget::{parse, parse_in, read};
 pub use names::Names;
-pub use pool::Pool;
-pub(crate) use region::option_values;
-pub use region::{Region, Terms, zone_name};
+pub use region::{new_region, zone_name};
+pub use spelling::respell;

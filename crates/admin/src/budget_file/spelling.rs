@@ -2,85 +2,72 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use input::name::{find, key, respell, suggestion};
+use input::name::{find, key, suggestion};
 
-use super::budget::Budget;
-use super::pool::Pool;
+use quota::{Budget, PoolBudget};
+
 use crate::budget_file::names::Names;
 
-impl Budget {
-    /// Gives pools and regions the names that they have in the cluster. Returns a note for each.
-    pub fn respell(&mut self, names: &Names) -> Vec<String> {
-        let mut notes = Vec::new();
-        let mut note = |what: &str, (from, to): &(String, String)| {
-            notes.push(format!("{what} {from:?} is spelled {to:?} in the cluster"));
-        };
-        for renamed in rename(self.pools.iter_mut().map(|it| &mut it.name), names.pools()) {
-            note("pool", &renamed);
-            move_key(&mut self.settings.0, &renamed);
-            move_key(&mut self.settings.1, &renamed);
-        }
-        for pool in &mut self.pools {
-            let regions = pool.regions.iter_mut().map(|region| &mut region.name);
-            for renamed in rename(regions, names.regions(&pool.name)) {
-                note("region", &renamed);
-                if let Some(own) = self.settings.0.get_mut(&pool.name) {
-                    move_key(own, &renamed);
-                }
-                for entry in pool.rename_in_calendar(&renamed.0, &renamed.1) {
-                    if let Some(marks) = self.settings.1.get_mut(&pool.name) {
-                        move_key(&mut marks.since_s, &entry);
-                    }
-                }
-            }
-        }
-        notes.extend(self.respell_roles(names));
-        notes
+/// Gives pools and regions the names that they have in the cluster. Returns a note for each.
+pub fn respell(budget: &mut Budget, names: &Names) -> Vec<String> {
+    let mut notes = Vec::new();
+    let mut note = |what: &str, (from, to): &(String, String)| {
+        notes.push(format!("{what} {from:?} is spelled {to:?} in the cluster"));
+    };
+    for renamed in rename(
+        budget.pools.iter_mut().map(|it| &mut it.name),
+        names.pools(),
+    ) {
+        note("pool", &renamed);
     }
-
-    /// A role may name what another file creates later, so an unknown name only gets a note.
-    fn respell_roles(&mut self, names: &Names) -> Vec<String> {
-        let (mut pools, mut regions) = (names.pools(), names.regions(""));
-        for pool in &self.pools {
-            pools.push(&pool.name);
-            regions.extend(pool.regions.iter().map(|region| region.name.as_str()));
+    for pool in &mut budget.pools {
+        let regions = pool.regions.iter_mut().map(|region| &mut region.name);
+        for renamed in rename(regions, names.regions(&pool.name)) {
+            note("region", &renamed);
+            rename_in_calendar(pool, &renamed.0, &renamed.1);
         }
-        let mut notes = Vec::new();
-        for entry in &mut self.access {
-            for (what, given, known) in [
-                ("pool", &mut entry.pools, &pools),
-                ("region", &mut entry.regions, &regions),
-            ] {
-                for name in given {
-                    respell(name, known.iter().copied());
-                    if find(name, known.iter().copied()).is_none() {
-                        let (caller, near) = (&entry.name, suggestion(name, known.clone()));
-                        notes.push(format!(
-                            "access {caller:?}: there is no {what} {name:?}{near}"
-                        ));
-                    }
-                }
-            }
-        }
-        notes
     }
+    notes.extend(respell_roles(budget, names));
+    notes
 }
 
-impl Pool {
-    /// Returns the old and new names of the entries that get another.
-    fn rename_in_calendar(&mut self, from: &str, to: &str) -> Vec<(String, String)> {
-        let mut renamed = Vec::new();
-        for entry in self.calendar.iter_mut().filter(|it| it.region == from) {
-            to.clone_into(&mut entry.region);
-            // Entries `for_each_region` end with their region.
-            if let Some(name) = entry.name.strip_suffix(&format!("/{from}")) {
-                let name = format!("{name}/{to}");
-                renamed.push((std::mem::replace(&mut entry.name, name.clone()), name));
+/// A role may name what another file creates later, so an unknown name only gets a note.
+fn respell_roles(budget: &mut Budget, names: &Names) -> Vec<String> {
+    let (mut pools, mut regions) = (names.pools(), names.regions(""));
+    for pool in &budget.pools {
+        pools.push(&pool.name);
+        regions.extend(pool.regions.iter().map(|region| region.name.as_str()));
+    }
+    let mut notes = Vec::new();
+    for entry in &mut budget.access {
+        for (what, given, known) in [
+            ("pool", &mut entry.pools, &pools),
+            ("region", &mut entry.regions, &regions),
+        ] {
+            for name in given {
+                input::name::respell(name, known.iter().copied());
+                if find(name, known.iter().copied()).is_none() {
+                    let (caller, near) = (&entry.name, suggestion(name, known.clone()));
+                    notes.push(format!(
+                        "access {caller:?}: there is no {what} {name:?}{near}"
+                    ));
+                }
             }
         }
-        self.calendar.sort_by(|a, b| a.name.cmp(&b.name));
-        renamed
     }
+    notes
+}
+
+fn rename_in_calendar(pool: &mut PoolBudget, from: &str, to: &str) {
+    let entries = pool.calendar.iter_mut();
+    for entry in entries.filter(|it| it.region.as_deref() == Some(from)) {
+        entry.region = Some(to.into());
+        // Entries `for_each_region` end with their region.
+        if let Some(name) = entry.name.strip_suffix(&format!("/{from}")) {
+            entry.name = format!("{name}/{to}");
+        }
+    }
+    pool.calendar.sort_by(|a, b| a.name.cmp(&b.name));
 }
 
 /// Renames each name that the cluster only has in another spelling, unless the file has that one
@@ -103,10 +90,4 @@ fn rename<'a>(
         Some((std::mem::replace(name, only.to_owned()), only.to_owned()))
     });
     renamed.collect()
-}
-
-fn move_key<T>(map: &mut BTreeMap<String, T>, (from, to): &(String, String)) {
-    if let Some(value) = map.remove(from) {
-        map.insert(to.clone(), value);
-    }
 }

@@ -10,7 +10,7 @@ const GUARANTEED: u64 = 3_000_000;
 
 #[test]
 fn the_budget_for_france_follows_the_population_figures() {
-    let budget = Budget::parse(FRANCE).unwrap();
+    let budget = parse(FRANCE).unwrap();
     let [pool] = budget.pools.as_slice() else {
         panic!("one pool expected");
     };
@@ -39,12 +39,11 @@ fn the_budget_for_france_follows_the_population_figures() {
     }
     for (row, region) in rows.iter().zip(&pool.regions) {
         let (nominal, ..) = due.iter().find(|(_, _, name)| *name == row[1]).unwrap();
-        let expected = Terms {
-            nominal: *nominal,
-            ceiling: Some(4 * nominal),
-            weight: u32::try_from((population(row) + 500) / 1_000).unwrap(),
-        };
-        assert_eq!((region.name.as_str(), region.terms), (row[1], expected));
+        let weight = u32::try_from((population(row) + 500) / 1_000).unwrap();
+        assert_eq!(
+            (&*region.name, region.nominal, region.ceiling, region.weight),
+            (row[1], *nominal, Some(4 * nominal), weight)
+        );
         assert_eq!(region.reserve, 0);
         let zone = match row[1] {
             "la-reunion" => "Indian/Reunion",
@@ -56,7 +55,7 @@ fn the_budget_for_france_follows_the_population_figures() {
         };
         assert_eq!(region.zone, zone);
     }
-    let nominals: u64 = pool.regions.iter().map(|region| region.terms.nominal).sum();
+    let nominals: u64 = pool.regions.iter().map(|region| region.nominal).sum();
     assert_eq!(nominals, GUARANTEED);
     // Each region closes and opens in its own time zone.
     assert_eq!(pool.calendar.len(), 2 * 18);
@@ -151,7 +150,7 @@ fn each_error_names_pool_region_and_field() {
         ),
         (
             pool("reclaim = \"shorten\""),
-            "pool \"p\": reclaim: \"shorten\" given, expected wait, or a session.when_waiting_s that sessions are shortened to",
+            "pool \"p\": reclaim: shorten given, expected wait, or a session.when_waiting_s to shorten to",
         ),
         (
             pool("reclaim_after_s = 0"),
@@ -273,7 +272,7 @@ fn each_error_names_pool_region_and_field() {
         ),
     ];
     for (text, expected) in cases {
-        let why = Budget::parse(&text).unwrap_err();
+        let why = parse(&text).unwrap_err();
         assert!(
             why.contains(expected),
             "{text}\n{why}\nexpected: {expected}"

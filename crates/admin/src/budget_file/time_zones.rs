@@ -1,8 +1,7 @@
 //! The time zones of regions.
 
 use calendar::DEFAULT_ZONE;
-
-use super::region::Region;
+use quota::RegionBudget;
 
 /// The overseas régions and territories: a part of the name, the number, and the time zone.
 /// Saint-Martin and Saint-Barthélemy have only their number, because mainland schools share their names.
@@ -30,9 +29,9 @@ pub fn by_name(name: &str) -> &'static str {
 }
 
 /// Warns about an entry of the whole pool, if one of its regions has another time than Paris.
-pub fn ignored(entry: &str, regions: &[Region]) -> Option<String> {
-    let is_elsewhere = |it: &&Region| !["", DEFAULT_ZONE].contains(&&*it.zone);
-    let Region { name, zone, .. } = regions.iter().find(is_elsewhere)?;
+pub fn ignored(entry: &str, regions: &[RegionBudget]) -> Option<String> {
+    let is_elsewhere = |it: &&RegionBudget| !["", DEFAULT_ZONE].contains(&&*it.zone);
+    let RegionBudget { name, zone, .. } = regions.iter().find(is_elsewhere)?;
     Some(format!(
         "calendar {entry:?} follows {DEFAULT_ZONE}, also in region {name:?} ({zone}); for local \
          time add for_each_region = true, or else zone = {DEFAULT_ZONE:?}"

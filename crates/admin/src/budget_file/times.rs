@@ -1,30 +1,30 @@
 //! The times of a calendar entry or a booking in a budget file.
 
 use crate::toml_file::TomlTable;
-use api::v1;
-use api::v1::calendar_entry::When;
+
 use calendar::{DEFAULT_ZONE, zone};
 use input::date;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use quota::{Dates, RegionBudget, When};
 
 use super::dates::{Limits, parse_day};
-use super::region::{Region, ZONE_EXPECTED, zone_name};
+use super::region::{ZONE_EXPECTED, zone_name};
 use super::school::Schools;
 
 const AT_EXPECTED: &str = "a date and time, such as \"2027-04-06 08:45\"";
 const DAYS_EXPECTED: &str = "days such as \"mon-fri\" or \"wed,sat,sun\"";
 const TIME_EXPECTED: &str = "a time of day, 00:00 to 23:59";
 const ENDS_EXPECTED: &str = "a later date and time, a time of day such as \"14:00\", or \"never\"";
-pub(super) const DAY_MINUTES: u32 = 24 * 60;
-const MONDAY_TO_FRIDAY: u32 = 0b1_1111;
+pub(super) const DAY_MINUTES: u16 = 24 * 60;
+const MONDAY_TO_FRIDAY: u8 = 0b1_1111;
 
 /// When an entry takes effect, in a time zone that depends on the region.
 enum LocalTime {
     /// Once, at this date and time.
     Once(String),
     /// Every week on these days, at this minute of the day.
-    Weekly { days: u32, minute: u32 },
+    Weekly { days: u8, minute: u16 },
 }
 
 /// The fields that say when something happens.
@@ -50,7 +50,7 @@ impl Times {
     }
 
     /// Returns the name of the time zone that counts in a region.
-    pub fn zone_in<'a>(&'a self, region: Option<&'a Region>) -> &'a str {
+    pub fn zone_in<'a>(&'a self, region: Option<&'a RegionBudget>) -> &'a str {
         let zones = [&*self.zone, region.map_or("", |region| &region.zone)];
         zones
             .into_iter()
@@ -62,59 +62,59 @@ impl Times {
     pub fn when(
         &self,
         table: &TomlTable<'_>,
-        region: Option<&Region>,
-        (schools, within): (&Schools, &[Region]),
+        region: Option<&RegionBudget>,
+        (schools, within): (&Schools, &[RegionBudget]),
         any: bool,
     ) -> Result<When, String> {
-        let weekly = match self.time {
+        let (days, minute) = match self.time {
             LocalTime::Once(ref at) => {
-                return read_date(table, at, self.zone_in(region)).map(When::AtUnixS);
+                let unix_s = read_date(table, at, self.zone_in(region))?;
+                return Ok(When::At { unix_s });
             }
-            LocalTime::Weekly { days, minute } => v1::Weekly {
-                days,
-                minute,
-                zone: self.zone.clone(),
-            },
+            LocalTime::Weekly { days, minute } => (days, minute),
         };
+        let zone = self.own_zone();
         let Some(limits) = &self.limits else {
-            return Ok(When::Weekly(weekly));
+            return Ok(When::Weekly { days, minute, zone });
         };
         let names = Vec::from_iter(within.iter().map(|it| it.name.as_str()));
-        Ok(When::Dated(v1::Dated::new(
-            weekly,
-            &limits.dates(table, schools, &names, any)?,
-        )))
+        let dates = limits.dates(table, schools, &names, any)?;
+        Ok(When::Dated {
+            days,
+            minute,
+            zone,
+            dates,
+        })
+    }
+
+    fn own_zone(&self) -> Option<String> {
+        Some(self.zone.clone()).filter(|it| !it.is_empty())
     }
 
     /// Returns the period that begins at `starts`, for a calendar entry that has `ends`.
     pub fn period(
         &self,
         table: &TomlTable<'_>,
-        region: Option<&Region>,
+        region: Option<&RegionBudget>,
         starts: When,
         ends: &str,
     ) -> Result<When, String> {
         let refuse = |expected| table.invalid("ends", &format!("{ends:?}"), expected);
-        let starts = match starts {
-            When::AtUnixS(from_unix_s) => {
-                let zone = zone(self.zone_in(region));
-                let until = zone.and_then(|it| end_after(from_unix_s, ends, &it));
-                let until_unix_s = until.ok_or_else(|| refuse(ENDS_EXPECTED))?;
-                return Ok(When::Period(v1::DatedPeriod {
-                    from_unix_s,
-                    until_unix_s,
-                }));
-            }
-            When::Weekly(weekly) => v1::Dated::new(weekly, &Default::default()),
-            When::Dated(dated) => dated,
-            period => return Ok(period),
-        };
-        let from = starts.weekly.as_ref().map_or(0, |it| it.minute);
+        if let When::At { unix_s: from_s } = starts {
+            let zone = zone(self.zone_in(region));
+            let until_s = zone.and_then(|it| end_after(from_s, ends, &it));
+            let until_s = until_s.ok_or_else(|| refuse(ENDS_EXPECTED))?;
+            return Ok(When::Period { from_s, until_s });
+        }
+        let (days, minute) = starts.weekly().unwrap_or_default();
         let until = parse_minute(ends).ok_or_else(|| refuse(TIME_EXPECTED))?;
-        Ok(When::WeeklyPeriod(v1::WeeklyPeriod {
-            starts: Some(starts),
-            minutes: (until + DAY_MINUTES - from - 1) % DAY_MINUTES + 1,
-        }))
+        Ok(When::WeeklyPeriod {
+            days,
+            minute,
+            zone: self.own_zone(),
+            dates: starts.dates().map_or_else(Dates::default, Dates::clone),
+            minutes: (until + DAY_MINUTES - minute - 1) % DAY_MINUTES + 1,
+        })
     }
 }
 
@@ -150,7 +150,9 @@ fn read_date(table: &TomlTable<'_>, at: &str, zone_name: &str) -> Result<i64, St
 
 fn take_time(table: &mut TomlTable<'_>, limits: Option<&Limits>) -> Result<LocalTime, String> {
     let at = table.text("at", 64)?;
-    let days = table.parsed_list("days", DAYS_EXPECTED, input::days::parse)?;
+    let days = table.parsed_list("days", DAYS_EXPECTED, |it| {
+        input::days::parse(it)?.try_into().ok()
+    })?;
     let minute = table.parsed("time", TIME_EXPECTED, parse_minute)?;
     let school_days = limits.is_some_and(|limits| limits.school_days);
     match (at, days.or(school_days.then_some(MONDAY_TO_FRIDAY)), minute) {
@@ -174,9 +176,9 @@ fn take_time(table: &mut TomlTable<'_>, limits: Option<&Limits>) -> Result<Local
 }
 
 /// Parses a time such as `08:45` or `8h45` into a minute of the day.
-pub fn parse_minute(text: &str) -> Option<u32> {
+pub fn parse_minute(text: &str) -> Option<u16> {
     let time = input::time::of_day(text).filter(|time| time.second() == 0)?;
-    u32::try_from(i32::from(time.hour()) * 60 + i32::from(time.minute())).ok()
+    u16::try_from(i32::from(time.hour()) * 60 + i32::from(time.minute())).ok()
 }
 
 #[cfg(test)]
@@ -187,7 +189,7 @@ mod tests {
     #[test]
     fn days_and_dates_are_parsed_as_they_are_printed() {
         for days in 1..128 {
-            assert_eq!(input::days::parse(&days_text(days)), Some(days));
+            assert_eq!(input::days::parse(&days_text(days)), Some(days.into()));
         }
         let table = TomlTable::parse("").unwrap();
         let paris = read_date(&table, "2027-04-06 08:45", "Europe/Paris").unwrap();

@@ -2,7 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use quota::{Action, CalendarEntry, Kind, RegionSetting, Setting};
+
+use super::{booking, class_options, keys};
+use crate::terminal::calendar::{action_text, when_text};
 use crate::terminal::thousands;
+
+/// The field of a capacity that a command has set by hand.
+pub(crate) const BY_HAND: &str = "capacity by hand";
 
 /// The value of a field.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -60,4 +67,54 @@ pub fn number(field: &str, value: impl Into<Option<u64>>) -> (String, Option<Val
 /// Returns a field with a text.
 pub fn text(field: impl Into<String>, value: impl Into<String>) -> (String, Option<Value>) {
     (field.into(), Some(Value::Text(value.into())))
+}
+
+/// Returns the fields of a setting. Each class is one.
+pub fn of_setting(setting: Setting, value: &quota::Value) -> Values {
+    if let quota::Value::Classes(all) = value {
+        return Vec::from_iter(all.iter().zip(1..).map(|(class, number)| {
+            let options = class_options::in_words(class, |it| it.1, |it| it.to_string());
+            let value = format!("(number {number}, {options})");
+            text(format!("class {:?}", class.name), value)
+        }));
+    }
+    let value = match (&setting.declared().kind, keys::toml(setting, value)) {
+        (Kind::Flag, Some(toml::Value::Boolean(true))) => Some(Value::Text("on".into())),
+        (Kind::Flag, _) => Some(Value::Text("off".into())),
+        (_, Some(toml::Value::String(text))) => Some(Value::Text(text)),
+        _ => value.number().map(Value::Number),
+    };
+    vec![(setting.name().into(), value)]
+}
+
+/// Returns the field of a calendar entry.
+pub(crate) fn of_entry(entry: &CalendarEntry) -> (String, Option<Value>) {
+    if let (quota::SET_BY_HAND, Action::SetCapacity(slots)) = (&*entry.name, &entry.action) {
+        return number(BY_HAND, *slots);
+    }
+    let value = format!("{}: {}", when_text(entry), action_text(entry));
+    text(format!("calendar {:?}", entry.name), value)
+}
+
+/// Returns the field that an edit of a region sets.
+pub(crate) fn of_edit(setting: &RegionSetting) -> Values {
+    vec![match setting {
+        RegionSetting::Booked(slots) => number("booked", *slots),
+        RegionSetting::NoBooking(name) => (format!("booking {name:?}"), None),
+        RegionSetting::Booking(it) => {
+            let owner = if it.stays() { "; of the operators" } else { "" };
+            text(
+                format!("booking {:?}", it.name),
+                booking::text(it, "") + owner,
+            )
+        }
+        RegionSetting::ClassSlots(name, it) => (
+            format!("slots of booking {name:?}"),
+            it.as_ref().map(|it| Value::Text(booking::use_text(it))),
+        ),
+        other => {
+            let value = other.as_value().into_iter();
+            return value.flat_map(|it| of_setting(it.0, &it.1)).collect();
+        }
+    }]
 }

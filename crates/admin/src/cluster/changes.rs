@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use api::status::Reason;
-use api::v1::change::Change;
-use api::v1::edit::Edit;
+
 use api::{unary, v1};
-use quota::EditRegion;
+use quota::{Change, Edit};
 use serde::Serialize;
 use tonic::Request;
 
@@ -16,8 +15,6 @@ use crate::failure::Failure;
 use crate::output::pool_tables::over_capacity_text;
 use crate::output::pools::OverCapacity;
 use crate::output::thousands;
-
-type Edits = (Vec<Change>, Vec<EditRegion>);
 
 /// A change is tried this many times if others change the budget between its read and its write.
 /// One of them wins each time, and all regions may act at once.
@@ -65,34 +62,13 @@ impl Cluster {
     }
 
     /// Makes all changes or none. An `expected_revision` other than 0 refuses them if the budget has changed since.
-    pub async fn configure(
-        &self,
-        changes: Vec<Change>,
-        expected_revision: u64,
-    ) -> Result<Changed, Failure> {
-        self.edit(changes, &[], expected_revision).await
-    }
-
-    /// Like [`Cluster::configure`], with edits that follow the changes.
-    pub async fn edit(
-        &self,
-        changes: Vec<Change>,
-        edits: &[EditRegion],
-        expected_revision: u64,
-    ) -> Result<Changed, Failure> {
-        let changes = changes.into_iter().map(v1::Edit::from);
-        let edits = changes.chain(edits.iter().cloned().map(Into::into));
-        self.send(edits.collect(), expected_revision).await
-    }
-
-    /// Like [`Cluster::configure`], with edits of any kind.
     pub async fn send(
         &self,
-        edits: Vec<v1::Edit>,
+        edits: impl IntoIterator<Item: Into<v1::Edit>>,
         expected_revision: u64,
     ) -> Result<Changed, Failure> {
         let request = v1::EditBudgetRequest {
-            changes: edits,
+            changes: edits.into_iter().map(Into::into).collect(),
             expected_revision,
             request_id: request_id(),
         };
@@ -104,44 +80,12 @@ impl Cluster {
         })
     }
 
-    /// Changes a pool or its regions, depending on what they are now. `decide` gets the pool, or `None` if it does not
-    /// exist, and runs again if the budget changes before the write.
-    pub async fn change_pool(
-        &self,
-        name: &str,
-        mut decide: impl FnMut(Option<&v1::Pool>) -> Result<Vec<Change>, Failure>,
-    ) -> Result<Changed, Failure> {
-        self.edit_pool(name, move |pool, _| Ok((decide(pool)?, Vec::new())))
-            .await
-    }
-
-    /// Like [`Cluster::change_pool`], with edits that follow the changes.
-    pub async fn edit_pool(
-        &self,
-        name: &str,
-        mut decide: impl FnMut(Option<&v1::Pool>, &[v1::RegionDetails]) -> Result<Edits, Failure>,
-    ) -> Result<Changed, Failure> {
-        let decide = move |live: &Live| {
-            let (changes, edits) = decide(live.pools.first(), &live.regions)?;
-            let is_set = |edit: &EditRegion| {
-                let mut usual = live.regions.iter().filter(|it| it.rate_override.is_none());
-                let own = usual.find(|it| it.name == edit.region);
-                own.is_some_and(|it| it.known_settings().set(edit.setting.clone()) == edit.setting)
-            };
-            if changes.is_empty() && edits.iter().all(is_set) {
-                return Ok(Vec::new());
-            }
-            let changes = changes.into_iter().map(v1::Edit::from);
-            Ok(changes.chain(edits.into_iter().map(Into::into)).collect())
-        };
-        self.edit_live(name, decide).await
-    }
-
-    /// Like [`Cluster::change_pool`], with the pool's layers and edits of any kind.
+    /// Changes a pool or its regions, depending on what they are now. `decide` gets no pool if it
+    /// does not exist, and runs again if the budget changes before the write.
     pub async fn edit_live(
         &self,
         name: &str,
-        mut decide: impl FnMut(&Live) -> Result<Vec<v1::Edit>, Failure>,
+        mut decide: impl FnMut(&Live) -> Result<Vec<Edit>, Failure>,
     ) -> Result<Changed, Failure> {
         let (mut tries, mut tried) = (1, Vec::new());
         loop {
@@ -149,7 +93,7 @@ impl Cluster {
                 Err(failure) if failure.is(Reason::NoSuchPool) => Live::default(),
                 read => read?,
             };
-            let edits = decide(&live)?;
+            let edits = live.request(decide(&live)?);
             if edits.is_empty() {
                 return Ok(Changed {
                     changed: false,
@@ -157,12 +101,10 @@ impl Cluster {
                     over_capacity: Vec::new(),
                 });
             }
-            // Over a slow link, nearer operators would always win. A mode overwrites no other
+            // Over a slow link, nearer operators would always win. A `Set` overwrites no other
             // setting, so it goes through once their changes prove to have no bearing on it.
-            let is_single = |it: &v1::Edit| match &it.edit {
-                Some(Edit::Change(it)) => {
-                    matches!(it.change, Some(Change::SetMode(_) | Change::SetTerm(_)))
-                }
+            let is_single = |it: &Edit| match it {
+                Edit::Change(it) => matches!(it, Change::SetMode { .. } | Change::SetTerm { .. }),
                 _ => true,
             };
             let is_settled = tries > 1 && edits == tried && edits.iter().all(is_single);

@@ -1,30 +1,61 @@
-//! The layers behind what is in force.
+//! Reads pools with their layers, and asks what a request would do.
 
-use crate::budget_file::live;
-use crate::budget_file::settings::Settings;
 use api::v1;
+use quota::{Budget, Edit, LivePool, Place};
 
 use super::connection::Cluster;
+use crate::budget_file::Names;
 use crate::failure::Failure;
+use crate::terminal::modes::text_of;
 
-/// A cluster's pools as they are in force, with their layers.
+/// A cluster's pools with their layers.
 #[derive(Debug, Clone, Default)]
 pub struct Live {
     pub revision: u64,
-    pub pools: Vec<v1::Pool>,
-    pub regions: Vec<v1::RegionDetails>,
-    pub layers: Vec<v1::PoolLayers>,
+    pub pools: Vec<LivePool>,
+    /// The same pools, with their leases and passes.
+    pub listed: Vec<v1::Pool>,
 }
 
 impl Live {
-    /// Returns the pools and their settings as the budget has them.
-    pub fn budget(&self) -> (Vec<v1::Pool>, Settings) {
-        live::own(&self.pools, &self.regions, &self.layers)
+    /// Returns the budget, without roles.
+    pub fn budget(&self) -> Budget {
+        Budget {
+            pools: self.pools.iter().map(|it| it.budget.clone()).collect(),
+            access: Vec::new(),
+        }
     }
 
-    /// Returns the first pool and its layers, if there is a pool.
-    pub fn first(&self) -> Option<(&v1::Pool, &v1::PoolLayers)> {
-        self.pools.first().zip(self.layers.first())
+    /// Returns the pool of this name.
+    pub fn pool(&self, name: &str) -> Result<&LivePool, Failure> {
+        let found = self.pools.iter().find(|it| it.name() == name);
+        found.ok_or_else(|| {
+            Failure::operation(format!(
+                "pool {name:?} does not exist; list the pools with: preau pool list"
+            ))
+        })
+    }
+
+    /// Returns the pool of this name, if it has the place.
+    pub fn place(&self, name: &str, place: &Place) -> Result<&LivePool, Failure> {
+        Some(self.pool(name)?)
+            .filter(|it| it.has(place))
+            .ok_or_else(|| {
+                let place = text_of(name, place);
+                Failure::usage(format!(
+                    "{place} does not exist; see what the pool has with: preau pool show {name}"
+                ))
+            })
+    }
+
+    /// Returns the names in it.
+    pub fn names(&self) -> Names {
+        Names(self.listed.clone())
+    }
+
+    /// Returns edits as this cluster takes them.
+    pub fn request(&self, edits: Vec<Edit>) -> Vec<Edit> {
+        LivePool::request(&self.pools, edits)
     }
 }
 
@@ -34,16 +65,16 @@ impl Cluster {
         let read = self.pools_with_layers(pool, false).await?;
         Ok(Live {
             revision: read.revision,
-            pools: read.pools,
-            regions: read.regions,
-            layers: read.layers,
+            pools: read.live(),
+            listed: read.pools,
         })
     }
 
     /// Asks the leader what these edits would do.
-    pub async fn preview(&self, edits: &[v1::Edit]) -> Result<v1::PreviewEditsResponse, Failure> {
+    pub async fn preview(&self, edits: &[Edit]) -> Result<v1::PreviewEditsResponse, Failure> {
         let mut request = v1::PreviewEditsRequest::default();
-        request.request.get_or_insert_default().changes = edits.to_vec();
+        request.request.get_or_insert_default().changes =
+            edits.iter().cloned().map(Into::into).collect();
         self.ask(&request).await
     }
 }

@@ -2,6 +2,8 @@
 
 mod changes;
 mod connection;
+#[cfg(test)]
+mod emergency_tests;
 mod flags;
 mod history;
 mod layers;

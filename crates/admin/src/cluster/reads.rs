@@ -4,10 +4,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::budget_file::Budget;
 use api::status::Reason;
 use api::v1::gate_question::Kind;
 use api::{unary, v1};
+use quota::{AccessEntry, Revision};
 use tonic::Request;
 
 use super::connection::Cluster;
@@ -110,12 +110,12 @@ impl Cluster {
     }
 
     /// Returns the roles of all callers, or only your own if you are no admin.
-    pub async fn access(&self) -> Result<Vec<v1::AccessEntry>, Failure> {
+    pub async fn access(&self) -> Result<Vec<AccessEntry>, Failure> {
         let mut all = Vec::new();
         let mut request = v1::ListAccessRequest::default();
         loop {
             let page = self.ask(&request).await?;
-            all.extend(page.entries);
+            all.extend(page.entries.into_iter().filter_map(v1::AccessEntry::known));
             if page.next_page_token.is_empty() {
                 return Ok(all);
             }
@@ -139,15 +139,10 @@ impl Cluster {
         }
     }
 
-    /// Returns the budget of one pool, or of all, without what operators override.
-    pub async fn usual_budget(&self, pool: &str) -> Result<Budget, Failure> {
-        let (pools, settings) = self.live(pool).await?.budget();
-        Ok(Budget::of_cluster(&pools, settings))
-    }
-
     /// Returns the budget's earlier revisions, oldest first.
-    pub async fn revisions(&self) -> Result<Vec<v1::Revision>, Failure> {
-        Ok(self.ask(&v1::ListRevisionsRequest {}).await?.revisions)
+    pub async fn revisions(&self) -> Result<Vec<Revision>, Failure> {
+        let listed = self.ask(&v1::ListRevisionsRequest {}).await?.revisions;
+        Ok(listed.into_iter().map(Into::into).collect())
     }
 
     /// Puts a question to the gates of the caller's regions, and returns them with their answers.

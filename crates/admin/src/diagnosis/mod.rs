@@ -30,7 +30,7 @@ pub use releases::{GateRelease, Holdback};
 pub use roles::Needs;
 pub use status::{NO_CLUSTER, Node, SOON_DAYS, Status};
 pub use survey::Survey;
-pub use waiting::{shortages, why_limited};
+pub use waiting::{bindings, shortages, why_limited};
 
 /// Returns what is wrong in a cluster whose nodes answer, the most urgent first.
 pub fn diagnose(status: &Status) -> Vec<Problem> {

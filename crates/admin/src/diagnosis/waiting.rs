@@ -1,5 +1,7 @@
 //! Puts into words why a region's users wait.
 
+use std::collections::BTreeSet;
+
 use quota::LimitedBy;
 
 use super::budget::SHORT_WAIT_S;
@@ -35,6 +37,13 @@ pub fn shortages(pools: &[Pool], limits: &[RegionLimits]) -> Vec<String> {
             region.name, pool.name
         ))
     }))
+}
+
+/// Returns a line for each limit that users wait for. Many regions can wait for the same.
+pub fn bindings(limits: &[RegionLimits]) -> Vec<String> {
+    let short = limits.iter().filter(|it| it.shortage.is_some());
+    let lines = short.filter_map(|it| Some(it.binding.as_ref()?.line()));
+    BTreeSet::from_iter(lines).into_iter().collect()
 }
 
 pub(super) fn find<'a>(

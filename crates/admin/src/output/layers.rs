@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::v1;
-use api::v1::change::Change;
-use api::v1::edit::Edit;
+use quota::{LivePool, Mode};
 use serde::Serialize;
 
 use super::modes::{mode_name, place_text};
@@ -20,6 +18,8 @@ pub struct Layers {
     pub own_capacity: Option<u64>,
     /// Null while no entry of the calendar decides it.
     pub calendar_capacity: Option<u64>,
+    /// Null unless a command has set the capacity against the budget.
+    pub capacity_by_hand: Option<u64>,
     pub by_hand: Vec<ByHand>,
     /// By region, the `portal_slots` that have replaced the budget's; null for `auto`.
     pub signals: BTreeMap<String, Option<u64>>,
@@ -37,34 +37,23 @@ pub struct ByHand {
     pub until_unix_s: Option<i64>,
 }
 
-impl From<&v1::PoolLayers> for Layers {
-    fn from(layers: &v1::PoolLayers) -> Self {
-        let given = |name: &String| Some(name.clone()).filter(|it| !it.is_empty());
-        let by_hand = layers.plain_modes.iter().filter_map(|plain| {
-            let it = plain.mode.as_ref()?;
-            // Without hours, a place is open anyway.
-            (it.mode() != v1::Mode::Open || plain.until_unix_s.is_some()).then(|| ByHand {
-                region: given(&it.region),
-                class: given(&it.class),
-                mode: mode_name(it.mode()),
-                until_unix_s: plain.until_unix_s,
-            })
+impl From<&LivePool> for Layers {
+    fn from(pool: &LivePool) -> Self {
+        // Without hours, a place is open anyway.
+        let by_hand = pool.by_hand.iter().filter(|it| *it.1 != (Mode::Open, None));
+        let by_hand = by_hand.map(|(place, &(mode, until_unix_s))| ByHand {
+            region: place.region.clone(),
+            class: place.class.clone(),
+            mode: mode_name(mode),
+            until_unix_s,
         });
         Self {
-            pool: layers.name.clone(),
-            own_capacity: layers.own.iter().find_map(|it| match &it.edit {
-                Some(Edit::Change(v1::Change {
-                    change: Some(Change::SetCapacity(it)),
-                })) => Some(it.capacity),
-                _ => None,
-            }),
-            calendar_capacity: layers.calendar_capacity,
+            pool: pool.name().into(),
+            own_capacity: Some(pool.budget.capacity),
+            calendar_capacity: pool.calendar_capacity,
+            capacity_by_hand: pool.capacity_by_hand(),
             by_hand: by_hand.collect(),
-            signals: layers
-                .signals
-                .iter()
-                .map(|(name, it)| (name.clone(), it.most))
-                .collect(),
+            signals: pool.signals.clone(),
         }
     }
 }
@@ -80,8 +69,16 @@ impl Layers {
             .collect()
     }
 
-    /// Says so if the calendar hides the budget's own capacity.
-    pub(crate) fn capacity_text(&self) -> Option<String> {
+    /// Says so if the budget's own capacity is hidden.
+    pub fn capacity_text(&self) -> Option<String> {
+        if let Some(slots) = self.capacity_by_hand {
+            return Some(format!(
+                "pool {0:?} has a capacity of {1} by hand. It lasts until the calendar's next \
+                 capacity, a change of the capacity, or: preau pool reset {0} --all",
+                self.pool,
+                thousands(slots)
+            ));
+        }
         let (own, now) = self
             .own_capacity
             .zip(self.calendar_capacity)

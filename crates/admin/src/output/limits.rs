@@ -6,6 +6,7 @@ use api::v1;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use super::binding::Binding;
 use super::time::zoned_text;
 use super::{counted, table, thousands};
 
@@ -29,6 +30,8 @@ pub struct RegionLimits {
     pub class_bookings: Vec<ClassBooking>,
     /// Slots that are set aside for them.
     pub for_classes: u64,
+    /// The limit that its users wait for, or else its lowest one.
+    pub binding: Option<Binding>,
 }
 
 /// `ClassSlots` in `changes.proto` explains the fields.
@@ -141,6 +144,7 @@ impl From<v1::RegionDetails> for RegionLimits {
             shortage: it.shortage.map(Into::into),
             class_bookings: settings.class_slots.into_iter().map(Into::into).collect(),
             for_classes: it.for_classes,
+            binding: None,
         }
     }
 }

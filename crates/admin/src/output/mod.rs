@@ -1,5 +1,6 @@
 //! Everything that commands print: tables for people, JSON for programs.
 
+pub mod binding;
 pub mod layers;
 pub mod limits;
 pub mod overrides;

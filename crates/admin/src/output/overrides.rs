@@ -1,13 +1,13 @@
 //! Settings that operators override. The field names here are those of the JSON output.
 
-use api::v1;
-use api::v1::change::Change;
+use quota::{LivePool, Place, Setting, Value};
 use serde::Serialize;
 
 use super::modes::mode_name;
 use super::table::table;
 use super::thousands;
 use super::time::zoned_text;
+use crate::budget_file::keys;
 
 /// A setting that an operator overrides until `preau pool reset`.
 #[derive(Debug, Clone, Serialize)]
@@ -25,51 +25,32 @@ pub struct Override {
 }
 
 impl Override {
-    /// Returns the override of a region's rate, if it has one.
-    pub fn of_rate(region: &v1::RegionDetails) -> Option<Self> {
-        let it = region.rate_override?;
-        Some(Self {
-            setting: "new_users_per_minute",
-            region: Some(region.name.clone()),
-            class: None,
-            usual: it.usual.map_or("unlimited".into(), thousands),
-            until_unix_s: it.until_unix_s,
-        })
+    /// Returns the overrides of a pool.
+    pub fn all(pool: &LivePool) -> Vec<Self> {
+        pool.overrides
+            .iter()
+            .map(|(key, it)| Self::new(key, it))
+            .collect()
     }
 
-    /// Converts an override, unless only a newer release knows its setting.
-    pub fn of(message: &v1::Override) -> Option<Self> {
-        let slots = |slots: Option<u64>, none: &str| slots.map_or(none.into(), thousands);
-        let (setting, region, class, usual) = match message.change()? {
-            Change::SetMode(it) => ("mode", &*it.region, &*it.class, mode_name(it.mode()).into()),
-            Change::SetCapacity(it) => ("capacity", "", "", thousands(it.capacity)),
-            Change::SetRegion(it) => ("ceiling", &*it.name, "", slots(it.ceiling, "none")),
-            Change::SetPortal(it) => (
-                "portal_slots",
-                &*it.region,
-                "",
-                slots(it.portal?.slots, "auto"),
-            ),
-            Change::SetRules(it) => {
-                let max_s = it.rules.as_ref()?.session.and_then(|it| it.max_s);
-                (
-                    "session",
-                    "",
-                    "",
-                    format!("max_s {}", slots(max_s.map(u64::from), "none")),
-                )
-            }
-            _ => return None,
+    pub fn new((setting, place): &(Setting, Place), it: &quota::Override) -> Self {
+        let usual = match (&it.usual, setting) {
+            (Value::Mode(mode, _), _) => mode_name(*mode).into(),
+            (Value::Number(number), _) => thousands(*number),
+            (_, Setting::Ceiling | Setting::MaxS) => "none".into(),
+            _ => keys::unset(*setting).into(),
         };
-        let given = |name: &str| (!name.is_empty()).then(|| name.to_owned());
-        let (region, class) = (given(region), given(class));
-        Some(Self {
+        let (setting, usual) = match keys::split(*setting) {
+            ("", key) => (key, usual),
+            (table, key) => (table, format!("{key} {usual}")),
+        };
+        Self {
             setting,
-            region,
-            class,
+            region: place.region.clone(),
+            class: place.class.clone(),
             usual,
-            until_unix_s: message.until_unix_s,
-        })
+            until_unix_s: it.until_s,
+        }
     }
 }
 

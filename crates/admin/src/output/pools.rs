@@ -1,16 +1,17 @@
 //! Pools and regions as the cluster reports them. The field names here are those of the JSON output.
 
-pub(crate) use crate::budget_file::rules::reclaim_name;
 use api::v1;
 use quota::limits::DEFAULT_SLOW_MS;
 use serde::{Serialize, Serializer};
 
+use super::binding::Binding;
 use super::calendar::{action_text, local_time, when_text};
 use super::limits::RegionLimits;
 use super::modes::mode_name;
 use super::overrides::Override;
 use crate::budget_file::class_options::OPTIONS;
 use calendar::days::day_text;
+use quota::{LimitedBy, LivePool, Place, SET_BY_HAND};
 
 /// Pools, and the revision of the budget that they are from.
 #[derive(Debug, Clone, Serialize)]
@@ -114,7 +115,7 @@ pub struct Rules {
 
 /// A class of users.
 #[derive(Debug, Clone)]
-pub struct Class(pub v1::Class);
+pub struct Class(pub quota::Class);
 
 impl Serialize for Class {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -180,7 +181,7 @@ pub struct CalendarEntry {
     /// For an entry on school days: the last date of the school calendar.
     pub holidays_known_until: Option<String>,
     #[serde(skip)]
-    pub message: v1::CalendarEntry,
+    pub message: quota::CalendarEntry,
 }
 
 /// A pool that holds more slots than its capacity, which come back as sessions end.
@@ -242,25 +243,34 @@ impl From<v1::ClassMode> for ClassMode {
 impl From<v1::ListPoolsResponse> for Pools {
     fn from(response: v1::ListPoolsResponse) -> Self {
         let now_s = response.cluster_time_ms / 1_000;
-        let mut pools = Vec::from_iter(response.pools.into_iter().map(|it| Pool::new(it, now_s)));
-        for region in &response.regions {
-            if let Some(rate) = Override::of_rate(region)
-                && let Some(pool) = pools.iter_mut().find(|it| it.name == region.pool)
-            {
-                pool.overrides.push(rate);
-            }
+        let live = response.live();
+        let pools = response.pools.into_iter().zip(&live);
+        let pools = pools.map(|(pool, live)| Pool {
+            overrides: Override::all(live),
+            ..Pool::new(pool, now_s)
+        });
+        let mut limits = Vec::from_iter(response.regions.into_iter().map(RegionLimits::from));
+        // Without the layers, a limit would seem to be the budget's.
+        for it in limits.iter_mut().filter(|_| !response.layers.is_empty()) {
+            let pool = live.binary_search_by_key(&&*it.pool, LivePool::name).ok();
+            let by = it
+                .shortage
+                .as_ref()
+                .and_then(|it| LimitedBy::named(&it.reason));
+            let limit = pool.and_then(|at| live[at].binding(&Place::region(&it.region), by));
+            it.binding = limit.map(|limit| Binding::new(&it.pool, limit));
         }
         Self {
             revision: response.revision,
             cluster_time_ms: response.cluster_time_ms,
-            pools,
-            limits: response.regions.into_iter().map(Into::into).collect(),
+            pools: pools.collect(),
+            limits,
         }
     }
 }
 
 impl Pool {
-    /// Converts a pool. `now_s` is the cluster time.
+    /// Converts a pool, without its overrides. `now_s` is the cluster time.
     pub fn new(pool: v1::Pool, now_s: u64) -> Self {
         let status = pool.status.unwrap_or_default();
         Self {
@@ -278,8 +288,12 @@ impl Pool {
             reserved: status.reserved,
             rules_revision: status.rules_revision,
             rules: status.rules.unwrap_or_default().into(),
-            calendar: pool.calendar.into_iter().map(CalendarEntry::from).collect(),
-            overrides: pool.overrides.iter().filter_map(Override::of).collect(),
+            calendar: pool
+                .calendar
+                .into_iter()
+                .filter_map(CalendarEntry::of)
+                .collect(),
+            overrides: Vec::new(),
             regions: pool
                 .regions
                 .into_iter()
@@ -339,7 +353,10 @@ impl From<v1::Rules> for Rules {
         let session = quota::SessionRules::from(rules.session.unwrap_or_default()).with_defaults();
         Self {
             priority_after_s: rules.priority_after_s.unwrap_or_default(),
-            reclaim: reclaim_name(rules.reclaim()),
+            reclaim: match rules.reclaim() {
+                v1::Reclaim::Shorten => "shorten",
+                _ => "wait",
+            },
             reclaim_after_s: rules.reclaim_after_s,
             max_s: session.max_s,
             idle_s: session.idle_s,
@@ -347,7 +364,12 @@ impl From<v1::Rules> for Rules {
             warning_s: session.warning_s,
             min_s: session.min_s,
             proof_of_work: rules.proof_of_work,
-            classes: rules.classes.into_iter().map(Class).collect(),
+            classes: rules
+                .classes
+                .into_iter()
+                .filter_map(v1::Class::known)
+                .map(Class)
+                .collect(),
         }
     }
 }
@@ -376,24 +398,26 @@ impl From<v1::Reserve> for Reserve {
     }
 }
 
-impl From<v1::CalendarStatus> for CalendarEntry {
-    fn from(status: v1::CalendarStatus) -> Self {
+impl CalendarEntry {
+    /// Returns `None` for a capacity by hand, which the layers show.
+    fn of(status: v1::CalendarStatus) -> Option<Self> {
         let next = status.next_unix_s.map(|at| local_time(at, &status.zone));
-        let mut entry = status.entry.unwrap_or_default();
-        let known_until = entry.dates_mut().and_then(|it| it.known_until_day);
-        Self {
+        let entry = quota::CalendarEntry::try_from(status.entry?).ok();
+        let entry = entry.filter(|it| it.name != SET_BY_HAND)?;
+        let known_until = entry.when.dates().and_then(|it| it.known_until);
+        Some(Self {
             message: entry.clone(),
             holidays_known_until: known_until.map(day_text),
             when: when_text(&entry),
             action: action_text(&entry),
             name: entry.name,
-            region: Some(entry.region).filter(|region| !region.is_empty()),
-            class: Some(entry.class).filter(|class| !class.is_empty()),
+            region: entry.region,
+            class: entry.class,
             zone: status.zone,
             last_unix_s: status.last_unix_s,
             next_unix_s: status.next_unix_s,
             next,
-        }
+        })
     }
 }
 

@@ -1,11 +1,10 @@
 //! Calendar entries in words.
 
-use api::v1;
-use api::v1::calendar_entry::{Action, When};
 use calendar::days::day_text;
 use calendar::{DEFAULT_ZONE, zone};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use quota::{Action, CalendarEntry, Dates, When};
 
 use super::numbers::{counted, thousands};
 
@@ -13,79 +12,67 @@ use super::numbers::{counted, thousands};
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
 /// Returns when an entry takes effect: `mon-fri 08:45 local`.
-pub(crate) fn when_text(entry: &v1::CalendarEntry) -> String {
-    match &entry.when {
-        Some(When::AtUnixS(at)) => local_time(*at, ""),
-        Some(When::Period(it)) => match it.until_unix_s {
-            quota::NEVER => format!("{}, for good", local_time(it.from_unix_s, "")),
-            until_s => format!(
-                "{} to {}",
-                local_time(it.from_unix_s, ""),
-                local_time(until_s, "")
-            ),
-        },
-        Some(When::Weekly(weekly)) => weekly_text(weekly, entry),
-        Some(When::Dated(dated)) => dated_text(dated, entry, ""),
-        Some(When::WeeklyPeriod(it)) => {
-            let ends = format!(", ends {}", end_text(it));
-            dated_text(&it.starts.clone().unwrap_or_default(), entry, &ends)
-        }
-        None => "never".into(),
-    }
+pub(crate) fn when_text(entry: &CalendarEntry) -> String {
+    times_text(&entry.when, entry.region.is_some())
 }
 
-/// Returns the time of day at which a weekly period ends.
-pub(crate) fn end_text(period: &v1::WeeklyPeriod) -> String {
-    let starts = period.starts.as_ref().and_then(|it| it.weekly.as_ref());
-    let minute = period
-        .minutes
-        .saturating_add(starts.map_or(0, |it| it.minute));
+/// Returns times in words. Without a zone of their own, they are local if they are for a region.
+pub(crate) fn times_text(when: &When, is_local: bool) -> String {
+    let (days, minute) = match *when {
+        When::At { unix_s } => return local_time(unix_s, ""),
+        When::Period {
+            from_s,
+            until_s: quota::NEVER,
+        } => return format!("{}, for good", local_time(from_s, "")),
+        When::Period { from_s, until_s } => {
+            return format!("{} to {}", local_time(from_s, ""), local_time(until_s, ""));
+        }
+        _ => when.weekly().unwrap_or_default(),
+    };
+    let zone = when
+        .zone()
+        .unwrap_or(if is_local { "local" } else { DEFAULT_ZONE });
+    let mut text = format!("{} {} {zone}", days_text(days), minute_text(minute.into()));
+    if let When::WeeklyPeriod { minutes, .. } = *when {
+        text += &format!(
+            ", ends {}",
+            minute_text(u32::from(minute) + u32::from(minutes))
+        );
+    }
+    text + &when.dates().map(dates_text).unwrap_or_default()
+}
+
+/// Formats a minute of this day or the next: `08:45`.
+pub(crate) fn minute_text(minute: u32) -> String {
     format!("{:02}:{:02}", minute / 60 % 24, minute % 60)
 }
 
-fn dated_text(dated: &v1::Dated, entry: &v1::CalendarEntry, ends: &str) -> String {
-    let mut text = weekly_text(&dated.weekly.clone().unwrap_or_default(), entry) + ends;
+fn dates_text(dates: &Dates) -> String {
     let limits = [
-        (" from", dated.from_day),
-        (" until", dated.until_day),
-        (", school days known until", dated.known_until_day),
+        (" from", dates.from),
+        (" until", dates.until),
+        (", school days known until", dates.known_until),
     ];
-    for (words, day) in limits {
-        text.extend(day.map(|day| format!("{words} {}", day_text(day))));
-    }
-    let lengths = dated
-        .except
-        .iter()
-        .map(|it| it.last_day.abs_diff(it.first_day));
+    let limits = limits.map(|(words, day)| day.map(|it| format!("{words} {}", day_text(it))));
+    let text = String::from_iter(limits.into_iter().flatten());
+    let lengths = dates.except.iter().map(|it| it.1.abs_diff(it.0));
     match lengths.map(|days| u64::from(days) + 1).sum() {
         0 => text,
         days => format!("{text}, {} off", counted(days, "day")),
     }
 }
 
-fn weekly_text(weekly: &v1::Weekly, entry: &v1::CalendarEntry) -> String {
-    let (hour, minute) = (weekly.minute / 60, weekly.minute % 60);
-    let zone = match (weekly.zone.as_str(), entry.region.as_str()) {
-        ("", "") => DEFAULT_ZONE,
-        ("", _) => "local",
-        (zone, _) => zone,
-    };
-    format!("{} {hour:02}:{minute:02} {zone}", days_text(weekly.days))
-}
-
 /// Returns what an entry does: `open (region "normandie", class "parents")`.
-pub(crate) fn action_text(entry: &v1::CalendarEntry) -> String {
+pub(crate) fn action_text(entry: &CalendarEntry) -> String {
     let action = match &entry.action {
-        Some(Action::SetCapacity(slots)) => format!("capacity {}", thousands(*slots)),
-        Some(Action::Open(_)) => "open".into(),
-        Some(Action::Close(close)) => format!("close, {:?}", close.reason),
-        Some(Action::Pause(pause)) => format!("pause, {:?}", pause.reason),
-        Some(Action::Resume(_)) => "resume".into(),
-        None => "nothing".into(),
+        Action::SetCapacity(slots) => format!("capacity {}", thousands(*slots)),
+        Action::Open => "open".into(),
+        Action::Close { reason } => format!("close, {reason:?}"),
+        Action::Pause { reason } => format!("pause, {reason:?}"),
+        Action::Resume => "resume".into(),
     };
-    let of = [("region", &entry.region), ("class", &entry.class)];
-    let of = of.into_iter().filter(|(_, name)| !name.is_empty());
-    let of: Vec<String> = of.map(|(what, name)| format!("{what} {name:?}")).collect();
+    let of = [("region", &entry.region), ("class", &entry.class)].into_iter();
+    let of = Vec::from_iter(of.filter_map(|(what, it)| Some(format!("{what} {:?}", it.as_ref()?))));
     match of.is_empty() {
         true => action,
         false => format!("{action} ({})", of.join(", ")),
@@ -112,7 +99,7 @@ pub fn local_time(unix_s: i64, zone_name: &str) -> String {
 }
 
 /// Formats days of the week, one bit each from Monday: `mon-fri` or `wed,sat,sun`.
-pub fn days_text(days: u32) -> String {
+pub fn days_text(days: u8) -> String {
     let on: Vec<usize> = (0..7).filter(|day| days >> day & 1 == 1).collect();
     match on.as_slice() {
         [first, .., last] if on.len() > 2 && last - first + 1 == on.len() => {

@@ -42,15 +42,28 @@ impl From<v1::change::Change> for v1::Change {
 }
 
 /// Converts an edit. `field` is its path for error messages.
-fn edit(field: &str, edit: v1::Edit) -> Result<Edit, Refusal> {
+pub(crate) fn edit(field: &str, edit: v1::Edit) -> Result<Edit, Refusal> {
     match edit.edit {
         Some(v1::edit::Edit::Change(released)) => change(field, released).map(Edit::Change),
         Some(v1::edit::Edit::Region(it)) => crate::region::edit(field, it).map(Edit::Region),
+        Some(v1::edit::Edit::Set(it)) => {
+            crate::set::set(&format!("{field}.set"), it).map(Edit::Set)
+        }
         Some(v1::edit::Edit::Pool(it)) => crate::layers::edit(field, it).map(Edit::Pool),
         None => {
             let expected = "an edit that this node knows; for a newer kind, upgrade all nodes";
             Err(invalid(&format!("{field}.edit"), "nothing", expected))
         }
+    }
+}
+
+impl TryFrom<v1::Change> for Change {
+    type Error = Refusal;
+
+    /// # Errors
+    /// If it is empty, or unknown to this release.
+    fn try_from(message: v1::Change) -> Result<Self, Refusal> {
+        change("change", message)
     }
 }
 
@@ -184,6 +197,25 @@ fn role(field: &str, role: i32) -> Result<Role, Refusal> {
             return Err(invalid(field, role, expected));
         }
     })
+}
+
+impl v1::Role {
+    /// Returns the role, if one is given.
+    pub fn known(self) -> Option<Role> {
+        role("role", self.into()).ok()
+    }
+}
+
+impl v1::AccessEntry {
+    /// Returns the entry, unless only a newer release knows its role.
+    pub fn known(self) -> Option<AccessEntry> {
+        Some(AccessEntry {
+            role: self.role().known()?,
+            name: self.name,
+            pools: self.pools,
+            regions: self.regions,
+        })
+    }
 }
 
 impl From<Role> for v1::Role {
@@ -339,18 +371,12 @@ impl From<OverrideView> for v1::Override {
     }
 }
 
-impl v1::Override {
-    /// Returns the change that ends the override, if this release knows it.
-    pub fn change(&self) -> Option<&v1::change::Change> {
-        self.usual.as_ref()?.change.as_ref()
-    }
-}
-
 impl v1::Pool {
     /// Returns the mode behind an operator's override, and when it comes back, in seconds since
     /// 1970. An empty region stands for the whole pool, and an empty class for all users.
     pub fn usual_mode(&self, region: &str, class: &str) -> Option<(&v1::SetMode, Option<i64>)> {
-        self.overrides.iter().find_map(|it| match it.change()? {
+        let mut all = self.overrides.iter();
+        all.find_map(|it| match it.usual.as_ref()?.change.as_ref()? {
             v1::change::Change::SetMode(usual)
                 if usual.region == region && usual.class == class =>
             {

@@ -30,7 +30,7 @@ pub async fn baseline<E>(
         .iter()
         .filter(|record| i64::try_from(record.unix_ms / 1_000).is_ok_and(|at| at <= first.unix_s));
     let mut created = earlier.clone().filter_map(created_pool);
-    if created.any(|pool| pool.name == first.pool) {
+    if created.any(|pool| pool == first.pool) {
         return Ok(Some(v1::PoolMinute {
             unix_s: until_s,
             ..v1::PoolMinute::default()

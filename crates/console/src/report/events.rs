@@ -1,10 +1,11 @@
 //! The events of the audit trail that a report lists.
 
-use admin::budget_file::audit_event::lacks_values;
+use admin::budget_file::audit_event::{Event as AuditEvent, lacks_values};
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;
-use api::v1::long_change::Setting;
+use api::v1::long_change;
+use quota::Setting;
 
 use crate::words::{Description, Language};
 
@@ -40,10 +41,17 @@ pub fn events(
         Description::sentence
     };
     // A lone region shares with no other, so only its ceiling has an effect.
-    let has_effect = |record| match setting(record) {
-        (Some(Change::SetRegion(old)), Some(Change::SetRegion(new))) => old.ceiling != new.ceiling,
-        (None, Some(Change::SetRegion(_))) => false,
-        _ => true,
+    let has_effect = |record| {
+        let event = event(record);
+        let shares = |it: Setting| {
+            matches!(
+                it,
+                Setting::Nominal | Setting::Weight | Setting::LendingLimit
+            )
+        };
+        event.region.is_none()
+            || event.settings.is_empty()
+            || !event.is_new && !event.settings.iter().all(|it| shares(it.0))
     };
     let records: Vec<Described<'_>> = trail
         .iter()
@@ -77,10 +85,8 @@ pub fn events(
 /// Returns the events of one command. A budget for France alone has dozens of records.
 fn merge<'a>(command: &[Described<'a>], language: Language) -> Vec<Described<'a>> {
     let is_limit = |record| {
-        matches!(
-            setting(record),
-            (Some(_), Some(Change::SetRegion(_) | Change::SetPortal(_)))
-        )
+        let event = event(record);
+        event.region.is_some() && !event.is_new && !event.settings.is_empty()
     };
     let limits = command
         .iter()
@@ -89,7 +95,7 @@ fn merge<'a>(command: &[Described<'a>], language: Language) -> Vec<Described<'a>
     let mut created_ms = None;
     let mut merged: Vec<Described<'_>> = Vec::new();
     for (record, mut words) in command.iter().cloned() {
-        let is_mode = matches!(setting(record).1, Some(Change::SetMode(_)));
+        let is_mode = matches!(change(record), Some(Change::SetMode(_)));
         if created_pool(record).is_some() {
             created_ms = Some(record.unix_ms);
         } else if created_ms == Some(record.unix_ms) && !is_mode {
@@ -113,54 +119,65 @@ fn merge<'a>(command: &[Described<'a>], language: Language) -> Vec<Described<'a>
 /// Describes a record without its lists of settings, which `preau audit` has.
 fn describe(record: &v1::AuditRecord, language: Language) -> Description {
     let mut words = Description::new(record.event.as_ref(), language);
-    let (french, english) = match setting(record) {
-        (None, Some(Change::SetPool(_))) => ("mise en service", "put into service"),
-        (None, Some(Change::SetRegion(_))) => ("raccordement", "added"),
-        (_, Some(Change::SetRules(_))) => ("règles d’attente modifiées", "queue rules changed"),
+    let event = event(record);
+    let is_rule = |it: Setting| it != Setting::Capacity;
+    let (french, english) = match (&event.region, event.is_new) {
+        (None, true) => ("mise en service", "put into service"),
+        (Some(_), true) => ("raccordement", "added"),
+        (None, false)
+            if !event.settings.is_empty() && event.settings.iter().all(|it| is_rule(it.0)) =>
+        {
+            ("règles d’attente modifiées", "queue rules changed")
+        }
         _ => return words,
     };
     words.shorten(language.pick(french, english));
     words
 }
 
-/// Returns a setting before and after, if the record changes one.
-fn setting(record: &v1::AuditRecord) -> (Option<&Change>, Option<&Change>) {
-    let Some(Recorded::SettingChanged(changed)) = &record.event else {
-        return (None, None);
-    };
-    let both = [changed.before.first(), changed.after.as_ref()];
-    both.map(|change| change?.change.as_ref()).into()
+fn event(record: &v1::AuditRecord) -> AuditEvent {
+    AuditEvent::new(record.event.clone())
 }
 
-/// Returns the pool that a record creates.
-pub fn created_pool(record: &v1::AuditRecord) -> Option<&v1::SetPool> {
-    match setting(record) {
-        (None, Some(Change::SetPool(pool))) => Some(pool),
+/// Returns the change of a record that is about a mode, a calendar or another item.
+fn change(record: &v1::AuditRecord) -> Option<&Change> {
+    match &record.event {
+        Some(Recorded::SettingChanged(it)) => it.after.as_ref()?.change.as_ref(),
         _ => None,
     }
 }
 
+/// Returns the pool that a record creates.
+pub fn created_pool(record: &v1::AuditRecord) -> Option<String> {
+    let event = event(record);
+    event
+        .pool
+        .filter(|_| event.is_new && event.region.is_none())
+}
+
 /// Whether users could notice a record's effect. Roles and passes may also name people.
 fn matters(record: &v1::AuditRecord) -> bool {
+    use Setting::{DriftPpm, MinGates, Reserve, TtlMs, Zone};
+    let settings = event(record).settings;
     match &record.event {
-        Some(Recorded::SettingChanged(_)) => match setting(record) {
-            (Some(Change::SetPool(old)), Some(Change::SetPool(new))) => {
-                old.capacity != new.capacity
-            }
-            (_, after) => !matches!(
-                after,
-                Some(
-                    Change::SetZone(_)
-                        | Change::SetReserve(_)
-                        | Change::SetOption(_)
-                        | Change::SetPass(_)
-                        | Change::RemovePass(_)
-                        | Change::SetAccess(_)
-                        | Change::RemoveAccess(_)
-                )
-            ),
-        },
-        Some(Recorded::LongChange(long)) => !matches!(long.setting, Some(Setting::Access(_))),
+        _ if !settings.is_empty() => !settings
+            .iter()
+            .all(|it| matches!(it.0, TtlMs | DriftPpm | Zone | Reserve | MinGates)),
+        Some(Recorded::ValuesSet(_)) => false,
+        Some(Recorded::SettingChanged(_)) => !matches!(
+            change(record),
+            Some(
+                Change::SetReserve(_)
+                    | Change::SetOption(_)
+                    | Change::SetPass(_)
+                    | Change::RemovePass(_)
+                    | Change::SetAccess(_)
+                    | Change::RemoveAccess(_)
+            )
+        ),
+        Some(Recorded::LongChange(long)) => {
+            !matches!(long.setting, Some(long_change::Setting::Access(_)))
+        }
         Some(Recorded::MembersChanged(_)) => false,
         _ => true,
     }
@@ -177,10 +194,10 @@ fn who(record: &v1::AuditRecord, language: Language) -> String {
             )
         }
         // The end of a timed pause comes from no address.
-        Some(Recorded::SettingChanged(_))
+        Some(Recorded::SettingChanged(_) | Recorded::ValuesSet(_))
             if record.caller.is_empty() && record.address.is_empty() =>
         {
-            match setting(record).1 {
+            match change(record) {
                 Some(Change::SetOption(_)) => t("calendrier", "calendar").into(),
                 _ => t("fin prévue", "planned end").into(),
             }

@@ -324,9 +324,18 @@ fn a_table_needs_two_rows_and_names_classes_in_french() {
 
 #[test]
 fn a_command_on_the_whole_country_is_one_event() {
-    let france = admin::budget_file::Budget::parse(include_str!("../../../../deploy/france.toml"));
-    let changes = france.unwrap().changes().into_iter();
-    let mut trail: Vec<_> = changes.map(|change| record(0, None, change)).collect();
+    let france = admin::budget_file::parse(include_str!("../../../../deploy/france.toml"));
+    let edits = france.unwrap().edits(&quota::Budget::default(), 0);
+    let mut state = quota::State::newest();
+    state.apply_entry(&quota::LogEntry::of(
+        0,
+        [quota::EditBudget::new("x".into(), edits).into()],
+    ));
+    let like = record(0, None, pause("", ""));
+    let mut trail = Vec::from_iter(state.audit_after(0).map(|it| v1::AuditRecord {
+        event: Some(it.event.clone().into()),
+        ..like.clone()
+    }));
     let names = || crate::words::region_names().keys();
     trail.extend(names().map(|name| record(1, None, pause(name, ""))));
     for (name, slots) in names().zip(1..) {

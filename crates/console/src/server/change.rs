@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::cluster::{Changed, Cluster, Live};
 use admin::failure::Failure;
-use admin::output::modes::{mode_name, mode_of};
+use admin::output::modes::mode_name;
 use admin::output::pools::Pool;
-use admin::{capacity, emergency};
-use api::v1;
-use api::v1::change::Change;
+use admin::zone::now_s;
+use calendar::plan;
 use input::number;
-use jiff::Timestamp;
-use quota::Term;
 use quota::limits::{MAX_REASON_BYTES, MAX_SLOTS};
+use quota::{Edit, Layer, LivePool, Mode, Place};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -98,26 +96,24 @@ impl Order {
     /// Asks the leader what the change will mean, without making it.
     pub async fn forecast(&self, cluster: &Cluster) -> Result<Forecast, Failure> {
         self.check()?;
-        let (live, now) = self.read(cluster).await?;
+        let live = self.read(cluster).await?;
+        let now = live.pool(&self.pool)?;
         // The page asks before the operator has typed the reason, which a pause must have.
-        let mut edits = self.edits(&live, &now, "preview")?;
-        if edits.is_empty() {
-            // The leader answers for the pools that a request names.
-            edits.push(Change::SetTerm(v1::SetTerm::new(self.pool.clone(), Term::Usual)).into());
-        }
-        let mut answer = cluster.preview(&edits).await?;
+        let mut edits = self.edits(now, "preview");
+        // The leader answers for the pools that a request names.
+        edits.push(now.change(&Place::default(), Layer::Budget).into());
+        let answer = cluster.preview(&live.request(edits)).await?;
         let (after, before) = (
-            answer.pools.pop().unwrap_or_default(),
-            Pool::new(now.clone(), 0),
+            answer.live().pop().unwrap_or_default(),
+            Pool::new(live.listed.first().cloned().unwrap_or_default(), 0),
         );
-        let mode = |region: &str| mode_name(mode_of(&after, region, "").unwrap_or_default().0);
         let slots = BTreeMap::from_iter(answer.regions.iter().map(|it| (&it.name, it)));
         let effects = before.regions.iter().map(|region| {
             // A leader of release 0.6.0 computes none.
             let slots = slots.get(&region.name);
             Effect {
                 name: region.name.clone(),
-                mode: mode(&region.name),
+                mode: mode_name(after.mode(&Place::region(&region.name))),
                 in_use: region.in_use,
                 waiting: region.queued(),
                 before: slots.map_or(region.held, |it| it.before),
@@ -128,16 +124,13 @@ impl Order {
             Some(region) => *region == effect.name || effect.before != effect.after,
             None => true,
         };
-        let capacity = after.status.as_ref().map_or(0, |it| it.capacity);
-        let kept = emergency::of_regions(&now).into_iter();
+        let kept = now.of_regions().filter(|_| self.region.is_none());
         Ok(Forecast {
             revision: live.revision,
-            mode: mode(""),
-            over_by: before.held.saturating_sub(capacity),
+            mode: mode_name(after.mode(&Place::default())),
+            over_by: before.held.saturating_sub(after.in_force.capacity),
             regions: effects.filter(is_meant).collect(),
-            kept: kept
-                .filter_map(|it| it.region.filter(|_| self.region.is_none()))
-                .collect(),
+            kept: kept.filter_map(|it| it.1.region.clone()).collect(),
         })
     }
 
@@ -147,8 +140,8 @@ impl Order {
         if self.reason.trim().is_empty() {
             return Err(Failure::usage("reason: nothing given, expected a text"));
         }
-        let (live, now) = self.read(cluster).await?;
-        let edits = self.edits(&live, &now, &self.reason)?;
+        let live = self.read(cluster).await?;
+        let edits = live.request(self.edits(live.pool(&self.pool)?, &self.reason));
         if edits.is_empty() {
             return Ok(Changed {
                 changed: false,
@@ -160,41 +153,20 @@ impl Order {
         cluster.send(edits, self.revision).await
     }
 
-    fn edits(&self, live: &Live, pool: &v1::Pool, why: &str) -> Result<Vec<v1::Edit>, Failure> {
-        let until_s = self
-            .minutes
-            .map(|it| Timestamp::now().as_second() + it.cast_signed() * 60);
-        let region = self.region.clone().unwrap_or_default();
-        let mode = |mode: v1::Mode, reason: &str| {
-            let mode = v1::SetMode {
-                pool: self.pool.clone(),
-                region: region.clone(),
-                class: String::new(),
-                mode: mode.into(),
-                reason: reason.to_owned(),
-            };
-            emergency::set_mode(mode, until_s)
-        };
-        let (named, mut rates) = (self.region.as_deref(), Vec::new());
-        let changes = match self.action {
-            Action::Pause => mode(v1::Mode::Paused, why),
-            Action::Open => mode(v1::Mode::Open, ""),
-            Action::Step(slots) => {
-                emergency::step(pool, &region, slots.unwrap_or(MAX_SLOTS), until_s)
-            }
-            Action::Reset => {
-                rates = emergency::rates::reset(&live.regions, named);
-                emergency::reset(pool, named)
-            }
-            Action::Capacity(slots) => {
-                return match named {
-                    Some(region) => capacity::of_region(live, (&self.pool, region), slots),
-                    None => Ok(capacity::of_pool(live, &self.pool, slots)),
-                };
-            }
-        };
-        let changes = changes.into_iter().map(v1::Edit::from);
-        Ok(changes.chain(rates.into_iter().map(Into::into)).collect())
+    fn edits(&self, pool: &LivePool, why: &str) -> Vec<Edit> {
+        let until_s = self.minutes.map(|it| now_s() + it.cast_signed() * 60);
+        let place = Place::new(self.region.clone(), None);
+        match self.action {
+            Action::Pause => pool.set_mode(
+                &place,
+                quota::Value::Mode(Mode::Paused, why.into()),
+                until_s,
+            ),
+            Action::Open => pool.set_mode(&place, quota::Value::OPEN, until_s),
+            Action::Step(slots) => pool.step(&place, (slots.or(Some(MAX_SLOTS)), None), until_s),
+            Action::Reset => pool.reset(self.region.as_deref(), false),
+            Action::Capacity(slots) => plan::limit(pool, &place, slots, now_s()),
+        }
     }
 
     fn check(&self) -> Result<(), Failure> {
@@ -218,22 +190,19 @@ impl Order {
         Ok(())
     }
 
-    async fn read(&self, cluster: &Cluster) -> Result<(Live, v1::Pool), Failure> {
+    async fn read(&self, cluster: &Cluster) -> Result<Live, Failure> {
         let live = cluster.live(&self.pool).await?;
         let missing = |what: &str, name: &str| {
             Failure::usage(format!("{what}: {name:?} given, which does not exist"))
         };
         let pool = live
-            .pools
-            .first()
-            .filter(|_| !self.pool.is_empty())
-            .cloned();
-        let pool = pool.ok_or_else(|| missing("pool", &self.pool))?;
+            .pool(&self.pool)
+            .map_err(|_| missing("pool", &self.pool))?;
         if let Some(name) = &self.region
-            && pool.regions.iter().all(|it| it.name != *name)
+            && pool.budget.region(name).is_none()
         {
             return Err(missing("region", name));
         }
-        Ok((live, pool))
+        Ok(live)
     }
 }

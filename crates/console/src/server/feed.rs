@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use admin::budget_file::settings::Settings;
 use admin::cluster::Cluster;
 use admin::diagnosis::{
     GateRelease, Holdback, Needs, Observer, Outcome, Problem, Report, Status, Survey, diagnose,
@@ -15,7 +14,7 @@ use admin::output::limits::RegionLimits;
 use admin::week::Week;
 use api::v1;
 use jiff::Timestamp;
-use quota::{EditRegion, RegionSetting};
+
 use serde::Serialize;
 use tokio::sync::Mutex;
 
@@ -80,11 +79,10 @@ impl<'a> Mendable<'a> {
 }
 
 fn weeks(status: &Status, limits: &[RegionLimits]) -> Vec<Week> {
-    let mut settings = Settings::default();
-    for it in limits {
-        let bookings = it.bookings.iter().cloned().map(RegionSetting::Booking);
-        bookings.for_each(|booking| settings.set(EditRegion::new(&it.pool, &it.region, booking)));
-    }
+    let bookings = limits
+        .iter()
+        .map(|it| ((&it.pool, &it.region), &*it.bookings));
+    let bookings = std::collections::BTreeMap::from_iter(bookings);
     let has_booked = |pool: &str| {
         limits
             .iter()
@@ -94,20 +92,17 @@ fn weeks(status: &Status, limits: &[RegionLimits]) -> Vec<Week> {
     let weeks = pools
         .filter(|pool| !pool.calendar.is_empty() || has_booked(&pool.name))
         .map(|pool| {
-            let regions = pool.regions.iter().map(|it| (&*it.name, &*it.zone));
+            let regions = pool.regions.iter().map(|it| {
+                let bookings = bookings.get(&(&pool.name, &it.name)).copied();
+                (&*it.name, &*it.zone, bookings.unwrap_or_default())
+            });
             // An entry that came too late has neither time.
             let entries = pool
                 .calendar
                 .iter()
                 .filter(|it| it.last_unix_s.or(it.next_unix_s).is_some());
             let entries = entries.map(|it| &it.message);
-            Week::new(
-                &pool.name,
-                regions,
-                entries,
-                &settings,
-                Timestamp::now().as_second(),
-            )
+            Week::new(&pool.name, regions, entries, Timestamp::now().as_second())
         });
     weeks.collect()
 }

@@ -7,6 +7,7 @@ use api::v1;
 use api::v1::audit_record::Event;
 use api::v1::change::Change;
 use api::v1::members_changed;
+use quota::{Kind, Setting, Unit};
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
@@ -67,14 +68,11 @@ enum What {
     Capacity {
         slots: u64,
     },
-    Region {
-        nominal: u64,
-        ceiling: Option<u64>,
-    },
+
     Leader {
         node: u64,
     },
-    /// A rate, a lending limit, or booked slots.
+    /// A region's limit or guarantee, or booked slots.
     Limit,
     /// Any other change, in the words of `preau audit`.
     Other {
@@ -123,25 +121,22 @@ pub fn marks(mut records: Vec<v1::AuditRecord>) -> Vec<Mark> {
 
 /// Whether the lines may show a record's effect. New pools and regions have no lines yet, and zones and roles change none.
 fn matters(record: &v1::AuditRecord) -> bool {
-    let Some(Event::SettingChanged(changed)) = &record.event else {
-        return true;
+    let event = AuditEvent::new(record.event.clone());
+    let is_limit = |it: Setting| {
+        it == Setting::NewUsersPerMinute
+            || matches!(it.declared().kind, Kind::Number(Unit::Slots, _))
     };
-    let after = changed
-        .after
-        .as_ref()
-        .and_then(|after| after.change.as_ref());
-    !changed.before.is_empty()
-        && matches!(
-            after,
-            Some(
-                Change::SetMode(_)
-                    | Change::SetCapacity(_)
-                    | Change::SetPool(_)
-                    | Change::SetRegion(_)
-                    | Change::SetReserve(_)
-                    | Change::SetPortal(_)
-            )
-        )
+    match &record.event {
+        _ if !event.settings.is_empty() => {
+            !event.is_new && event.settings.iter().any(|it| is_limit(it.0))
+        }
+        Some(Event::SettingChanged(changed)) => {
+            let after = changed.after.as_ref().and_then(|it| it.change.as_ref());
+            matches!(after, Some(Change::SetMode(_) | Change::SetReserve(_)))
+        }
+        Some(Event::ValuesSet(_)) => false,
+        _ => true,
+    }
 }
 
 impl Mark {
@@ -170,13 +165,6 @@ impl From<v1::AuditRecord> for Mark {
                 mode: mode_name(set.mode()),
                 class: set.class,
             },
-            Some(
-                Change::SetCapacity(v1::SetCapacity { capacity, .. })
-                | Change::SetPool(v1::SetPool { capacity, .. }),
-            ) => What::Capacity { slots: capacity },
-            Some(Change::SetRegion(v1::SetRegion {
-                nominal, ceiling, ..
-            })) => What::Region { nominal, ceiling },
             _ => other(&record),
         };
         let words = Words {
@@ -203,8 +191,12 @@ fn other(record: &v1::AuditRecord) -> What {
     {
         return What::Leader { node };
     }
-    What::Other {
-        text: AuditEvent::new(record.event.clone()).what,
+    let event = AuditEvent::new(record.event.clone());
+    let capacity = event.settings.iter().find(|it| it.0 == Setting::Capacity);
+    match capacity.and_then(|it| it.2.number()) {
+        Some(slots) => What::Capacity { slots },
+        None if event.region.is_some() && !event.settings.is_empty() => What::Limit,
+        None => What::Other { text: event.what },
     }
 }
 

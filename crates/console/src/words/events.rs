@@ -6,7 +6,7 @@ use api::v1::audit_record::Event;
 use api::v1::change::Change;
 use quota::RegionSetting;
 
-use super::settings::changed_settings;
+use super::settings::{changed_item, changed_settings};
 use super::{Language, capitalized, region_name};
 
 /// A sentence counts the regions instead of naming more than this many.
@@ -45,8 +45,9 @@ impl Description {
         parts.extend(
             after
                 .into_iter()
-                .flat_map(|it| changed_settings(before, it, language)),
+                .flat_map(|it| changed_item(before, it, language)),
         );
+        parts.extend(changed_settings(&event.settings, language));
         parts.retain(|part| !part.is_empty());
         Self {
             pool: event.pool,
@@ -69,17 +70,7 @@ impl Description {
         edit: &v1::RegionEdited,
         language: Language,
     ) -> Option<Self> {
-        let limit = |french, english, most: Option<u64>| {
-            let most = most.map_or(language.pick("sans limite", "no limit").into(), |it| {
-                language.number(it)
-            });
-            language.labelled(language.pick(french, english), &most)
-        };
         let what = match edit.after.clone()?.known()? {
-            RegionSetting::NewUsersPerMinute(most) => {
-                limit("entrées par minute", "new users per minute", most)
-            }
-            RegionSetting::LendingLimit(most) => limit("prêt maximal", "lending limit", most),
             RegionSetting::Booked(0) => language.pick("fin de réservation", "booking ended").into(),
             RegionSetting::Booked(_) => language.pick("places réservées", "slots booked").into(),
             RegionSetting::ClassSlots(name, after) => {
@@ -94,7 +85,10 @@ impl Description {
                 };
                 format!("{what} {}", language.quoted(&name))
             }
-            _ => return None,
+            other => {
+                let (setting, value) = other.as_value()?;
+                changed_settings(&[(setting, None, value)], language).concat()
+            }
         };
         Some(Self {
             what,

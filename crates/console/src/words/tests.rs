@@ -8,7 +8,8 @@ use api::v1::{long_change, members_changed};
 use super::{Description, Language, region_name, region_names};
 
 /// Words that French and English spell alike, and the names in the samples.
-const SHARED: &str = "x corse pool sessions session minimum message ppm min s ms préau version a";
+const SHARED: &str =
+    "x corse pool sessions session minimum minute message ppm min s ms préau version a";
 
 fn changed(before: Option<Change>, after: Change) -> Event {
     let wrapped = |change| v1::Change {
@@ -69,7 +70,7 @@ fn rules(nth: i32) -> Change {
     };
     let rules = v1::Rules {
         classes: vec![class],
-        reclaim: nth,
+        reclaim: nth.min(2),
         proof_of_work: nth > 1,
         ..Default::default()
     };
@@ -156,6 +157,19 @@ fn samples() -> Vec<Event> {
     events.extend([true, false].map(|stopped| {
         Event::HolderRemoved(v1::HolderRemoved {
             stopped,
+            ..Default::default()
+        })
+    }));
+    events.extend(quota::Setting::all().skip(1).map(|it| {
+        let set = quota::Set::new("x", Default::default(), quota::Layer::Budget);
+        let classes = quota::Value::Classes(vec![quota::Class::new("x", 1, Default::default())]);
+        let value = if it == quota::Setting::Classes {
+            classes
+        } else {
+            it.default_value()
+        };
+        Event::ValuesSet(v1::ValuesSet {
+            after: Some(set.with(it, value).into()),
             ..Default::default()
         })
     }));

@@ -8,4 +8,4 @@ mod trial;
 pub(crate) use calendar::zone;
 
 pub(crate) use task::{Keeper, apply_calendars};
-pub(crate) use trial::{check_fit, new_bookings, shortfalls};
+pub(crate) use trial::{booked_pools, check_fit, new_bookings, shortfalls};

@@ -1,11 +1,14 @@
 //! Judges a request by the state that it would lead to. The state machine can't: it knows no time
 //! zones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::status::invalid;
 use calendar::bookings;
-use quota::{Booking, Edit, EditBudget, EditRegion, PoolEdit, Refusal, RegionSetting, State};
+use quota::{
+    Booking, Edit, EditBudget, EditRegion, Layer, PoolEdit, Refusal, RegionSetting, State,
+    Timetable,
+};
 
 /// Returns the bookings of a request, each with its position.
 pub(crate) fn new_bookings(
@@ -26,8 +29,38 @@ pub(crate) fn new_bookings(
         })
 }
 
-/// Refuses a new booking that doesn't fit the state after its request.
-pub(crate) fn check_fit(request: &EditBudget, after: &State, now_s: i64) -> Result<(), Refusal> {
+/// Returns the pools with bookings whose budget a request changes, as they are before it.
+pub(crate) fn booked_pools(request: &EditBudget, state: &State) -> Vec<Timetable> {
+    let names = BTreeSet::from_iter(request.changes.iter().filter_map(|it| match it {
+        Edit::Set(it) if it.layer == Layer::Budget => Some(&it.pool),
+        _ => None,
+    }));
+    let booked = names.into_iter().filter(|it| state.has_bookings(it));
+    booked.filter_map(|it| state.timetable(it)).collect()
+}
+
+/// Refuses a request after which a new booking doesn't fit, or one of the pools `before` it.
+pub(crate) fn check_fit(
+    request: &EditBudget,
+    (before, after): (Vec<Timetable>, &State),
+    now_s: i64,
+) -> Result<(), Refusal> {
+    check_new(request, after, now_s)?;
+    for pool in before {
+        let after = after.timetable(&pool.pool);
+        // Release 0.6.0 may have stored one that doesn't fit.
+        if let Some(it) = after.and_then(|it| bookings::unfit(it, now_s))
+            && bookings::unfit(pool, now_s).is_none()
+        {
+            let field = format!("booking {:?} of region {:?}: slots", it.booking, it.region);
+            let expected = format!("{}; make the booking smaller first", it.expected);
+            return Err(invalid(&field, it.slots, expected));
+        }
+    }
+    Ok(())
+}
+
+fn check_new(request: &EditBudget, after: &State, now_s: i64) -> Result<(), Refusal> {
     let new =
         new_bookings(request).map(|(at, edit, it)| ((&*edit.pool, &*edit.region, &*it.name), at));
     let new = BTreeMap::from_iter(new);

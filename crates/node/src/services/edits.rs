@@ -2,7 +2,9 @@
 
 use api::{status, v1};
 use quota::limits::MAX_COMMANDS_BYTES;
-use quota::{Change, Command, Edit, EditBudget, Proposal, Refusal, Role, State, When};
+use quota::{
+    Change, Command, Edit, EditBudget, Layer, Proposal, Refusal, Role, Setting, State, Value, When,
+};
 use tonic::Status;
 
 use super::context::Context;
@@ -21,16 +23,20 @@ pub(super) async fn edit_budget(
     message: v1::EditBudgetRequest,
 ) -> Result<v1::EditBudgetResponse, Status> {
     let edit = convert(message)?;
-    let booking = calendar::new_bookings(&edit).next().map(|_| edit.clone());
+    let is_of_budget = |it: &Edit| matches!(it, Edit::Set(it) if it.layer == Layer::Budget);
+    let is_judged =
+        edit.changes.iter().any(is_of_budget) || calendar::new_bookings(&edit).next().is_some();
+    let judged = is_judged.then(|| edit.clone());
     let keeps_role = check_own_role(&caller, &edit);
     let proposal = context.prepare(&caller, edit.into()).await?;
     keeps_role?;
-    if let Some(edit) = booking {
+    if let Some(edit) = judged {
         context.catch_up().await?;
         let now_s = unix_time_s();
         // The log decides any other refusal, because this may be a retry.
-        if let Ok(after) = context.replica.with_state(|it| it.trial(&edit, now_s)) {
-            aside(move || calendar::check_fit(&edit, &after, now_s)).await?;
+        let trial = |it: &State| (calendar::booked_pools(&edit, it), it.trial(&edit, now_s));
+        if let (before, Ok(after)) = context.replica.with_state(trial) {
+            aside(move || calendar::check_fit(&edit, (before, &after), now_s)).await?;
         }
     }
     let reply = context.submit(&caller, proposal).await?;
@@ -57,17 +63,17 @@ pub(super) async fn preview_edits(
         let (what, most) = ("bytes of one command".into(), MAX_COMMANDS_BYTES as u64);
         return Err(status::refused(&Refusal::TooMany { what, most }));
     }
-    let (mut after, today) = context.read(&caller, |state| {
+    let (before, mut after, today) = context.read(&caller, |state| {
         state.knows(&proposal.command)?;
         let after = state.trial(&edit, now_s)?;
         let today = Vec::from_iter(after.pools().map(|pool| {
             let users = state.users(&pool.name);
             (state.granted_to(&pool.name, &users), users, pool.name)
         }));
-        Ok((after, today))
+        Ok((calendar::booked_pools(&edit, state), after, today))
     })?;
     aside(move || {
-        calendar::check_fit(&edit, &after, now_s)?;
+        calendar::check_fit(&edit, (before, &after), now_s)?;
         ::calendar::follow(&mut after, now_s);
         let mut answer = preview(&after, now_s);
         for (before, users, pool) in today {
@@ -162,6 +168,13 @@ fn check_zones(edit: &EditBudget) -> Result<(), Refusal> {
         match change {
             Edit::Change(Change::SetZone { zone, .. }) if !zone.is_empty() => {
                 check(format!("changes[{i}].set_zone.zone"), zone)?;
+            }
+            Edit::Set(set) => {
+                for value in &set.values {
+                    if let (Setting::Zone, Some(Value::Text(zone))) = value {
+                        check(format!("changes[{i}].set.zone"), zone)?;
+                    }
+                }
             }
             Edit::Change(Change::SetCalendar { entries, .. }) => {
                 for (n, entry) in entries.iter().enumerate() {

@@ -5,10 +5,10 @@ use admin::cluster::{self, Changed, Cluster};
 use admin::failure::Failure;
 use admin::output::{Output, note, table, thousands};
 use api::v1;
-use api::v1::AccessEntry;
-use api::v1::change::Change;
+
 use clap::Subcommand;
 use input::name;
+use quota::{AccessEntry, Change, Edit, Role};
 use serde::Serialize;
 
 /// Give roles to callers, take them away, and list them.
@@ -128,7 +128,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Command::List(args) => {
             let entries = args.cluster.cluster()?.access().await?;
             let access = entries.into_iter().map(|entry| Entry {
-                role: role_name(entry.role()),
+                role: role_name(entry.role),
                 name: entry.name,
                 pools: entry.pools,
                 regions: entry.regions,
@@ -152,11 +152,11 @@ async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
     };
     let entry = AccessEntry {
         name: name::of_caller(&args.name),
-        role: parse_role(&args.role).unwrap_or_default().into(),
+        role: parse_role(&args.role).unwrap_or(Role::Viewer),
         regions: spelled("region", &args.regions, &regions, &mut unknown),
         pools,
     };
-    let done = format!("{:?} has the role {}", entry.name, role_name(entry.role()));
+    let done = format!("{:?} has the role {}", entry.name, role_name(entry.role));
     // An earlier role may be news to the admin, but must not keep this one from being given.
     let mut before = cluster.access().await.unwrap_or_default();
     before.retain(|it| it.name == entry.name && *it != entry);
@@ -173,9 +173,11 @@ async fn grant(args: &Grant, output: Output) -> Result<(), Failure> {
             "{why} (create it with exactly this spelling; --force silences this warning)"
         ));
     }
-    let changed = cluster.configure(vec![Change::SetAccess(entry)], 0).await?;
+    let changed = cluster
+        .send([Edit::from(Change::SetAccess(entry))], 0)
+        .await?;
     for it in before {
-        let (role, pools, regions) = (role_name(it.role()), all(&it.pools), all(&it.regions));
+        let (role, pools, regions) = (role_name(it.role), all(&it.pools), all(&it.regions));
         note(&format!(
             "this replaces the role {role} (pools: {pools}; regions: {regions})"
         ));
@@ -199,9 +201,9 @@ async fn revoke(args: &Revoke, output: Output) -> Result<(), Failure> {
         names.push(caller.clone());
     }
     let leases = live_leases(&cluster, &caller).await;
-    let remove = |name| Change::RemoveAccess(v1::RemoveAccess { name });
-    let changes = names.into_iter().map(remove).collect();
-    let changed = cluster.configure(changes, 0).await?;
+    let remove = |name| Edit::from(Change::RemoveAccess { name });
+    let changes = names.into_iter().map(remove);
+    let changed = cluster.send(changes, 0).await?;
     let done = format!("{caller:?} has no role any more");
     output.show(&Revoked { changed, leases }, |it| {
         it.changed.text(&done) + &it.leases_text()

@@ -1,20 +1,23 @@
 //! `preau booking`: times at which a region's slots must be free for it.
 
-use admin::budget_file::settings::Settings;
-use admin::budget_file::{Budget, Pool, Region, booking};
-use admin::cluster::{self, Cluster};
+use admin::budget_file::{booking, warnings};
+use admin::cluster::{self, Cluster, Live};
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, note, table, thousands, warn};
+use admin::zone::now_s;
 use api::status::Reason;
-use api::v1;
-use calendar::{DEFAULT_ZONE, Rule};
+
+use calendar::{DEFAULT_ZONE, plan};
 use clap::Subcommand;
 use input::time::{duration_s, of_day};
 use input::{date, name, near_day};
 use jiff::{SignedDuration, Timestamp};
-use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_BOOKINGS, MAX_SLOTS};
-use quota::{BookedClass, Booking, EditRegion, RegionSetting, RegionSettings, When};
+use quota::limits::{MAX_BOOKINGS, MAX_SLOTS};
+use quota::{
+    BookedClass, Booking, Edit, EditRegion, PoolBudget, RegionBudget, RegionSetting,
+    RegionSettings, When,
+};
 use serde::Serialize;
 
 /// List, set and remove bookings: times at which a region's slots are free for it at once.
@@ -150,25 +153,19 @@ enum State {
 }
 
 /// Longest time that a lent slot takes to come back, in seconds.
-fn return_s(pool: &Pool) -> u64 {
-    let reclaim_s = pool
-        .rules
-        .reclaim_after_s
-        .or(pool.rules.session.and_then(|it| it.max_s));
-    u64::from(reclaim_s.unwrap_or(DEFAULT_RECLAIM_AFTER_S)) + pool.ttl_ms.div_ceil(1_000)
+fn return_s(pool: &PoolBudget) -> u64 {
+    (pool.rules.reclaim_after_ms() + pool.ttl_ms).div_ceil(1_000)
 }
 
 impl Listed {
-    fn new(pool: &Pool, region: &Region, it: &Booking) -> Self {
-        let now_s = Timestamp::now().as_second();
-        let rule = Rule::of(&it.when, Some(&*region.zone).filter(|it| !it.is_empty()));
-        let begins_unix_s =
-            rule.and_then(|rule| Some(rule.periods(now_s, it.duration_s).next()?.0));
+    fn new(pool: &PoolBudget, region: &RegionBudget, it: &Booking) -> Self {
+        let now_s = now_s();
+        let begins_unix_s = plan::begins(region, it, now_s);
         Self {
             pool: pool.name.clone(),
             region: region.name.clone(),
             name: it.name.clone(),
-            slots: it.slots.unwrap_or(region.terms.nominal),
+            slots: it.slots.unwrap_or(region.nominal),
             begins: booking::begins_text(it, &region.zone),
             ends: booking::ends_text(it, &region.zone),
             begins_unix_s,
@@ -210,8 +207,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 /// Warns if the nominals, a ceiling or the capacity of its hours leave too few slots for a booking.
 pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
-    let budget = cluster.usual_budget(pool).await;
-    for why in budget.iter().flat_map(Budget::shortfalls) {
+    let budget = cluster.live(pool).await.unwrap_or_default().budget();
+    for why in plan::short_bookings(&budget, now_s()) {
         warn(&format!(
             "a booking doesn't fit, or no longer fits, and gets fewer slots: {why}"
         ));
@@ -223,18 +220,21 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
     let name = cluster
         .pool_name(args.pool.as_deref().unwrap_or_default(), false)
         .await?;
-    let read = cluster.pools(&name, false).await?;
-    let settings = Settings::of_cluster(&read.regions);
     let mut bookings = Vec::new();
-    for found in read.pools {
-        let pool = Pool::from(&found);
-        for region in found.regions.iter().map(Region::from) {
-            let own = settings.of(&pool.name, &region.name);
-            let listed = own
+    for pool in cluster
+        .pools(&name, false)
+        .await?
+        .live()
+        .iter()
+        .map(|it| &it.in_force)
+    {
+        for region in &pool.regions {
+            let listed = region
+                .settings
                 .bookings
                 .iter()
-                .map(|it| Listed::new(&pool, &region, it));
-            bookings.extend(listed.map(|it| it.with_use(&own)));
+                .map(|it| Listed::new(pool, region, it));
+            bookings.extend(listed.map(|it| it.with_use(&region.settings)));
         }
     }
     warn_of_misfit(&cluster, &name).await;
@@ -264,31 +264,34 @@ async fn list(args: &List, output: Output) -> Result<(), Failure> {
 
 impl Name {
     /// Returns the pool, the region, and the booking's name as the cluster spells it.
-    async fn find(&self, cluster: &Cluster) -> Result<(Pool, Region, Option<String>), Failure> {
+    async fn find(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<(PoolBudget, RegionBudget, Option<String>), Failure> {
         let (pool, name) = cluster
             .region_name((&self.pool, &self.region), false)
             .await?;
-        let mut read = cluster.pools(&pool, false).await?;
-        let found = read.pools.pop().unwrap_or_default();
-        let region = found
-            .regions
-            .iter()
-            .find(|it| it.name == name)
-            .ok_or_else(|| {
-                Failure::operation(format!("region {name:?} does not exist in pool {pool:?}"))
-                    .hint("List the regions with: preau region list")
-            })?;
-        let own = Settings::of_cluster(&read.regions).of(&pool, &name);
-        let known = name::find(&self.name, own.bookings.iter().map(|it| &*it.name));
-        Ok((Pool::from(&found), region.into(), known.map(Into::into)))
+        let found = cluster
+            .pools(&pool, false)
+            .await?
+            .live()
+            .pop()
+            .unwrap_or_default()
+            .in_force;
+        let region = found.region(&name).cloned().ok_or_else(|| {
+            Failure::operation(format!("region {name:?} does not exist in pool {pool:?}"))
+                .hint("List the regions with: preau region list")
+        })?;
+        let names = region.settings.bookings.iter().map(|it| &*it.name);
+        let known = name::find(&self.name, names).map(Into::into);
+        Ok((found, region, known))
     }
 }
 
 impl Set {
     /// Returns --at and --ends as a file would have them: without a word that depends on today.
-    fn dated(&self, region: &Region) -> (Option<String>, String) {
-        let zone = Some(&*region.zone).filter(|it| !it.is_empty());
-        let zone = calendar::zone(zone.unwrap_or(DEFAULT_ZONE));
+    fn dated(&self, region: &RegionBudget) -> (Option<String>, String) {
+        let zone = calendar::zone(region.own_zone().unwrap_or(DEFAULT_ZONE));
         let Some((at, zone)) = self.at.as_deref().zip(zone) else {
             return (self.at.clone(), self.ends.clone());
         };
@@ -313,7 +316,7 @@ impl Set {
         )
     }
 
-    fn class(&self, pool: &Pool) -> Result<Option<BookedClass>, Failure> {
+    fn class(&self, pool: &PoolBudget) -> Result<Option<BookedClass>, Failure> {
         let Some(given) = &self.class else {
             return Ok(None);
         };
@@ -346,24 +349,20 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
     (booking.slots, booking.class) = (args.slots, args.class(&pool)?);
     notes.iter().for_each(|it| note(it));
     let listed = Listed::new(&pool, &region, &booking);
-    if listed.state == State::Over {
-        return Err(Failure::usage(format!(
-            "--ends: {} given, expected a time to come",
-            listed.ends
-        )));
-    }
+
     let done = format!(
         "region {:?} has booked {}",
         region.name,
         booking::text(&booking, &region.zone)
     );
     let (mut removed, mut replaced) = (None, None);
-    let decide = |_: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
-        let own = Settings::of_cluster(regions).of(&pool.name, &region.name);
-        replaced = own
-            .booking(&booking.name)
-            .filter(|it| **it != booking)
-            .cloned();
+    let decide = |live: &Live| {
+        let own = live.pool(&pool.name)?.budget.region(&region.name);
+        let own = &own.unwrap_or(&region).settings;
+        if own.booking(&booking.name) == Some(&booking) {
+            return Ok(Vec::new());
+        }
+        replaced = own.booking(&booking.name).cloned();
         replaced.take_if(|it| Listed::new(&pool, &region, it).state == State::Over);
         if let Some(other) = replaced.as_ref().filter(|it| is_unrelated(it, &booking)) {
             return Err(Failure::operation(format!(
@@ -373,15 +372,15 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             ))
             .hint("Choose another name. `preau booking list` shows those that are taken."));
         }
-        removed = makes_room(&pool, &region, &own).filter(|_| known.is_none());
+        removed = makes_room(&pool, &region, own).filter(|_| known.is_none());
         let removal = removed.clone().map(RegionSetting::NoBooking);
         let settings = removal
             .into_iter()
             .chain([RegionSetting::Booking(booking.clone())]);
         let edits = settings.map(|it| EditRegion::new(&pool.name, &region.name, it));
-        Ok((Vec::new(), edits.collect()))
+        Ok(edits.map(Edit::Region).collect())
     };
-    let changed = cluster.edit_pool(&pool.name, decide).await;
+    let changed = cluster.edit_live(&pool.name, decide).await;
     let changed = changed.map_err(say_what_operators_may)?;
     // Operators book for classes, and may not know the names that others have taken.
     if let Some(it) = replaced.filter(|it| it.class.is_some() || booking.class.is_some()) {
@@ -397,7 +396,10 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             "booking {name:?} is over, and was removed: a region has at most {MAX_BOOKINGS}"
         ));
     }
-    if changed.changed && listed.state != State::Coming {
+    if listed.state == State::Over {
+        let name = format!("{:?} of region {:?}", booking.name, region.name);
+        warn(&warnings::past(&pool.name, &name));
+    } else if changed.changed && listed.state != State::Coming {
         warn_of_short_notice(&cluster, &pool, &listed).await;
     }
     warn_of_misfit(&cluster, &pool.name).await;
@@ -423,7 +425,7 @@ fn say_what_operators_may(failure: Failure) -> Failure {
 }
 
 /// Returns a past booking for a class if the region has no room for another. Lessons add up.
-fn makes_room(pool: &Pool, region: &Region, own: &RegionSettings) -> Option<String> {
+fn makes_room(pool: &PoolBudget, region: &RegionBudget, own: &RegionSettings) -> Option<String> {
     let is_over = |it: &&Booking| Listed::new(pool, region, it).state == State::Over;
     let mut over = own.bookings.iter().filter(is_over);
     let found = over.find(|it| it.is_within_guarantee());
@@ -432,7 +434,7 @@ fn makes_room(pool: &Pool, region: &Region, own: &RegionSettings) -> Option<Stri
         .map(|it| it.name.clone())
 }
 
-async fn warn_of_short_notice(cluster: &Cluster, pool: &Pool, it: &Listed) {
+async fn warn_of_short_notice(cluster: &Cluster, pool: &PoolBudget, it: &Listed) {
     if it.class.is_none() || it.on_top {
         let minutes = return_s(pool).div_ceil(60);
         return warn(&format!(
@@ -467,7 +469,7 @@ async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
     })?;
     let done = format!("booking {name:?} of region {:?} removed", region.name);
     let edit = EditRegion::new(&pool.name, &region.name, RegionSetting::NoBooking(name));
-    let changed = cluster.edit(Vec::new(), &[edit], 0).await;
+    let changed = cluster.send([edit], 0).await;
     output.show(&changed.map_err(say_what_operators_may)?, |it| {
         it.text(&done)
     })

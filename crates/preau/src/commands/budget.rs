@@ -1,7 +1,7 @@
 //! `preau budget`: the last changes of the budget, and the way back.
 
 use admin::budget_file::diff::Diff;
-use admin::budget_file::{Budget, live};
+
 use admin::cluster::{self, Cluster};
 use admin::failure::Failure;
 use admin::flag_values::whole;
@@ -10,7 +10,7 @@ use admin::output::{Output, note};
 use clap::Subcommand;
 use serde::Serialize;
 
-use super::apply::Update;
+use super::apply::{Update, fitted};
 
 const NONE: &str = "the cluster has no earlier budget: an undo needs a change after the first \
     budget, and none counts from before a restore";
@@ -44,7 +44,7 @@ struct History {
 /// Go back to the budget before the last change, or to an earlier revision.
 ///
 /// It prints the difference, as `preau apply` does. Leases, overrides, passes and roles stay, and
-/// so does a signal unless `portal_slots` changes. An undo is a change too, so a second one takes
+/// a signal that the change has ended comes back. An undo is a change too, so a second one takes
 /// it back. With --to-revision, operators' bookings for classes stay.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -76,7 +76,7 @@ struct Replaced {
     revision: u64,
     replaced_unix_ms: u64,
     #[serde(flatten)]
-    by: Option<Diff>,
+    by: Diff,
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -88,24 +88,17 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 
 async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
     let now = cluster.live("").await?;
-    let (mut pools, mut settings) = now.budget();
+    let mut budget = now.budget();
     let mut revisions = Vec::new();
     for it in cluster.revisions().await?.iter().rev() {
-        let after = Budget::of_cluster(&pools, settings.clone());
-        live::go_back(&mut pools, &mut settings, it);
-        let mut by = Diff::between(&pools, &[], &after, true).ok();
-        if let Some(diff) = &mut by {
-            diff.add_settings(&settings, &after);
-            // A new entry's date may have passed only since.
-            if diff.is_empty() {
-                diff.add_dates((&pools, &settings), &after);
-            }
-        }
+        let after = budget.clone();
+        budget.go_back(it);
+        let by = Diff::between(&budget, &after);
         revisions.insert(
             0,
             Replaced {
                 revision: it.revision,
-                replaced_unix_ms: it.replaced_unix_ms,
+                replaced_unix_ms: it.replaced_ms,
                 by,
             },
         );
@@ -121,7 +114,7 @@ async fn history(cluster: &Cluster, output: Output) -> Result<(), Failure> {
         |all| {
             let earlier = all.revisions.iter().map(|it| {
                 let (revision, time) = (it.revision, local_text(it.replaced_unix_ms));
-                let change = it.by.as_ref().map_or("too much to list".into(), Diff::text);
+                let change = it.by.text();
                 format!("revision {revision}, until this change at {time}:\n{change}\n\n")
             });
             String::from_iter(earlier) + &format!("the budget is at revision {}", all.revision)
@@ -135,7 +128,7 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         false => args.cluster.cluster_to_change().await?,
     };
     let now = cluster.live("").await?;
-    let (mut pools, mut settings) = now.budget();
+    let mut budget = now.budget();
     let revisions = cluster.revisions().await?;
     let last = revisions.last().ok_or_else(|| Failure::operation(NONE))?;
     let wanted = args.to_revision.unwrap_or(last.revision);
@@ -144,25 +137,28 @@ async fn undo(args: &Undo, output: Output) -> Result<(), Failure> {
         let why = format!("--to-revision: {wanted} given, expected one of {known}");
         return Err(Failure::usage(why).hint("See what they were with: preau budget history"));
     };
-    for it in revisions[at..].iter().rev() {
-        live::go_back(&mut pools, &mut settings, it);
-    }
+    revisions[at..]
+        .iter()
+        .rev()
+        .for_each(|it| budget.go_back(it));
     note(&format!(
         "back to revision {wanted}, which was replaced at {}; change your file too, or the \
          next `preau apply` undoes this",
-        local_text(revisions[at].replaced_unix_ms)
+        local_text(revisions[at].replaced_ms)
     ));
     let update = Update {
         dry_run: args.dry_run,
         prune: true,
-        recover: false,
-        keep_overrides: true,
+
         // A plain undo may be meant for a booking, but lessons of the meantime are no slip.
-        keep_bookings: args.to_revision.is_some(),
+        ends_bookings: args.to_revision.is_none(),
+        undone: &revisions[at..],
+        ..Update::default()
     };
-    let mut budget = Budget::of_cluster(&pools, settings);
-    budget.allow_lowered();
-    let undone = update.run(&cluster, &now, budget, Some(output)).await;
+
+    let undone = update
+        .run(&cluster, &now, &fitted(budget), Some(output))
+        .await;
     // The cure for a refusal may be another change, after which a plain undo means that one.
     undone.inspect_err(|_| {
         note(&format!(

@@ -22,6 +22,7 @@ pub mod region;
 pub mod report;
 pub mod restore;
 mod running;
+mod setting_flags;
 pub mod status;
 pub mod ticket;
 pub mod watch;

@@ -1,7 +1,6 @@
 //! `preau pass`: codes that give a group its class without a login.
 
-use admin::budget_file::settings::Settings;
-use admin::cluster::{self, Cluster, Names};
+use admin::cluster::{self, Cluster, Live, Names};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end, whole};
 use admin::output::calendar::local_time;
@@ -161,7 +160,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                 .map(v1::Edit::from)
                 .into_iter()
                 .chain([change.into()]);
-            let changed = cluster.send(edits.collect(), 0).await?;
+            let changed = cluster.send(edits, 0).await?;
             output.show(&changed, |changed| changed.text(&done))
         }
     }
@@ -189,8 +188,8 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
         until_unix_s: until.unix_s(),
         max_users: args.most,
     };
-    let decide = |known: Option<&v1::Pool>| {
-        let passes = known.into_iter().flat_map(|pool| &pool.passes);
+    let decide = |live: &Live| {
+        let passes = live.listed.iter().flat_map(|pool| &pool.passes);
         let named = passes.filter_map(|it| it.pass.as_ref().filter(|it| it.name == args.name));
         match named.min_by_key(|it| (it.region != pass.region, !it.region.is_empty())) {
             Some(same) if same.region == pass.region => return Err(exists(same)),
@@ -203,12 +202,10 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
             }
             _ => {}
         }
-        Ok(vec![Change::SetPass(v1::SetPass {
-            pool: pool.clone(),
-            pass: Some(pass.clone()),
-        })])
+        let (pool, pass) = (pool.clone(), pass.clone().into());
+        Ok(vec![quota::Change::SetPass { pool, pass }.into()])
     };
-    let outcome = cluster.change_pool(&pool, decide).await;
+    let outcome = cluster.edit_live(&pool, decide).await;
     outcome.map_err(
         |it| match it.is(Reason::NotAllowed) && args.region.is_none() {
             true => it.hint("The operator of a region adds --region with its name."),
@@ -241,7 +238,10 @@ async fn is_booked(
         return Ok(false);
     }
     let read = cluster.pools(pool, false).await?;
-    let own = Settings::of_cluster(&read.regions).of(pool, region);
+    let own = read.regions.iter().find(|it| it.name == region);
+    let own = own
+        .map(v1::RegionDetails::known_settings)
+        .unwrap_or_default();
     let mut classes = own.bookings.iter().filter_map(|it| it.class.as_ref());
     Ok(classes.any(|it| it.name == class))
 }

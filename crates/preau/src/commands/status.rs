@@ -201,7 +201,11 @@ fn text(all: &Diagnosed) -> String {
             }
         }
         text += &format!("\n\n{pools}\n\n{regions}{}", limits_text(&all.limits));
-        let short = shortages(&budget.pools, &all.limits);
+        let short = [
+            shortages(&budget.pools, &all.limits),
+            admin::diagnosis::bindings(&all.limits),
+        ]
+        .concat();
         if !short.is_empty() && !status.stale {
             text += &format!("\n\n{}", short.join("\n"));
         }

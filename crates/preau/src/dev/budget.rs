@@ -1,43 +1,34 @@
 //! The budget that `preau dev` loads, at the scale and speed of the simulation.
 
-use admin::budget_file::Budget;
+use admin::budget_file;
 use admin::failure::Failure;
+use quota::Budget;
 use quota::limits::NEW_USERS_PER_MINUTE;
-use quota::{EditRegion, RegionSetting};
 
 const FRANCE: &str = include_str!("../../../../deploy/france.toml");
 
 /// Reads the budget file at `path`, or the budget for France.
 pub fn read(path: Option<&str>) -> Result<Budget, Failure> {
     match path {
-        Some(path) => Budget::read(path),
-        None => Budget::parse(FRANCE)
+        Some(path) => budget_file::read(path),
+        None => budget_file::parse(FRANCE)
             .map_err(|why| Failure::operation(format!("the built-in budget is wrong: {why}"))),
     }
 }
 
-/// Returns the lending limits, rates and bookings of the budget's regions.
-pub fn settings(budget: &Budget) -> Vec<EditRegion> {
+/// Returns the edits that create the budget's pools.
+pub fn edits(budget: &Budget) -> Vec<quota::Edit> {
     let pools = budget.pools.iter();
-    let regions = pools.flat_map(|pool| pool.regions.iter().map(move |it| (&pool.name, &it.name)));
-    let edits = |(pool, region): (&String, &String)| {
-        budget.settings.edits(&Default::default(), pool, region)
-    };
-    regions.flat_map(edits).collect()
-}
-
-fn change_settings(budget: &mut Budget, change: impl Fn(RegionSetting) -> RegionSetting) {
-    for mut edit in settings(budget) {
-        edit.setting = change(edit.setting);
-        budget.settings.set(edit);
-    }
+    pools
+        .flat_map(|it| it.edits(None, admin::zone::now_s()))
+        .collect()
 }
 
 /// Says what [`speed_up`] will remove, if anything.
 pub fn left_out(budget: &Budget) -> Option<&'static str> {
-    let is_booking = |it: &EditRegion| matches!(it.setting, RegionSetting::Booking(_));
+    let mut regions = budget.pools.iter().flat_map(|it| &it.regions);
     let has_calendar = budget.pools.iter().any(|it| !it.calendar.is_empty());
-    (has_calendar || settings(budget).iter().any(is_booking)).then_some(
+    (has_calendar || regions.any(|it| !it.settings.bookings.is_empty())).then_some(
         "the demo leaves out the budget's calendar and bookings, which follow the real clock; \
          --no-load keeps them",
     )
@@ -45,24 +36,19 @@ pub fn left_out(budget: &Budget) -> Option<&'static str> {
 
 /// Divides the budget's slots by `scale`. Nominals are rounded down, so that they still fit into the capacity.
 pub fn scale_down(budget: &mut Budget, scale: u64) {
-    let fewer = |users: Option<u64>| users.map(|it| (it / scale).max(1));
-    change_settings(budget, |setting| match setting {
-        RegionSetting::LendingLimit(most) => RegionSetting::LendingLimit(most.map(|it| it / scale)),
-        RegionSetting::NewUsersPerMinute(most) => RegionSetting::NewUsersPerMinute(fewer(most)),
-        RegionSetting::Booking(mut it) => match it.slots.map(|slots| slots / scale) {
-            Some(0) => RegionSetting::NoBooking(it.name),
-            slots => {
-                it.slots = slots;
-                RegionSetting::Booking(it)
-            }
-        },
-        other => other,
-    });
     for pool in &mut budget.pools {
         pool.capacity /= scale;
+        pool.by_hand = pool.by_hand.map(|it| (it.0 / scale, it.1));
         for region in &mut pool.regions {
-            region.terms.nominal /= scale;
-            region.terms.ceiling = region.terms.ceiling.map(|most| most.div_ceil(scale));
+            region.nominal /= scale;
+            region.ceiling = region.ceiling.map(|most| most.div_ceil(scale));
+            let own = &mut region.settings;
+            own.lending_limit = own.lending_limit.map(|it| it / scale);
+            own.new_users_per_minute = own.new_users_per_minute.map(|it| (it / scale).max(1));
+            own.bookings.retain_mut(|it| {
+                it.slots = it.slots.map(|slots| slots / scale);
+                it.slots != Some(0)
+            });
             region.reserve /= scale;
             region
                 .holders
@@ -77,25 +63,21 @@ pub fn scale_down(budget: &mut Budget, scale: u64) {
 /// clock, not the simulated one.
 pub fn speed_up(budget: &mut Budget, speed: u64) {
     let faster = |users: u64| (users * speed).min(*NEW_USERS_PER_MINUTE.end());
-    change_settings(budget, |setting| match setting {
-        RegionSetting::NewUsersPerMinute(most) => {
-            RegionSetting::NewUsersPerMinute(most.map(faster))
-        }
-        RegionSetting::Booking(it) => RegionSetting::NoBooking(it.name),
-        other => other,
-    });
     let speed = u32::try_from(speed).unwrap_or(u32::MAX);
     for pool in &mut budget.pools {
         pool.calendar.clear();
-        let limit = |seconds: Option<u32>| seconds.map(|seconds| (seconds / speed).max(1));
-        pool.rules.priority_after_s = limit(pool.rules.priority_after_s);
-        pool.rules.reclaim_after_s = limit(pool.rules.reclaim_after_s);
-        if let Some(session) = &mut pool.rules.session {
-            session.max_s = limit(session.max_s);
-            session.idle_s = limit(session.idle_s);
-            session.when_waiting_s = limit(session.when_waiting_s);
-            session.warning_s /= speed;
+        for own in pool.regions.iter_mut().map(|it| &mut it.settings) {
+            own.new_users_per_minute = own.new_users_per_minute.map(faster);
+            own.bookings.clear();
         }
+        let limit = |seconds: Option<u32>| seconds.map(|seconds| (seconds / speed).max(1));
+        pool.rules.priority_after_s = (pool.rules.priority_after_s / speed).max(1);
+        pool.rules.reclaim_after_s = limit(pool.rules.reclaim_after_s);
+        let session = &mut pool.rules.session;
+        session.max_s = limit(session.max_s);
+        session.idle_s = limit(session.idle_s);
+        session.when_waiting_s = limit(session.when_waiting_s);
+        session.warning_s /= speed;
     }
 }
 
@@ -110,7 +92,7 @@ mod tests {
             scale_down(&mut budget, scale);
             let pool = &budget.pools[0];
             assert_eq!(pool.capacity, 4_000_000 / scale);
-            let set = pool.regions.iter().map(|r| r.terms.nominal + r.reserves());
+            let set = pool.regions.iter().map(|r| r.nominal + r.reserves());
             assert!(set.sum::<u64>() <= pool.capacity);
         }
     }

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use admin::budget_file::Budget;
 use admin::failure::Failure;
 use admin::output::Output;
 use client::queue::Accuracy;
 use client::{Holder, Nodes};
 use preau_console::{Began, Demo};
+use quota::Budget;
 
 use super::monitor::{Monitor, Sample};
 use super::morning::{self, Pupils};

@@ -13,13 +13,13 @@ mod users;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use admin::budget_file::Budget;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::{Output, note, print_line};
 use client::Options;
 use preau_console::{Began, Console};
+use quota::Budget;
 
 use crate::local::embedded::Embedded;
 use crate::local::{FIRST_PORT, Home, Ports};
@@ -135,9 +135,7 @@ async fn play(
 ) -> Result<(), Failure> {
     let cluster = Cluster::new(&addresses, Options::default(), CONFIGURE_TIMEOUT)
         .map_err(|e| Failure::operation(e.to_string()))?;
-    cluster
-        .edit(budget.changes(), &budget::settings(budget), 0)
-        .await?;
+    cluster.send(budget::edits(budget), 0).await?;
     let began = Began::default();
     let demo = load.as_ref().map(|load| load.demo(began.clone()));
     let settings = preau_console::Settings {
@@ -186,9 +184,7 @@ pub async fn simulate(
     let load = Load::new(&budget, SCALE, SPEED, 1)?;
     let cluster = Cluster::new(&addresses, Options::default(), CONFIGURE_TIMEOUT)
         .map_err(|e| Failure::operation(e.to_string()))?;
-    cluster
-        .edit(budget.changes(), &budget::settings(&budget), 0)
-        .await?;
+    cluster.send(budget::edits(&budget), 0).await?;
     let figures = load
         .run(addresses, Pages::default(), Output::Json, end)
         .await?;

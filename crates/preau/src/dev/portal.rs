@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use crate::crowd::{Crowd, Running};
-use admin::budget_file::Budget;
+
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use axum::Router;
@@ -57,10 +57,10 @@ pub struct Portal {
 impl Portal {
     /// Starts both on loopback, and sends `crowd` simulated browsers.
     pub async fn start(cluster: &Cluster, crowd: usize) -> Result<Self, Failure> {
-        let budget = Budget::parse(BUDGET).map_err(|why| {
+        let budget = admin::budget_file::parse(BUDGET).map_err(|why| {
             Failure::operation(format!("the demo portal's budget is wrong: {why}"))
         })?;
-        cluster.configure(budget.changes(), 0).await?;
+        cluster.send(super::budget::edits(&budget), 0).await?;
         let (site, address) = serve_site().await?;
         let mut config = Config::new("portal", "here", cluster.addresses());
         let [keys, secret] =

@@ -42,7 +42,7 @@ impl Entry {
         Some(match self.when.split(' ').collect::<Vec<_>>()[..] {
             [days, time, zone] => When::Weekly(v1::Weekly {
                 days: input::days::parse(days)?,
-                minute: parse_minute(time)?,
+                minute: parse_minute(time)?.into(),
                 zone: if zone == "local" { "" } else { zone }.into(),
             }),
             // One hour of each year comes twice, and only the number tells them apart.

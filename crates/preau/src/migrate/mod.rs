@@ -57,10 +57,10 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         let why = "the cluster has pools already, so it can't tell which slots are still in use";
         return Err(Failure::operation(why).hint("Migrate into a new cluster."));
     }
-    cluster.configure(changes, now.revision).await?;
+    cluster.send(changes, now.revision).await?;
     let later = export.later_changes(now_s);
     if !later.is_empty() {
-        cluster.configure(later, 0).await?;
+        cluster.send(later, 0).await?;
     }
     let pools = &export.pools;
     let migrated = Migrated {

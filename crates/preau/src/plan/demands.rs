@@ -1,10 +1,10 @@
 //! The plan file: one capacity, and regions with their demands.
 
-use admin::budget_file::Terms;
+use admin::budget_file::keys;
 use admin::output::{counted, row, table, thousands};
 use admin::toml_file::TomlTable;
 use quota::limits::{MAX_REGIONS_PER_POOL, MAX_SLOTS};
-use quota::{RegionRequest, share};
+use quota::{RegionBudget, RegionRequest, Setting, share};
 use serde::Serialize;
 
 /// Columns that the table of every plan begins with.
@@ -30,7 +30,7 @@ struct Region {
     /// Without the users of closed classes, who need no slots until these open.
     demand: u64,
     held: Option<u64>,
-    terms: Terms,
+    terms: RegionBudget,
 }
 
 /// Result of the sharing rules.
@@ -126,7 +126,16 @@ impl Region {
     fn take(table: &mut TomlTable<'_>) -> Result<Self, String> {
         let name = table.required_name()?;
         table.set_name(format!("region {name:?}"));
-        let terms = Terms::take_with(table.number("nominal", 0..=MAX_SLOTS)?.unwrap_or(0), table)?;
+        let mut terms = RegionBudget {
+            nominal: table.number("nominal", 0..=MAX_SLOTS)?.unwrap_or(0),
+            ..RegionBudget::default()
+        };
+        keys::take(
+            table,
+            [Setting::Ceiling, Setting::Weight].into_iter(),
+            &mut terms,
+        )?;
+        terms.check().map_err(|it| table.refused(&it))?;
         let demand = table.required_number("demand", 0..=MAX_SLOTS)?;
         let closed = table.number("closed", 0..=demand)?.unwrap_or(0);
         Ok(Self {

@@ -7,7 +7,7 @@ mod suggestion;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::budget_file::{Budget, Pool};
+use admin::budget_file::{self, warnings};
 use admin::cluster;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_moment, parse_time};
@@ -15,11 +15,11 @@ use admin::output::time::zoned_text;
 use admin::output::{Output, counted, note, table, thousands, warn};
 use admin::toml_file;
 use admin::week::Week;
-use calendar::Calendar;
+use calendar::{Calendar, plan};
 use input::{name, number};
 use jiff::Timestamp;
 use quota::limits::MAX_SLOTS;
-use quota::{Mode, PoolView, RegionView, State};
+use quota::{Budget, Mode, PoolBudget, PoolView, RegionView, State};
 use serde::Serialize;
 
 use demands::{Demands, HEADINGS};
@@ -134,18 +134,19 @@ struct Granted {
 }
 
 enum File {
-    Budget(Budget),
+    /// With the notes on how it was read.
+    Budget((Budget, Vec<String>)),
     Plan(Demands),
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let parse = |text: &str| match Demands::parse(text)? {
         Some(demands) => Ok(File::Plan(demands)),
-        None => Budget::parse_in(text, Some(toml_file::folder(&args.file))).map(File::Budget),
+        None => budget_file::parse_in(text, Some(toml_file::folder(&args.file))).map(File::Budget),
     };
     let has_flags = args.pool.is_some() || args.at.is_some() || !args.demand.is_empty();
     match toml_file::load(Some(&args.file), parse)? {
-        File::Budget(budget) => plan_budget(&budget, args, output).await,
+        File::Budget((budget, notes)) => plan_budget((&budget, &notes), args, output).await,
         File::Plan(_) if args.from.is_some() => Err(Failure::usage(
             "--from: a plan file given, expected a budget file",
         )),
@@ -159,27 +160,28 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     }
 }
 
-async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(), Failure> {
+async fn plan_budget(
+    (budget, notes): (&Budget, &[String]),
+    args: &Args,
+    output: Output,
+) -> Result<(), Failure> {
     let at_s = args.at.as_ref().map(TypedTime::unix_s);
     let state = configured(budget, at_s).map_err(Failure::usage)?;
     let pool = find_pool(&state, args.pool.as_deref()).map_err(Failure::usage)?;
     if let Some(from) = &args.from {
-        budget.print_notes();
+        notes.iter().for_each(|it| note(it));
         let period = (from, args.to.as_ref());
         return recorded::run(&args.cluster.cluster()?, budget, &pool.name, period, output).await;
     }
     let regions = state.regions(&pool.name);
     let demands = demands_by_name(&args.demand.concat(), &pool, &regions)?;
     let plan = Plan::new(&state, &pool, &regions, demands, at_s).map_err(Failure::usage)?;
-    budget.print_notes();
+    notes.iter().for_each(|it| note(it));
     if let Some(at) = &args.at {
         at.print_reading("--at");
     }
-    [budget.past_bookings(), budget.clashes()]
-        .concat()
-        .iter()
-        .for_each(|it| warn(it));
-    for why in budget.shortfalls() {
+    warnings::of(budget).iter().for_each(|it| warn(it));
+    for why in plan::short_bookings(budget, admin::zone::now_s()) {
         warn(&format!("a booking won't get all its slots: {why}"));
     }
     if args.week {
@@ -190,7 +192,7 @@ async fn plan_budget(budget: &Budget, args: &Args, output: Output) -> Result<(),
         .iter()
         .find(|it| args.week && it.name == pool.name)
     {
-        Some(pool) => show_week(budget, pool, &state, at_s, output),
+        Some(pool) => show_week(pool, &state, at_s, output),
         None => output.show(&plan, Plan::table),
     }
 }
@@ -248,8 +250,7 @@ fn configured(budget: &Budget, at_s: Option<i64>) -> Result<State, String> {
             "--at: {given} given, expected at most a year from now"
         ));
     }
-    budget.check_bookings()?;
-    budget.state_at(at_s)
+    plan::state_at(&budget.pools, at_s).map_err(|it| it.to_string())
 }
 
 /// Notes the entries of the week that share a place and a time with another.
@@ -268,8 +269,7 @@ fn note_ties(state: &State, pool: &str, at_s: Option<i64>) {
 
 /// Shows the seven days from `--at` or from now.
 fn show_week(
-    budget: &Budget,
-    pool: &Pool,
+    pool: &PoolBudget,
     state: &State,
     at_s: Option<i64>,
     output: Output,
@@ -278,20 +278,19 @@ fn show_week(
     let unbooked = state.at_once(&pool.name, &vec![0; views.len()]);
     let unbooked = BTreeMap::from_iter(views.iter().map(|it| &it.name).zip(unbooked));
     let regions = pool.regions.iter().map(|it| {
-        let is_lent = unbooked.get(&it.name) < Some(&it.terms.nominal);
-        let to_book = if is_lent { it.terms.nominal } else { 0 };
+        let is_lent = unbooked.get(&it.name) < Some(&it.nominal);
+        let to_book = if is_lent { it.nominal } else { 0 };
         // A lone region lends to no other.
-        (&*it.name, &*it.zone, (views.len() > 1).then_some(to_book))
+        (
+            &*it.name,
+            &*it.zone,
+            &*it.settings.bookings,
+            (views.len() > 1).then_some(to_book),
+        )
     });
     let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
     output.show(
-        &Week::with_guarantees(
-            &pool.name,
-            regions,
-            &pool.calendar,
-            &budget.settings,
-            from_s,
-        ),
+        &Week::with_guarantees(&pool.name, regions, &pool.calendar, from_s),
         Week::text,
     )
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use admin::budget_file::Budget;
 use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::TypedTime;
 use admin::output::{Output, counted, note, table, thousands};
 use api::v1;
-use api::v1::calendar_entry::Action;
+use quota::Budget;
+
 use calendar::bookings::begun;
 use quota::{LimitedBy, RegionView, State, Timetable};
 use serde::Serialize;
@@ -79,11 +79,11 @@ pub async fn run(
     }
     let mut file = file.clone();
     file.pools.retain(|it| it.name == pool);
-    file.respell(&cluster.names(false).await?)
+    admin::budget_file::respell(&mut file, &cluster.names(false).await?)
         .iter()
         .for_each(|it| note(it));
     let pool = file.pools[0].clone();
-    let mut trials = [cluster.usual_budget(&pool.name).await?, file].map(Trial::new);
+    let mut trials = [cluster.live(&pool.name).await?.budget(), file].map(Trial::new);
     let until_s = to.map_or(0, TypedTime::unix_s);
     let mut recorded = cluster.minutes(&pool.name, from.unix_s(), until_s).await?;
     let (mut demands, mut minutes) = (BTreeMap::<String, Demand>::new(), 0);
@@ -131,7 +131,7 @@ impl Trial {
     fn new(mut budget: Budget) -> Self {
         for pool in &mut budget.pools {
             pool.calendar
-                .retain(|it| matches!(it.action, Some(Action::SetCapacity(_))));
+                .retain(|it| matches!(it.action, quota::Action::SetCapacity(_)));
         }
         Self {
             budget,
@@ -143,7 +143,8 @@ impl Trial {
     }
 
     fn advance(&mut self, name: &str, now_s: i64) -> Result<(), String> {
-        let state = self.budget.state_at(Some(now_s))?;
+        let state = calendar::plan::state_at(&self.budget.pools, Some(now_s))
+            .map_err(|it| it.to_string())?;
         let timetable = state.timetable(name).unwrap_or_default();
         self.until_s = calendar::next_change(&timetable, now_s).unwrap_or(i64::MAX);
         self.terms = state.pool(name).map(|pool| {

@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use admin::budget_file::{Pool, Region};
 use admin::output::calendar::days_text;
 use jiff::Timestamp;
-use quota::{RegionRequest, share};
+use quota::{PoolBudget, RegionBudget, RegionRequest, share};
 use serde_json::json;
 
 /// Bookings begin and end on a quarter of an hour.
 const QUARTER_S: i64 = 15 * 60;
 /// A school week.
 const ENOUGH_QUARTERS: usize = 5 * 24 * 4;
-const WEEKDAYS: u32 = 0b1_1111;
+const WEEKDAYS: u8 = 0b1_1111;
 
 /// A region's highest demand in each quarter of an hour, by its start.
 #[derive(Debug, Default)]
@@ -34,7 +33,7 @@ impl Demand {
 
     /// Returns the days of the week, and the minutes of the day, in which the demand climbs to the
     /// nominal. Once a region has its slots, it keeps them without a booking.
-    fn climb(&self, region: &Region, nominal: u64) -> Option<(u32, i32, i32)> {
+    fn climb(&self, region: &RegionBudget, nominal: u64) -> Option<(u8, i32, i32)> {
         let zone =
             calendar::zone(&region.zone).or_else(|| calendar::zone(calendar::DEFAULT_ZONE))?;
         let mut days = BTreeMap::<_, Vec<_>>::new();
@@ -71,13 +70,9 @@ impl Demand {
 
 /// Shares out the nominals that the regions have, or the pool if they have none. A region gives up
 /// only slots beyond its peak and a fifth, so a borrower gains nothing from a region that waited.
-fn suggested_nominals(pool: &Pool, seen: &[(&Region, &Demand)]) -> Vec<u64> {
-    let promised = pool
-        .regions
-        .iter()
-        .map(|it| it.terms.nominal + it.reserves());
-    let slots = match seen.iter().map(|it| it.0.terms.nominal).sum() {
-        0 => pool.capacity.saturating_sub(promised.sum()),
+fn suggested_nominals(pool: &PoolBudget, seen: &[(&RegionBudget, &Demand)]) -> Vec<u64> {
+    let slots = match seen.iter().map(|it| it.0.nominal).sum() {
+        0 => pool.capacity.saturating_sub(pool.promised()),
         owned => owned,
     };
     let mut requests = Vec::from_iter(seen.iter().map(|(region, demand)| {
@@ -87,9 +82,9 @@ fn suggested_nominals(pool: &Pool, seen: &[(&Region, &Demand)]) -> Vec<u64> {
                 .most()
                 .saturating_add(demand.most().div_ceil(5))
                 .min(slots),
-            nominal: region.terms.nominal,
-            ceiling: region.terms.ceiling,
-            weight: region.terms.weight,
+            nominal: region.nominal,
+            ceiling: region.ceiling,
+            weight: region.weight,
         }
     }));
     // Slots that no region needs stay with their owners.
@@ -100,7 +95,7 @@ fn suggested_nominals(pool: &Pool, seen: &[(&Region, &Demand)]) -> Vec<u64> {
 }
 
 /// Returns the lines for a pool of the file.
-pub fn text(pool: &Pool, demands: &BTreeMap<String, Demand>) -> String {
+pub fn text(pool: &PoolBudget, demands: &BTreeMap<String, Demand>) -> String {
     let seen = pool
         .regions
         .iter()

@@ -3,20 +3,21 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use admin::budget_file::{Pool, Region};
-use admin::capacity::own_edits;
+use admin::budget_file::new_region;
 use admin::cluster::{Cluster, Live, request_id};
 use admin::diagnosis::{Outcome, Survey};
-use admin::emergency::usual_capacity;
+use admin::zone::now_s;
+use calendar::plan;
+
 use admin::failure::Failure;
 use admin::output::{note, thousands, warn};
 use api::v1;
-use api::v1::change::Change;
+
 use quota::limits::MAX_SLOTS;
-use quota::{EditPool, EditRegion, LOST_CLUSTER, PoolEdit};
+use quota::{LOST_CLUSTER, Layer, Place, PoolBudget, SessionRules, Setting};
 
 /// Limits of a new pool's sessions, as in `deploy/france.toml`.
-const SESSION: v1::SessionRules = v1::SessionRules {
+const SESSION: SessionRules = SessionRules {
     max_s: Some(7_200),
     idle_s: Some(1_200),
     when_waiting_s: Some(2_400),
@@ -62,39 +63,36 @@ pub async fn load(
 ) -> Result<u64, Failure> {
     let mut in_force = capacity;
     let decide = |live: &Live| {
-        let (mut changes, own) = (Vec::new(), live.budget().0.pop());
-        let found = live.pools.first();
-        match found {
-            None => {
-                let mut new = Pool::new(pool, capacity);
-                new.rules.session = Some(SESSION);
-                changes = new.changes(None);
-            }
-            Some(_) if is_new => {
-                changes.push(Change::SetCapacity(v1::SetCapacity {
-                    pool: pool.into(),
-                    capacity,
-                }));
-            }
-            Some(found) => in_force = usual_capacity(found),
-        }
-        let regions = own.map(|it| it.regions).unwrap_or_default();
-        let from = regions
-            .iter()
-            .find(|it| it.name == region)
-            .map(Region::from);
-        let mut own = from.clone().unwrap_or_else(|| Region::new(region));
+        let known = live.pools.first();
+        let mut to = known.map_or_else(|| new_pool(pool, capacity), |it| it.budget.clone());
+        in_force = known
+            .filter(|_| !is_new)
+            .map_or(capacity, |it| it.usual_capacity());
+        let is_missing = to.region(region).is_none();
+        to.regions.extend(is_missing.then(|| new_region(region)));
         // A lone region gets the whole capacity as its nominal.
-        if regions.iter().all(|it| it.name == region) && (is_new || from.is_none()) {
-            let most = own.terms.ceiling.unwrap_or(in_force);
-            own.terms.nominal = in_force.saturating_sub(own.reserves()).min(most);
+        if let [own] = &mut to.regions[..]
+            && (is_new || is_missing)
+        {
+            let room = if is_new { capacity } else { to.capacity };
+            own.nominal = room
+                .saturating_sub(own.reserves())
+                .min(own.ceiling.unwrap_or(room));
         }
-        changes.extend(own.changes(pool, from.as_ref()));
-        Ok(own_edits(live, is_new.then_some(capacity), changes))
+        Ok(match known {
+            Some(known) if is_new => plan::set_capacity(known, to, capacity, now_s()),
+            _ => to.edits(known.map(|it| &it.budget), now_s()),
+        })
     };
     let cluster = cluster.with_comment("preau run")?;
     cluster.edit_live(pool, decide).await?;
     Ok(in_force)
+}
+
+fn new_pool(name: &str, capacity: u64) -> PoolBudget {
+    let mut pool = PoolBudget::new(name);
+    (pool.capacity, pool.rules.session) = (capacity, SESSION);
+    pool
 }
 
 /// Says so if an operator has changed the capacity since it was `given` by the flag.
@@ -117,10 +115,14 @@ pub async fn set_rate(
     (pool, region): (&str, &str),
     users: Option<u64>,
 ) -> Result<(), Failure> {
-    let own = EditPool::new(pool, PoolEdit::Own).into();
-    let edits = vec![own, EditRegion::rate(pool, region, users).into()];
+    let decide = |live: &Live| {
+        let set = live
+            .pool(pool)?
+            .change(&Place::region(region), Layer::Budget);
+        Ok(vec![set.with(Setting::NewUsersPerMinute, users).into()])
+    };
     let cluster = cluster.with_comment("preau run")?;
-    cluster.send(edits, 0).await.map(drop)
+    cluster.edit_live(pool, decide).await.map(drop)
 }
 
 /// Waits until the cluster has heard of the gate. The first user then finds the portal open, and

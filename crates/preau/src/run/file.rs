@@ -1,20 +1,18 @@
 //! `preau run --budget`: applies a file in the only moment in which the gate is not connected.
 
-use admin::budget_file::diff::Diff;
-use admin::budget_file::{Budget, Pool};
-use admin::cluster::{Cluster, Names, request_id};
+use admin::budget_file;
+use admin::cluster::{Cluster, request_id};
 use admin::failure::Failure;
 use admin::output::note;
 use api::status::Reason;
 use api::v1;
+use quota::Budget;
 
-use crate::commands::apply::Update;
+use crate::commands::apply::{Update, fitted};
 
 /// Reads a file, which must have the gate's region.
 pub fn read(path: &str, gate: &gate::Config) -> Result<Budget, Failure> {
-    let file = Budget::read(path)?;
-    file.check_bookings()
-        .map_err(|why| Failure::usage(format!("{path}: {why}")))?;
+    let file = budget_file::read(path)?;
     let (pool, region) = (&gate.pool, &gate.region);
     let own = file.pools.iter().filter(|it| it.name == *pool);
     if own.flat_map(|it| &it.regions).all(|it| it.name != *region) {
@@ -31,33 +29,28 @@ pub async fn apply(
     gate: &gate::Config,
 ) -> Result<(), Failure> {
     let cluster = cluster.with_comment("preau run")?;
-    let names = Names(cluster.pools("", false).await?.pools);
-    file.respell(&names).iter().for_each(|it| note(it));
+    let live = cluster.live("").await?;
+    let (update, now) = (Update::default(), fitted(live.budget()));
+    budget_file::respell(&mut file, &live.names())
+        .iter()
+        .for_each(|it| note(it));
     // Before any session ends for it.
-    Diff::between(&names.0, &[], &file, false).map_err(|why| {
+    update.complete(&file, &now).map_err(|why| {
         let why = format!("--budget: {}", why.problem_and_hint().0);
         Failure::usage(why).hint("Begin with the file that `preau export` writes.")
     })?;
-    let classes = |pools: &[Pool]| {
-        let own = pools.iter().filter(|it| it.name == gate.pool);
+    let classes = |budget: &Budget| {
+        let own = budget.pool(&gate.pool).into_iter();
         Vec::from_iter(
             own.flat_map(|it| &it.rules.classes)
                 .map(|it| it.name.clone()),
         )
     };
-    if !classes(&file.pools).starts_with(&classes(&Vec::from_iter(names.0.iter().map(Pool::from))))
-    {
+    if !classes(&file).starts_with(&classes(&now)) {
         end_lease(&cluster, gate).await?;
     }
     let live = cluster.live("").await?;
-    let update = Update {
-        dry_run: false,
-        prune: false,
-        recover: false,
-        keep_overrides: true,
-        keep_bookings: true,
-    };
-    update.run(&cluster, &live, file, None).await
+    update.run(&cluster, &live, &file, None).await
 }
 
 /// The lease and its file know the classes by their positions.

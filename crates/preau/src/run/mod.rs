@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use admin::cluster::Cluster;
-use admin::emergency::{of_regions, usual_capacity};
+
 use admin::failure::Failure;
 use admin::flag_values::whole;
 use admin::output::pools::Pools;
@@ -185,7 +185,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 async fn start(
     args: &Args,
     config: gate::Config,
-    (data, last, file): (&Data, Option<LastStart>, Option<admin::budget_file::Budget>),
+    (data, last, file): (&Data, Option<LastStart>, Option<quota::Budget>),
     (node, admins): (SocketAddr, Admins),
     output: Output,
 ) -> Result<(Gate, Console), Failure> {
@@ -198,20 +198,16 @@ async fn start(
         .is_none_or(|last| last.capacity != args.capacity);
     let mut capacity = budget::load(&cluster, (&pool, &region), args.capacity, is_new).await?;
     if let Some(mut file) = file {
-        if args.new_users_per_minute.is_some() {
-            file.settings.set(quota::EditRegion::rate(
-                &pool,
-                &region,
-                args.new_users_per_minute,
-            ));
+        let pools = file.pools.iter_mut().filter(|it| it.name == pool);
+        for own in pools
+            .flat_map(|it| &mut it.regions)
+            .filter(|it| it.name == region)
+        {
+            let rate = &mut own.settings.new_users_per_minute;
+            *rate = args.new_users_per_minute.or(*rate);
         }
         file::apply(&cluster, file, &config).await?;
-        capacity = cluster
-            .pools(&pool, false)
-            .await?
-            .pools
-            .first()
-            .map_or(capacity, usual_capacity);
+        capacity = cluster.live(&pool).await?.pool(&pool)?.usual_capacity();
     } else {
         budget::note_changed_capacity(&pool, args.capacity, capacity);
         if last.and_then(|it| it.new_users_per_minute) != args.new_users_per_minute {
@@ -228,7 +224,10 @@ async fn start(
     let warnings = gate.check_up().await;
     budget::wait_for_gate(&cluster, &pool, observe).await?;
     let read = cluster.pools(&pool, false).await?;
-    let is_regional = read.pools.iter().any(|it| !of_regions(it).is_empty());
+    let is_regional = read
+        .live()
+        .iter()
+        .any(|it| it.of_regions().next().is_some());
     let live = Pools::from(read).pools.pop();
     let live = live.ok_or_else(|| Failure::operation(format!("pool {pool:?} is gone")))?;
     let console = start_console(cluster, args.console_port, admins.clone(), data).await?;

@@ -1,8 +1,11 @@
-//! Checks the reference of the budget file, which is mostly written by hand.
+//! Checks the reference of the budget file, and makes its tables of settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin::budget_file::class_options::{OPTIONS, named};
+
+use admin::budget_file::keys;
+use quota::{Kind, Setting};
 
 use crate::markdown::{table, with_separators};
 use crate::pages::page;
@@ -34,6 +37,83 @@ const TABLES: [(&str, &str); 9] = [
         "[[pool.region]]\nname = \"a\"\nnominal = 0\n[[pool.region.holder]]\nname = \"a\"\nreserve = 1",
     ),
 ];
+
+pub fn table_of_pools() -> String {
+    let others = [
+        ("session", "Time limits of sessions."),
+        (
+            "class",
+            "Priority classes. Without any, the pool has the class `everyone`.",
+        ),
+        ("calendar", "Changes at set times."),
+        ("booking", "Slots that are free for a region at set times."),
+        ("region", "Regions."),
+        (
+            "school_calendar",
+            "A file or a list of files with [the holidays](#school-days) of all regions, relative to the budget file.",
+        ),
+    ];
+    table_of_settings(
+        Some("pool"),
+        keys::in_table(Setting::of_pools(), ""),
+        &others,
+    )
+}
+
+pub fn table_of_sessions() -> String {
+    table_of_settings(None, keys::in_table(Setting::of_pools(), "session"), &[])
+}
+
+pub fn table_of_regions() -> String {
+    let others = [
+        (
+            "school_zone",
+            "Its zone, académie, département or territory in [the school calendar](#school-days), and its school levels if it has only some: `\"A\"`, `\"Rennes\"`, `\"Zone B, lycées\"`. By default, the region's name.",
+        ),
+        (
+            "school_calendar",
+            "A file or a list of files with its holidays, besides those of the pool.",
+        ),
+        ("holder", "Front-ends with a reserve of their own."),
+    ];
+    table_of_settings(Some("region"), Setting::of_regions(), &others)
+}
+
+/// `others` are the keys that are no settings, with their meanings.
+fn table_of_settings(
+    named: Option<&str>,
+    all: impl Iterator<Item = Setting>,
+    others: &[(&str, &str)],
+) -> String {
+    let name = named
+        .map(|it| ["`name`", "required", "", &format!("Name of the {it}.")].map(str::to_owned));
+    let settings = all.map(|setting| {
+        let it = setting.declared();
+        let default = match keys::toml(setting, &setting.default_value()) {
+            _ if it.is_required => "required".into(),
+            Some(value) => value.to_string(),
+            None => keys::unset(setting).into(),
+        };
+        let mut range = keys::expected(setting).replace("a whole number, ", "");
+        if let Kind::Number(unit, own) = &it.kind {
+            let end = format!("to {}", own.end());
+            range = range.replace(&end, format!("{end} {}", keys::symbol(*unit)).trim_end());
+        }
+        [
+            format!("`{}`", keys::split(setting).1),
+            with_separators(&default),
+            with_separators(&range.replace(", or", " , or")).replace(" , or", ", or"),
+            it.meaning.into(),
+        ]
+    });
+    let others = others
+        .iter()
+        .map(|it| [&format!("`{}`", it.0), "", "", it.1].map(str::to_owned));
+    table(
+        ["key", "default", "range", "meaning"],
+        name.into_iter().chain(settings).chain(others),
+    )
+}
 
 pub fn table_of_class_options() -> String {
     let name = ["`name`", "required", "", "Name of the class."].map(str::to_owned);

@@ -123,7 +123,10 @@ fn budget_file_reference_has_the_ranges_and_defaults() {
     for (key, name, value) in settings() {
         let (start, value) = (format!("| `{key}` |"), format!(" {value} "));
         let rows = Vec::from_iter(page.text.lines().filter(|row| row.starts_with(&start)));
-        let has_it = !rows.is_empty() && rows.iter().all(|row| row.contains(&value));
+        let has_it = !rows.is_empty()
+            && rows
+                .iter()
+                .all(|row| row.replace(", or", " or").contains(&value));
         assert!(has_it, "{name} is{value}, but the book has {rows:?}");
     }
 }

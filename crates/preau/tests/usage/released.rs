@@ -138,6 +138,16 @@ impl Interface {
         self.add_settings("apply -f -", &region, &[booking]);
     }
 
+    /// No help or error names what has no use any more, so this tries each.
+    fn add_former(&mut self) {
+        let file = "[[pool]]\nname = 'a'\ncapacity = 1\nlowered = true\n[pool.session]\nmin_s = 1";
+        preau_with(&["plan", "-f", "-"], file).ok();
+        self.add("settings of apply # [[pool]]", ["lowered"]);
+        self.add("settings of apply [pool.session]", ["min_s"]);
+        preau_with(&["pool", "set", "--session-min-s", "1", "--help"], "").ok();
+        self.add("flags of pool set", ["--session-min-s"]);
+    }
+
     fn add_metrics(&mut self) {
         let all = [node::metric_descriptions(), gate::metric_descriptions()];
         for metric in all.iter().flatten() {
@@ -250,6 +260,7 @@ async fn nothing_released_has_disappeared() {
     let mut today = Interface::default();
     today.add_flags();
     today.add_all_settings();
+    today.add_former();
     today.add_metrics();
 
     let mut cluster = Cluster::empty();

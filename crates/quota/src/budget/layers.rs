@@ -13,6 +13,22 @@ use crate::messages::settings::rules::{Mode, Reclaim, SessionRules};
 
 pub(crate) type Layers = BTreeMap<Key, Stack>;
 
+/// Returns the regions in which a signal has replaced the budget's `portal_slots`, with its slots.
+pub(crate) fn signals(layers: Option<&Layers>) -> BTreeMap<&str, Option<u64>> {
+    BTreeMap::from_iter(
+        layers
+            .into_iter()
+            .flatten()
+            .filter_map(|(key, it)| match key {
+                Key::PortalSlots(region) => {
+                    let signal = it.signal.as_ref().filter(|signal| **signal != it.own)?;
+                    Some((&**region, signal.limit()))
+                }
+                _ => None,
+            }),
+    )
+}
+
 /// The layers of one setting, from the lowest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stack {
@@ -106,6 +122,14 @@ impl Stack {
         self.own = own;
     }
 
+    /// Sets a mode by hand, unless the place has it anyway.
+    pub fn set_plain(&mut self, to: Value, now_s: i64) {
+        if to != *self.usual() {
+            let planned = self.calendar.as_ref().unwrap_or(&self.own);
+            (self.plain, self.ended) = ((to != *planned).then_some((to, now_s)), None);
+        }
+    }
+
     pub fn set_override(&mut self, value: Value, since_s: i64, until_s: Option<i64>) {
         let fields = LENGTH | differing(self.usual(), &value);
         self.overridden = Some(Overridden {
@@ -141,6 +165,16 @@ impl Stack {
             self.overridden.as_ref().map(|it| &it.value),
         ];
         upper.into_iter().flatten().chain([&self.own])
+    }
+}
+
+impl Value {
+    /// Lowers the limits of sessions until they fit together.
+    pub fn consistent(self) -> Self {
+        match self {
+            Self::Sessions(..) => mixed(&self, &self, 0),
+            other => other,
+        }
     }
 }
 

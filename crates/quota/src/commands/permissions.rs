@@ -6,7 +6,7 @@
 //! | `Renew`, `RenewGate`, `RenewFenced` | the lease's owner, if still a front-end of the region |
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
-//! | `EditBudget` | an operator who may make each change, see `allows_change` |
+//! | `EditBudget` | an operator who may make each change, see `allows_change` and each setting's declaration |
 //! | `RunCalendarEntry`, `FollowCalendar` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
@@ -27,6 +27,7 @@ use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::layers::{EditPool, Overridable, PoolEdit};
 use crate::messages::settings::pass::PassStatus;
 use crate::messages::settings::region::{Booking, EditRegion, RegionSetting};
+use crate::messages::settings::set::Set;
 use crate::state::State;
 
 /// Who may do something.
@@ -103,6 +104,7 @@ impl State {
         Who::AnyOperator.check(caller, "change the budget")?;
         edit.changes.iter().try_for_each(|one| match one {
             Edit::Change(change) => self.allows_change(caller, change),
+            Edit::Set(it) => allows_set(caller, it),
             Edit::Pool(it) => allows_pool_edit(caller, it),
             Edit::Region(it) => self.allows_region_edit(caller, it, edit),
         })
@@ -263,6 +265,14 @@ impl State {
 fn operator_of<'a>(pool: &'a str, known: &'a PassStatus) -> Who<'a> {
     let region = known.pass.region.as_deref();
     Who::Operator { pool, region }
+}
+
+fn allows_set(caller: &AccessEntry, set: &Set) -> Result<(), Refusal> {
+    let (pool, own) = (&*set.pool, set.place.region.as_deref());
+    set.values.iter().try_for_each(|(setting, _)| {
+        let region = own.filter(|_| setting.declared().is_regional);
+        Who::Operator { pool, region }.check(caller, &format!("set this {}", setting.name()))
+    })
 }
 
 fn allows_pool_edit(

@@ -1,6 +1,6 @@
-//! Which layer a change writes.
+//! Which layer a [`Change`] writes.
 //!
-//! A released message has no field for that, and it repeats values that its sender doesn't mean to
+//! Unlike a [`Set`](crate::Set), it has no field for that, and it repeats values that its sender doesn't mean to
 //! change. Its layer therefore follows from its term, and from the values that the setting has.
 
 use crate::budget::calendar::Scheduled;
@@ -12,7 +12,7 @@ use crate::limits::{MAX_CALENDAR_ENTRIES, MAX_SLOTS};
 use crate::messages::audit::AuditEvent;
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
-use crate::messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND, When};
+use crate::messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND};
 use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::edit::Edit;
 use crate::messages::settings::layers::{EditPool, Place, PoolEdit};
@@ -58,30 +58,33 @@ impl Draft {
         Some(in_force)
     }
 
-    /// Adds the end of an override to its record. A longer pause is worth a record of its own.
-    pub(super) fn with_end(
+    /// Adds the end of an override to its record, if the request has given it one.
+    pub(super) fn with_term(
         &mut self,
         state: &State,
         change: &Change,
         event: Option<AuditEvent>,
     ) -> Option<AuditEvent> {
         let pool = target(change).filter(|_| state.version() >= 7);
-        let end = pool.and_then(|(name, ..)| match self.pool(state, name).ok()?.term? {
-            term @ Term::Override { until_s: Some(_) } => {
-                let pool = name.into();
-                Some(Change::SetTerm { pool, term })
-            }
-            _ => None,
-        });
-        let is_stop = matches!(change, Change::SetMode { mode, .. } if *mode != Mode::Open);
-        let mut event = event.or_else(|| {
-            let (before, after) = (vec![change.clone()], change.clone());
-            (end.is_some() && is_stop).then_some(AuditEvent::Changed { before, after })
-        });
-        if let Some(AuditEvent::Changed { before, .. }) = &mut event {
-            before.extend(end.filter(|_| !before.is_empty()));
+        let term = pool.and_then(|(name, ..)| Some((name, self.pool(state, name).ok()?.term?)));
+        match term {
+            Some((pool, Term::Override { until_s: Some(it) })) => with_end(pool, change, event, it),
+            _ => event,
         }
-        event
+    }
+
+    /// Returns the draft of a pool that has layers.
+    pub(super) fn layered_pool(
+        &mut self,
+        state: &State,
+        name: &str,
+    ) -> Result<&mut PoolDraft, Refusal> {
+        let pool = self.pool(state, name)?;
+        if pool.layers.is_none() {
+            let expected = "a pool that the leader has upgraded; send the request again";
+            return Err(invalid("pool", format!("{name:?}"), expected));
+        }
+        Ok(pool)
     }
 
     /// Makes an edit. If it ends an override, returns the setting, and leaves that to the caller.
@@ -90,11 +93,7 @@ impl Draft {
         state: &State,
         edit: &'a EditPool,
     ) -> Result<Option<&'a Key>, Refusal> {
-        let pool = self.pool(state, &edit.pool)?;
-        if pool.layers.is_none() {
-            let expected = "a pool that the leader has upgraded; send the request again";
-            return Err(invalid("pool", format!("{:?}", edit.pool), expected));
-        }
+        let pool = self.layered_pool(state, &edit.pool)?;
         match &edit.edit {
             PoolEdit::Own => (pool.term, pool.sets_own) = (None, true),
             PoolEdit::Lowered => pool.is_lowered = true,
@@ -134,6 +133,28 @@ impl Draft {
         pool.put(key.clone(), stack);
         in_force.map_or(Ok(None), |it| self.record(state, &it, Self::change))
     }
+}
+
+/// Adds the end of an override to its record. A longer pause is worth a record of its own.
+pub(super) fn with_end(
+    pool: &str,
+    change: &Change,
+    event: Option<AuditEvent>,
+    until_s: i64,
+) -> Option<AuditEvent> {
+    let is_stop = matches!(change, Change::SetMode { mode, .. } if *mode != Mode::Open);
+    let mut event = event.or_else(|| {
+        let (before, after) = (vec![change.clone()], change.clone());
+        is_stop.then_some(AuditEvent::Changed { before, after })
+    });
+    if let Some(AuditEvent::Changed { before, .. }) = &mut event
+        && !before.is_empty()
+    {
+        let (pool, until_s) = (pool.into(), Some(until_s));
+        let term = Term::Override { until_s };
+        before.push(Change::SetTerm { pool, term });
+    }
+    event
 }
 
 impl PoolDraft {
@@ -207,31 +228,24 @@ impl PoolDraft {
         } = write;
         match key {
             _ if to == *stack.usual() => {}
-            Key::Mode(_) => {
-                let planned = stack.calendar.as_ref().unwrap_or(&stack.own);
-                (stack.plain, stack.ended) = ((to != *planned).then_some((to, now_s)), None);
-            }
+            Key::Mode(_) => stack.set_plain(to, now_s),
             Key::PortalSlots(_) if is_signal => stack.signal = Some(to),
-            Key::Capacity if stack.calendar.is_some() => self.set_by_hand(stack, to, now_s),
+            Key::Capacity if stack.calendar.is_some() => {
+                stack.own = to.clone();
+                self.set_by_hand(stack, to, now_s);
+            }
             _ => (stack.own, stack.signal) = (to, None),
         }
     }
 
     /// Sets the capacity until the calendar's next entry for it. The capacity becomes an
-    /// entry dated now, so that an export and an undo keep it.
+    /// entry dated now, so that an undo takes it back.
     pub fn set_by_hand(&mut self, stack: &mut Stack, to: Value, now_s: i64) {
         self.calendar.retain(|it| it.entry.name != SET_BY_HAND);
-        stack.own = to.clone();
         if self.calendar.len() >= MAX_CALENDAR_ENTRIES {
             return stack.set_override(to, now_s, None);
         }
-        let entry = CalendarEntry {
-            name: SET_BY_HAND.into(),
-            region: None,
-            class: None,
-            when: When::At { unix_s: now_s },
-            action: Action::SetCapacity(to.limit().unwrap_or(0)),
-        };
+        let entry = CalendarEntry::by_hand(to.limit().unwrap_or(0), now_s);
         // Files list their entries by name.
         let at = self
             .calendar
@@ -264,18 +278,22 @@ impl PoolDraft {
         is_calendars
     }
 
-    /// Returns the capacity into which the nominals must fit, at whatever hour they change.
-    pub(super) fn largest_capacity(&self) -> u64 {
-        let of_entries = self.calendar.iter().filter_map(|it| match it.entry.action {
+    /// Returns the capacities that the calendar's entries set.
+    pub(super) fn capacities(&self) -> impl Iterator<Item = u64> {
+        self.calendar.iter().filter_map(|it| match it.entry.action {
             Action::SetCapacity(slots) => Some(slots),
             _ => None,
-        });
+        })
+    }
+
+    /// Returns the capacity into which the nominals must fit, at whatever hour they change.
+    pub(super) fn largest_capacity(&self) -> u64 {
         let own = self.stack(&Key::Capacity).and_then(|it| it.own.limit());
-        let lowered = self.is_lowered.then_some(MAX_SLOTS);
-        of_entries
-            .chain(own)
-            .chain(lowered)
-            .fold(self.capacity, u64::max)
+        match own {
+            _ if self.is_lowered => MAX_SLOTS,
+            Some(own) if self.has_own_sums => own,
+            _ => self.capacities().chain(own).fold(self.capacity, u64::max),
+        }
     }
 
     /// Whether an override of a region's mode was set together with that of the session limits.

@@ -4,6 +4,7 @@ mod access;
 mod layers;
 pub(crate) mod overrides;
 pub(crate) mod request;
+mod set;
 pub(crate) mod settings;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use crate::index::CallerId;
 use crate::limits::{DEFAULT_DRIFT_PPM, DEFAULT_TTL_MS, MAX_BOOKINGS, MAX_RESERVES};
 use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
+use crate::messages::settings::budget::check_sums;
 use crate::messages::settings::change::{Change, Term};
 use crate::messages::settings::layers::Place;
 use crate::messages::settings::option::RegionOptions;
@@ -62,6 +64,9 @@ pub(crate) struct PoolDraft {
     /// Whether nominals and reserves have to be within the capacity, because the request sets one of them. Only
     /// `SetCapacity` can leave a capacity below their sum.
     pub has_new_sums: bool,
+    /// Whether they have to be within the budget's own capacity, as in a file. A [`Change`] may
+    /// count on a larger one of the calendar.
+    pub has_own_sums: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -130,16 +135,7 @@ impl Draft {
                 draft.drop_orphaned_overrides();
                 draft.drop_layers_of(name);
             }
-            Change::SetRules { pool, rules } => {
-                let pool = self.pool(state, pool)?;
-                let regions = pool.regions.values_mut().map(|region| &mut region.modes);
-                for modes in regions.chain([&mut pool.modes]) {
-                    modes.keep_classes_of(rules);
-                }
-                pool.rules = rules.clone();
-                pool.drop_orphaned_overrides();
-                pool.drop_layers_of_classes();
-            }
+            Change::SetRules { pool, rules } => self.pool(state, pool)?.set_rules(rules.clone()),
             Change::SetMode {
                 pool,
                 region,
@@ -318,6 +314,7 @@ impl PoolDraft {
             is_new: true,
             recovers: false,
             has_new_sums: true,
+            has_own_sums: false,
         }
     }
 
@@ -329,23 +326,21 @@ impl PoolDraft {
             .values()
             .map(|region| region.reserves.configured());
         let reserves: u64 = reserves.fold(0, u64::saturating_add);
-        let (pool, capacity) = (name.to_owned(), self.capacity_for_sums(state));
-        if !self.has_new_sums || nominals.saturating_add(reserves) <= capacity {
-            return Ok(());
+        match self.has_new_sums {
+            true => check_sums(name, (nominals, reserves), self.capacity_for_sums(state)),
+            false => Ok(()),
         }
-        if reserves == 0 {
-            return Err(Refusal::NominalsOverCapacity {
-                pool,
-                nominals,
-                capacity,
-            });
+    }
+
+    /// Replaces the rules, and forgets the modes of classes that they lack.
+    fn set_rules(&mut self, rules: Rules) {
+        let regions = self.regions.values_mut().map(|region| &mut region.modes);
+        for modes in regions.chain([&mut self.modes]) {
+            modes.keep_classes_of(&rules);
         }
-        Err(Refusal::ReservesOverCapacity {
-            pool,
-            nominals,
-            reserves,
-            capacity,
-        })
+        self.rules = rules;
+        self.drop_orphaned_overrides();
+        self.drop_layers_of_classes();
     }
 
     /// Refuses a booking for a class that the rules don't have, or would no longer have.
@@ -388,7 +383,7 @@ impl PoolDraft {
     }
 
     /// Refuses a class that the rules don't have.
-    fn check_class(&self, field: &str, class: &str) -> Result<(), Refusal> {
+    pub(super) fn check_class(&self, field: &str, class: &str) -> Result<(), Refusal> {
         if self.rules.has_class(class) {
             return Ok(());
         }
@@ -449,6 +444,7 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         is_new: false,
         recovers: false,
         has_new_sums: false,
+        has_own_sums: false,
     })
 }
 

@@ -9,6 +9,7 @@ use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::region::{EditRegion, RegionSetting};
+use crate::messages::settings::set::Layer;
 use crate::state::State;
 
 /// A request's result, and what it has changed.
@@ -65,13 +66,20 @@ impl Drafted {
             Edit::Change(change) => {
                 change.check_in(state.version(), field)?;
                 let event = self.draft.make(state, change)?;
-                let event = self.draft.with_end(state, change, event);
+                let event = self.draft.with_term(state, change, event);
                 self.events
                     .extend(event.map(|it| (it, self.draft.was_signal)));
             }
             Edit::Region(edit) => {
                 edit.check(|path| field(&format!("region.{path}")))?;
                 self.edited.push(self.draft.edit(state, edit)?);
+            }
+            Edit::Set(set) => {
+                set.check(|path| field(&format!("set.{path}")))?;
+                self.draft.was_signal = set.layer == Layer::Signal;
+                let events = self.draft.set(state, set)?.into_iter();
+                self.events
+                    .extend(events.map(|it| (it, self.draft.was_signal)));
             }
             Edit::Pool(edit) => {
                 edit.check(|path| field(&format!("pool.{path}")))?;

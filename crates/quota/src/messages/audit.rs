@@ -10,6 +10,9 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, Role, check_caller};
 use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::pass::Pass;
+use crate::messages::settings::set::Set;
+use crate::messages::settings::setting::Setting;
+use crate::messages::settings::value::Value;
 
 /// A record of the audit trail.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +28,8 @@ pub struct AuditRecord {
     pub event: AuditEvent,
 }
 
-/// A change that the audit trail records. The encoding uses the positions of events and of their fields. A new one needs a
-/// new format of snapshots.
+/// A change that the audit trail records. The encoding uses the positions of events and of their fields. A new one goes
+/// last, and needs a new cluster version.
 ///
 /// Nodes write events to their log as JSON, so the names of the fields and variants must stay.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +45,7 @@ pub enum AuditEvent {
     },
     /// A change whose values were left out, because the record would be longer than
     /// [`MAX_AUDIT_RECORD_BYTES`](crate::limits::MAX_AUDIT_RECORD_BYTES).
-    LongChange(Setting),
+    LongChange(Subject),
     /// A calendar entry has run.
     CalendarEntryRun {
         /// The entry's name.
@@ -66,12 +69,23 @@ pub enum AuditEvent {
     /// An admin has ordered a change of the members, which the leader makes after this record and which can still fail.
     /// Or a node has become the leader.
     MembersChanged(MemberChange),
+    /// Settings of a pool or region have changed in one layer. A mode is a `Changed`.
+    Set {
+        /// The values of that layer, or else of those below it. Empty if the place is new.
+        before: Vec<(Setting, Value)>,
+        /// The values after it, likewise.
+        after: Set,
+        /// Whether the layer has lost its values.
+        is_cleared: bool,
+        /// Whether the budget has changed, but higher layers keep all these settings as they were.
+        is_hidden: bool,
+    },
 }
 
 /// The setting that a change concerns, without its values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Setting {
+pub enum Subject {
     /// A pool with all its settings. Only the removal of a pool can exceed the limit.
     Pool(String),
     /// The rules of this pool.
@@ -145,6 +159,12 @@ impl AuditRecord {
                 check::name("region", region)
             }
             AuditEvent::MembersChanged(change) => change.check(),
+            AuditEvent::Set { before, after, .. } => {
+                before
+                    .iter()
+                    .try_for_each(|it| it.0.check("before", &it.1))?;
+                after.check(str::to_owned)
+            }
         }
     }
 }
@@ -170,28 +190,31 @@ impl AuditEvent {
             Self::Changed {
                 before,
                 after: after @ Change::RemovePass { .. },
-            } => Setting::of(before.first().unwrap_or(after)),
+            } => Subject::of(before.first().unwrap_or(after)),
             Self::Changed { after, .. } | Self::CalendarEntryRun { after, .. } => {
-                Setting::of(after)
+                Subject::of(after)
             }
             Self::LongChange(setting) => setting.clone(),
-            Self::HolderRemoved { pool, region, .. } => Setting::Region {
+            Self::HolderRemoved { pool, region, .. } => Subject::Region {
                 pool: pool.clone(),
                 region: region.clone(),
             },
             Self::MembersChanged(_) => return Vec::new(),
+            Self::Set { after, .. } => {
+                return vec![(after.pool.clone(), after.place.region.clone())];
+            }
         };
         match setting {
-            Setting::Pool(pool) | Setting::Rules(pool) | Setting::Calendar(pool) => {
+            Subject::Pool(pool) | Subject::Rules(pool) | Subject::Calendar(pool) => {
                 vec![(pool, None)]
             }
-            Setting::Region { pool, region } => vec![(pool, Some(region))],
-            Setting::Access { .. } => Vec::new(),
+            Subject::Region { pool, region } => vec![(pool, Some(region))],
+            Subject::Access { .. } => Vec::new(),
         }
     }
 }
 
-impl Setting {
+impl Subject {
     /// Returns what a change concerns.
     pub(crate) fn of(change: &Change) -> Self {
         match change {

@@ -25,6 +25,7 @@
 //! | | each region counts how long its own sessions and waits last |
 //! | 7 | an emergency limit counts only below the usual value; calendar entries with an end |
 //! | | the audit trail has the end of an override |
+//! | | one change for all settings, which names its layer; an undo brings a signal back |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
@@ -63,6 +64,7 @@ impl Command {
                     Edit::Change(change) => change.version(),
                     Edit::Region(it) => it.setting.version(),
                     Edit::Pool(_) => 6,
+                    Edit::Set(_) => 7,
                 });
                 versions.max().unwrap_or(FIRST_VERSION)
             }

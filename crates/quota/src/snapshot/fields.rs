@@ -23,6 +23,8 @@ use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::region::EditRegion;
+use crate::messages::settings::setting::{Setting, Settings};
+use crate::messages::settings::value::Value;
 use crate::messages::time::ClusterTime;
 use crate::snapshot::format::{damaged, ensure};
 use crate::state::State;
@@ -111,6 +113,12 @@ pub(super) enum Field {
         region: String,
         lifetimes: Lifetimes,
     },
+    /// A region's tagged settings, from cluster version 7 on. They come first too.
+    Values {
+        pool: String,
+        region: String,
+        values: Vec<(Setting, Value)>,
+    },
 }
 
 impl State {
@@ -121,7 +129,17 @@ impl State {
         for pool in self.pools_by_name() {
             for region in pool.regions_by_name() {
                 let field = |it| Field::Setting(EditRegion::new(&pool.name, &region.name, it));
-                fields.extend(region.settings.all().into_iter().map(field));
+                let (mut all, values) = (region.settings.all(), region.settings.tagged_values());
+                if self.version() >= 7 && !values.is_empty() {
+                    all.retain(|it| it.as_value().is_none());
+                    let (pool, region) = (pool.name.to_string(), region.name.to_string());
+                    fields.push(Field::Values {
+                        pool,
+                        region,
+                        values,
+                    });
+                }
+                fields.extend(all.into_iter().map(field));
             }
         }
         let records = self.audit.records().into_iter();
@@ -246,7 +264,7 @@ impl State {
         let unbalanced = Vec::from_iter(self.pools.values_mut().map(|it| it.is_unbalanced));
         let settings = fields
             .iter()
-            .take_while(|it| matches!(it, Field::Setting(_)))
+            .take_while(|it| matches!(it, Field::Setting(_) | Field::Values { .. }))
             .count();
         for (nth, field) in (1..).zip(fields) {
             let restored = self.restore_field(field);
@@ -409,6 +427,21 @@ impl State {
                 self.pools[index].layers = Some(layers.iter().cloned().collect());
             }
             Field::Signals(_) => {}
+            Field::Values {
+                pool,
+                region,
+                values,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                for (setting, value) in values.iter().cloned() {
+                    setting.check("", &value).ok()?;
+                    Settings::set(
+                        &mut self.pools[pool].regions[region].settings,
+                        setting,
+                        value,
+                    );
+                }
+            }
             Field::BlockTokens {
                 pool,
                 region,

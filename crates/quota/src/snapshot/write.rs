@@ -47,6 +47,7 @@ impl State {
                     | Field::Layers { .. }
                     | Field::Signals(_)
                     | Field::Setting(_)
+                    | Field::Values { .. }
                     | Field::AuditValues(..)
             )
         });

@@ -12,7 +12,7 @@ use crate::index::CallerId;
 use crate::limits::{
     MAX_ACCESS_AUDIT_BYTES, MAX_AUDIT_BYTES, MAX_AUDIT_RECORD_BYTES, MAX_SIGNAL_AUDIT_BYTES,
 };
-use crate::messages::audit::{AuditEvent, AuditRecord, Setting};
+use crate::messages::audit::{AuditEvent, AuditRecord, Subject};
 use crate::messages::call::Origin;
 use crate::messages::command::MemberChange;
 use crate::messages::settings::change::Change;
@@ -177,10 +177,13 @@ impl AuditTrail {
             origin,
             event,
         };
-        if codec::size(&record) > MAX_AUDIT_RECORD_BYTES
-            && let AuditEvent::Changed { after, .. } = &record.event
-        {
-            record.event = AuditEvent::LongChange(Setting::of(after));
+        if codec::size(&record) > MAX_AUDIT_RECORD_BYTES {
+            record.event = match record.event {
+                AuditEvent::Changed { after, .. } => AuditEvent::LongChange(Subject::of(&after)),
+                // Only classes can be that long.
+                AuditEvent::Set { after, .. } => AuditEvent::LongChange(Subject::Rules(after.pool)),
+                other => other,
+            };
         }
         self.last = number;
         self.push(Recorded {

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use crate::budget::layers::signals;
 use crate::budget::overrides::{Key, Value};
 use crate::draft::{PoolDraft, drafted};
 use crate::messages::settings::edit::Edit;
 use crate::messages::settings::layers::Place;
-use crate::messages::settings::region::EditRegion;
+
 use crate::messages::settings::rules::Mode;
+use crate::messages::settings::setting::Setting;
 use crate::state::State;
 
 /// The layers of a place's mode. Times are in seconds since 1970 (UTC).
@@ -33,42 +35,36 @@ impl State {
     }
 
     /// Returns the edits that turn a pool as it is in force into the budget's own. They include the
-    /// capacity, and when its dated entries were set.
+    /// capacity, the tagged settings, and when its dated entries were set.
     pub fn own_values(&self, pool: &str) -> Vec<Edit> {
         let Some(draft) = drafted(self, pool) else {
             return Vec::new();
         };
-        let keys = draft.layers.iter().flat_map(|it| it.keys());
-        let own = BTreeSet::from_iter(keys.chain([&Key::Capacity]))
-            .into_iter()
-            .filter_map(|key| {
-                let own = draft.stack(key)?.own;
-                Some(match key {
-                    Key::Mode(_) => return None,
-                    Key::Rate(region) => Edit::Region(EditRegion::rate(pool, region, own.limit())),
-                    _ => Edit::Change(draft.change_to(pool, key, &own)?),
-                })
-            });
-        own.chain(draft.dates(pool)).collect()
+        let is_hidden = |it: Setting, place: &Place| {
+            let layers = draft.layers.as_ref().zip(it.key(place));
+            layers.is_some_and(|(all, key)| all.contains_key(&key))
+        };
+        let of_pool = Setting::of_pools()
+            .filter(|it| *it == Setting::Capacity || is_hidden(*it, &Place::default()));
+        let mut all = vec![draft.own_values(pool, Place::default(), &Vec::from_iter(of_pool))];
+        for (name, region) in &draft.regions {
+            let (place, tagged) = (Place::region(name), region.settings.tagged_values());
+            let is_meant =
+                |it: &Setting| is_hidden(*it, &place) || tagged.iter().any(|own| own.0 == *it);
+            let meant = Vec::from_iter(Setting::of_regions().filter(is_meant));
+            all.extend((!meant.is_empty()).then(|| draft.own_values(pool, place, &meant)));
+        }
+        all.into_iter()
+            .map(Edit::Set)
+            .chain(draft.dates(pool))
+            .collect()
     }
 
     /// Returns the regions in which a signal has replaced the budget's `portal_slots`, with its
     /// slots.
     pub fn signals(&self, pool: &str) -> Vec<(&str, Option<u64>)> {
         let layers = self.find_pool(pool).and_then(|it| it.layers.as_ref());
-        Vec::from_iter(layers.into_iter().flatten().filter_map(|(key, stack)| {
-            match key {
-                Key::PortalSlots(region) => Some((
-                    &**region,
-                    stack
-                        .signal
-                        .as_ref()
-                        .filter(|it| **it != stack.own)?
-                        .limit(),
-                )),
-                _ => None,
-            }
-        }))
+        signals(layers).into_iter().collect()
     }
 }
 

@@ -84,6 +84,9 @@ fn event(event: &AuditEvent) -> (String, Vec<String>) {
         AuditEvent::Changed { before, after } => {
             (change(after), before.iter().map(change).collect())
         }
+        AuditEvent::Set { before, after, .. } => {
+            (format!("{after:?}"), vec![format!("{before:?}")])
+        }
         AuditEvent::CalendarEntryRun {
             entry,
             before,

@@ -151,6 +151,7 @@ function limitsOf(pool, region) {
     own?.unlent > booked && t.unlentText(own.unlent),
     own?.new_users_per_minute && t.rateText(own.new_users_per_minute),
     !isOnePortal && own?.shortage && t.shortText(own.shortage, named),
+    own?.shortage && own.binding && t.bindingText(own.binding),
   ];
 }
 

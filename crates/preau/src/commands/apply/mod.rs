@@ -5,12 +5,11 @@ mod preview;
 mod update;
 mod warnings;
 
-use admin::budget_file::Budget;
-use admin::cluster::{self, Names};
 use admin::failure::Failure;
 use admin::output::{Output, note};
+use admin::{budget_file, cluster};
 
-pub use update::{RECOVERS, Update};
+pub use update::{RECOVERS, Update, fitted};
 pub use warnings::warn_of_removal;
 
 /// Change pools, regions and roles to match a file.
@@ -101,7 +100,7 @@ pub struct Args {
     #[arg(long)]
     dry_run: bool,
     /// Leave the limits of an emergency and the operators' bookings as they are. With =false, the
-    /// file ends those limits, and --prune removes those bookings.
+    /// file ends those limits and a capacity by hand, and --prune removes those bookings.
     #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, require_equals = true)]
     #[arg(num_args = 0..=1, default_value_t = true, default_missing_value = "true")]
     keep_overrides: bool,
@@ -121,10 +120,7 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
-    let mut budget = Budget::read(&args.file)?;
-    budget
-        .check_bookings()
-        .map_err(|why| Failure::usage(format!("{}: {why}", args.file)))?;
+    let mut budget = budget_file::read(&args.file)?;
     let removes_all = args.prune && !args.allow_empty && budget.pools.is_empty();
     let refuse = |content: &str| {
         let why = format!(
@@ -145,22 +141,23 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         true => args.cluster.cluster()?,
         false => args.cluster.cluster_to_change().await?,
     };
-    let mut live = cluster.live("").await?;
+    let live = cluster.live("").await?;
     if removes_all && !live.pools.is_empty() {
         return refuse("has no pool");
     }
     if live.pools.is_empty() && !args.dry_run {
         cluster.wait_for_front_ends().await?;
     }
-    let names = Names(live.pools);
-    budget.respell(&names).iter().for_each(|text| note(text));
-    live.pools = names.0;
+    budget_file::respell(&mut budget, &live.names())
+        .iter()
+        .for_each(|text| note(text));
     let update = Update {
         dry_run: args.dry_run,
         prune: args.prune,
         recover: args.recover,
-        keep_overrides: args.keep_overrides,
-        keep_bookings: !args.prune || args.keep_overrides,
+        ends_overrides: !args.keep_overrides,
+        ends_bookings: args.prune && !args.keep_overrides,
+        undone: &[],
     };
-    update.run(&cluster, &live, budget, Some(output)).await
+    update.run(&cluster, &live, &budget, Some(output)).await
 }

@@ -1,20 +1,14 @@
 //! Warns of changes whose harm the difference doesn't show.
 
-use admin::budget_file::{Budget, Pool};
+use admin::budget_file::warnings;
 use admin::output::{counted, warn};
-use api::v1;
+use quota::Budget;
 use quota::limits::MAX_SLOTS;
 
-pub fn print(now: &[v1::Pool], budget: &Budget) {
-    [budget.past_bookings(), budget.clashes()]
-        .concat()
-        .iter()
-        .for_each(|it| warn(it));
+pub fn print(now: &Budget, budget: &Budget) {
+    warnings::of(budget).iter().for_each(|it| warn(it));
     for pool in &budget.pools {
-        let before = now
-            .iter()
-            .find(|it| it.status.iter().any(|it| it.name == pool.name));
-        let before = before.map(Pool::from);
+        let before = now.pool(&pool.name);
         if pool.capacity == MAX_SLOTS && before.is_some_and(|it| it.capacity < MAX_SLOTS) {
             warn(&format!(
                 "pool {:?} has no limit with this file, and `preau pool reset` won't bring one \

@@ -32,6 +32,9 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
     report.not_checked.extend(unwatched_portals(pools));
     if let Some(budget) = status.budget.as_ref().filter(|_| !status.stale) {
         report.waiting = shortages(&budget.pools, &outcome.limits);
+        report
+            .waiting
+            .extend(admin::diagnosis::bindings(&outcome.limits));
         report.limits.extend(
             outcome
                 .limits
@@ -41,7 +44,7 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
         );
     }
     if !outcome.limits.iter().all(|it| it.bookings.is_empty())
-        && let Ok(budget) = cluster.usual_budget("").await
+        && let Ok(budget) = cluster.live("").await.map(|it| it.budget())
     {
         let action = "Raise the capacity or the ceiling, or book fewer: preau booking set --help";
         let needs = budget
@@ -49,7 +52,7 @@ pub async fn check(cluster: &Cluster, report: &mut Report) -> Option<Status> {
             .first()
             .map(|it| Needs::operator(&it.name, None));
         let action = outcome.for_caller(action, needs);
-        for why in budget.shortfalls() {
+        for why in calendar::plan::short_bookings(&budget, admin::zone::now_s()) {
             report.warning(format!("A booking no longer fits: {why}."), &action);
         }
     }

@@ -1,26 +1,31 @@
 //! `preau pool capacity`: how many users get in, for a pool or one of its regions.
 
-use admin::budget_file::live;
-use admin::capacity;
 use admin::cluster::{self, Live};
 use admin::failure::Failure;
-use admin::output::modes::place_text;
-use admin::output::{Output, counted, thousands};
+use admin::output::binding::Binding;
+use admin::output::layers::Layers;
+use admin::output::modes::text_of;
+use admin::output::{Output, counted, note};
+use admin::zone::now_s;
+use calendar::plan;
 use input::number;
 use quota::limits::MAX_SLOTS;
+use quota::{LivePool, Place, Setting};
 
-use super::own;
 use crate::commands::apply::overrides::Overridden;
 use crate::commands::booking::warn_of_misfit;
 
 /// Change how many slots a pool or one of its regions may hold at once.
 ///
 /// Slots above the new capacity come back as sessions end. No session is cut before the pool's
-/// reclaim time. If the nominals of the regions no longer fit into the pool, each region is
-/// guaranteed its proportional part. To go back to the budget file: preau apply -f budget.toml
+/// reclaim time. The nominal of a lone region falls with it. To go back: preau budget undo
 ///
-/// For a region, this sets the ceiling. A number below its nominal is an emergency limit instead,
-/// which lasts until `preau pool reset --region`.
+/// If the nominals or bookings need more, the budget keeps its capacity, and the number counts by
+/// hand: each region is guaranteed its proportional part. It also counts by hand against the
+/// calendar. That lasts until the next change of the capacity, or `preau pool reset --all`.
+///
+/// For a region, this sets the ceiling. If its nominal or its bookings need more, the number is an
+/// emergency limit instead, which lasts until `preau pool reset --region`.
 ///
 /// For an emergency, `preau pool open` has --slots and --everyone, which `preau pool reset` undoes.
 #[derive(Debug, Clone, clap::Args)]
@@ -61,46 +66,54 @@ fn parse_slots(text: &str) -> Result<Slots, String> {
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
-    let (names, mut args) = (cluster.names(false).await?, args.clone());
-    args.name = names.pool(&args.name);
-    args.region = args.region.map(|region| names.region(&args.name, &region));
-    let (pool, region, slots) = (&*args.name, args.region.as_deref(), args.slots.0);
-    let mut read = Live::default();
+    let names = cluster.names(false).await?;
+    let name = names.pool(&args.name);
+    let place = Place::new(args.region.as_ref().map(|it| names.region(&name, it)), None);
+    let (slots, mut before) = (args.slots.0, LivePool::default());
     let decide = |live: &Live| {
-        read.clone_from(live);
-        match region {
-            Some(region) => capacity::of_region(live, (pool, region), slots),
-            None => Ok(capacity::of_pool(live, pool, slots)),
-        }
+        before.clone_from(live.place(&name, &place)?);
+        Ok(plan::limit(&before, &place, slots, now_s()))
     };
-    let changed = cluster.edit_live(pool, decide).await?;
-    let usual = read.pools.first().map(live::usual).unwrap_or_default();
-    let found = usual.regions.iter().find(|it| Some(&*it.name) == region);
-    let item = place_text(pool, region.unwrap_or_default(), "");
-    if let Some((slots, it)) = slots.zip(found).filter(|(slots, it)| *slots < it.nominal) {
-        let (slots, nominal) = (counted(slots, "slot"), thousands(it.nominal));
-        return output.show(&changed, |c| {
-            format!(
-                "{}\nthat is below its nominal of {nominal}, so it is an emergency limit; to end \
-                 it: preau pool reset {pool} --region {}",
-                c.text(&format!("{item} has at most {slots}")),
-                it.name
-            )
-        });
+    let changed = cluster.edit_live(&name, decide).await?;
+    let live = cluster.live(&name).await.unwrap_or_default();
+    let (after, item) = (live.pool(&name).unwrap_or(&before), text_of(&name, &place));
+    let setting = if place.region.is_some() {
+        Setting::Ceiling
+    } else {
+        Setting::Capacity
+    };
+    let usual = |pool: &LivePool| pool.usual(setting, &place).number();
+    if let Some(slots) = slots.filter(|_| place.region.is_some() && usual(after) != slots) {
+        let limit = Binding::new(&name, after.override_of(Setting::PortalSlots, &place));
+        return output.show(&changed, |c| format!(
+            "{}\nits nominal or its bookings need more, so it is an emergency limit; to end it: {}",
+c.text(&format!("{item} has at most {}", counted(slots, "slot"))), limit.lift));
     }
-    let capacity = region.is_none().then_some(slots.unwrap_or(MAX_SLOTS));
-    own::print(&read, (pool, region), capacity);
-    warn_of_misfit(&cluster, pool).await;
+    if let ([from], [to]) = (&before.budget.regions[..], &after.budget.regions[..])
+        && from.nominal != to.nominal
+    {
+        note(&format!(
+            "the nominal of its only region is {} now",
+            counted(to.nominal, "slot")
+        ));
+    }
+    Overridden::print_of(after, &place);
+    if place.region.is_none() {
+        Layers::from(after).capacity_text().inspect(|it| note(it));
+    }
+    warn_of_misfit(&cluster, &name).await;
     let text = |slots: Option<u64>| match slots.filter(|&slots| slots < MAX_SLOTS) {
         Some(slots) => format!("a capacity of {}", counted(slots, "slot")),
         None => "no limit".into(),
     };
-    let before = found.map_or(usual.status.map(|it| it.capacity), |it| it.ceiling);
-    let overrides = Overridden::all(&read, pool, |_| false);
-    let has = match overrides.iter().any(|it| it.is_of(region)) {
-        true => "usually has",
-        false => "has",
+    let has = match after.overridden(setting, &place) {
+        Some(_) => "usually has",
+        None => "has",
     };
-    let done = format!("{item} {has} {} (before: {})", text(slots), text(before));
+    let done = format!(
+        "{item} {has} {} (before: {})",
+        text(slots),
+        text(usual(&before))
+    );
     output.show(&changed, |c| c.text(&done))
 }

@@ -1,11 +1,10 @@
 //! The limits that `preau pool open` sets or lifts until `preau pool reset`.
 
-use admin::budget_file::portal;
-use admin::emergency::usual_capacity;
+use admin::budget_file::keys;
 use admin::flag_values::whole;
 use admin::output::{counted, thousands};
-use api::v1;
 use quota::limits::{MAX_SLOTS, NEW_USERS_PER_MINUTE};
+use quota::{LivePool, Place, Setting};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
@@ -25,9 +24,8 @@ pub struct Limits {
 }
 
 fn parse_slots(text: &str) -> Result<u64, String> {
-    let slots = portal::parse_slots(text)
-        .ok()
-        .and_then(|it| it.0)
+    let slots = keys::parse(Setting::PortalSlots, text)
+        .and_then(|it| it.number())
         .filter(|&it| it > 0);
     slots.ok_or_else(|| {
         format!(
@@ -49,11 +47,11 @@ impl Limits {
     }
 
     /// Returns the end of the sentence that says that the pool is open.
-    pub fn text(&self, pool: &v1::Pool, region: &str) -> String {
-        let most = usual_capacity(pool);
+    pub fn text(&self, pool: &LivePool, place: &Place) -> String {
+        let most = pool.usual_capacity();
         let slots = match self.slots {
-            Some(slots) if region.is_empty() && slots >= most => {
-                let later = match pool.cluster_version >= 7 && slots < MAX_SLOTS && slots > most {
+            Some(slots) if place.region.is_none() && slots >= most => {
+                let later = match pool.version >= 7 && slots < MAX_SLOTS && slots > most {
                     true => format!(", and never more than {}", thousands(slots)),
                     false => String::new(),
                 };

@@ -3,7 +3,7 @@
 mod capacity;
 mod limits;
 mod mode;
-mod own;
+
 mod reset;
 mod set;
 
@@ -16,6 +16,7 @@ use admin::output::pools::{Pool, Pools};
 use api::v1;
 use api::v1::change::Change;
 use clap::Subcommand;
+use quota::Mode;
 use serde::Serialize;
 
 use super::apply::warn_of_removal;
@@ -148,8 +149,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Command::Show(args) => {
             let cluster = args.cluster.cluster()?;
             let name = cluster.pool_name(&args.name, args.stale).await?;
-            let mut read = cluster.pools_with_layers(&name, args.stale).await?;
-            let layers = Layers::from(&read.layers.pop().unwrap_or_default());
+            let read = cluster.pools_with_layers(&name, args.stale).await?;
+            let layers = Layers::from(&read.live().pop().unwrap_or_default());
             let pool = only_pool(&mut read.into(), &name)?;
             output.show(&Shown { pool, layers }, |it| {
                 let lines = it.layers.lines().into_iter();
@@ -173,19 +174,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let done = format!("pool {name:?} removed");
             let before = cluster.pools(&name, false).await.unwrap_or_default().pools;
             let change = Change::RemovePool(v1::RemovePool { name: name.clone() });
-            let changed = cluster.configure(vec![change], 0).await?;
+            let changed = cluster.send([change], 0).await?;
             let regions = before.iter().flat_map(|it| &it.regions);
             for region in regions.filter(|it| it.leases > 0) {
                 warn_of_removal(&name, &region.name, region.leases);
             }
             output.show(&changed, |c| c.text(&done))
         }
-        Command::Open(it) => mode::run(&it.mode, v1::Mode::Open, &it.limits, output).await,
+        Command::Open(it) => mode::run(&it.mode, Mode::Open, &it.limits, output).await,
         Command::Reset(args) => reset::run(args, output).await,
-        Command::Pause(args) => mode::run(args, v1::Mode::Paused, &usual, output).await,
-        Command::Drain(args) => mode::run(args, v1::Mode::Draining, &usual, output).await,
-        Command::Freeze(args) => mode::run(args, v1::Mode::Frozen, &usual, output).await,
-        Command::Close(args) => mode::run(args, v1::Mode::Closed, &usual, output).await,
+        Command::Pause(args) => mode::run(args, Mode::Paused, &usual, output).await,
+        Command::Drain(args) => mode::run(args, Mode::Draining, &usual, output).await,
+        Command::Freeze(args) => mode::run(args, Mode::Frozen, &usual, output).await,
+        Command::Close(args) => mode::run(args, Mode::Closed, &usual, output).await,
     }
 }
 

@@ -1,18 +1,16 @@
 //! `preau pool open`, `pause`, `drain`, `freeze` and `close`: whether a pool, region or class admits users.
 
-use admin::cluster::{self, Names};
+use admin::cluster::{self, Live};
 use admin::diagnosis::Outcome;
-use admin::emergency::{self, rates};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
+use admin::output::binding::Binding;
 use admin::output::layers::Layers;
-use admin::output::modes::{mode_name, mode_of, modes, place_text};
+use admin::output::modes::{mode_name, text_of};
 use admin::output::time::text_in;
 use admin::output::{Output, warn};
-use api::v1;
-use api::v1::change::Change;
-use quota::EditRegion;
 use quota::limits::MAX_REASON_BYTES;
+use quota::{LivePool, Mode, Place, Setting, Value};
 
 use super::limits::Limits;
 use super::reset::remaining_text;
@@ -44,96 +42,66 @@ pub struct Args {
 
 /// Sets the mode of a pool, region or class. The same request sets the `limits`, so that a caller
 /// who may not set them opens nothing.
-pub async fn run(
-    args: &Args,
-    mode: v1::Mode,
-    limits: &Limits,
-    output: Output,
-) -> Result<(), Failure> {
+pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Result<(), Failure> {
     args.check_reason(mode)?;
     let cluster = args.cluster.cluster_to_change().await?;
     let names = cluster.names(false).await?;
-    let args = args.spelled(&names);
-    let region = args.region.as_deref().unwrap_or_default();
-    let class = args.class.as_deref().unwrap_or_default();
-    let zone = admin::zone::in_region(names.zone(&args.name, region));
+    let name = names.pool(&args.name);
+    let place = Place::new(
+        args.region.as_ref().map(|it| names.region(&name, it)),
+        args.class.as_ref().map(|it| names.class(&name, it)),
+    );
+    let region = place.region.as_deref().unwrap_or_default();
+    let zone = admin::zone::in_region(names.zone(&name, region));
     let until = args.until.as_ref().map(|it| it.end_in(&zone)).transpose()?;
     let until_s = until.as_ref().map(TypedTime::unix_s);
-    let (mut still_limited, mut limit, mut reached) = (String::new(), String::new(), mode);
-    let decide = |pool: Option<&v1::Pool>, regions: &[v1::RegionDetails]| {
-        still_limited = pool.map_or(String::new(), |pool| args.still_limited(pool));
-        let is_set = pool.is_some_and(|pool| args.is_set(pool, mode));
-        let set = v1::SetMode {
-            pool: args.name.clone(),
-            region: region.into(),
-            class: class.into(),
-            mode: mode.into(),
-            reason: args.reason.clone(),
-        };
-        limit = pool.map_or(String::new(), |pool| limits.text(pool, region));
-        let rate = |users| EditRegion::rate(&args.name, region, Some(users));
-        let mut edits = Vec::from_iter(limits.new_users_per_minute.map(rate));
-        let changes = match pool {
-            Some(pool) if limits.is_step() => {
-                reached = emergency::after_step(pool, region).mode();
-                if pool
-                    .overrides
-                    .iter()
-                    .any(|it| matches!(it.change(), Some(Change::SetRules(_))))
-                {
-                    still_limited +=
-                        "\nthe other limits and hours that --everyone has lifted stay lifted";
-                }
-                match limits.slots {
-                    Some(slots) => emergency::step(pool, region, slots, until_s),
-                    None => emergency::reopen(pool, region, until_s),
-                }
+    let mut pool = LivePool::default();
+    let decide = |live: &Live| {
+        pool.clone_from(live.pool(&name)?);
+        Ok(match limits.everyone {
+            true => pool.everyone(until_s),
+            false if limits.is_step() => {
+                pool.step(&place, (limits.slots, limits.new_users_per_minute), until_s)
             }
-            Some(pool) if limits.everyone => {
-                still_limited = remaining_text(pool, regions, &args.name);
-                edits = rates::everyone(regions);
-                emergency::everyone(pool, until_s)
-            }
-            _ if is_set && until_s.is_none() => Vec::new(),
-            _ => emergency::set_mode(set, until_s),
-        };
-        Ok((changes, edits))
+            false => pool.set_mode(&place, Value::Mode(mode, args.reason.clone()), until_s),
+        })
     };
-    let changed = cluster.edit_pool(&args.name, decide).await?;
-    if limits.everyone {
-        let live = cluster.live(&args.name).await.unwrap_or_default();
-        let by_hand = live.layers.iter().flat_map(|it| Layers::from(it).by_hand);
-        for it in by_hand.filter(|it| it.mode == "closed") {
+    let changed = cluster.edit_live(&name, decide).await?;
+    let (mut still_limited, mut reached) = (still_limited(&pool, &place), mode);
+    if limits.is_step() {
+        reached = pool.mode_after_step(&place);
+        if pool.overridden(Setting::MaxS, &Place::default()).is_some() {
+            still_limited += "\nthe other limits and hours that --everyone has lifted stay lifted";
+        }
+    } else if limits.everyone {
+        still_limited = remaining_text(&pool);
+        for it in Layers::from(&pool)
+            .by_hand
+            .iter()
+            .filter(|it| it.mode == "closed")
+        {
             warn(&format!(
                 "this also opens what an operator has closed: {}",
-                it.text(&args.name)
+                it.text(&name)
             ));
         }
-    }
-    if mode == v1::Mode::Frozen {
+    } else if mode == Mode::Frozen {
         // A freeze admits users, so it waits for the place's hours.
-        let after = cluster
-            .pools(&args.name, false)
-            .await
-            .unwrap_or_default()
-            .pools;
-        reached = after
-            .iter()
-            .find_map(|it| mode_of(it, region, ""))
-            .map_or(mode, |it| it.0);
+        let after = cluster.live(&name).await.unwrap_or_default();
+        reached = after.pool(&name).map_or(mode, |it| it.mode(&place));
     }
     if let Some(until) = until {
         until.print_reading("--until");
     }
-    if mode != v1::Mode::Open || limits.is_step() {
-        warn_of_observers(&cluster, &args.name, region).await;
+    if mode != Mode::Open || limits.is_step() {
+        warn_of_observers(&cluster, &name, region).await;
     }
-    let item = place_text(&args.name, region, class);
+    let (item, limit) = (text_of(&name, &place), limits.text(&pool, &place));
     let until = until_s.map_or(String::new(), |at| format!(" until {}", text_in(at, &zone)));
     output.show(&changed, |c| {
         let mut text = c.text(&match reached == mode {
             true => format!("{item} is {}{limit}{until}", mode_name(mode)),
-            false if mode == v1::Mode::Frozen => {
+            false if mode == Mode::Frozen => {
                 format!(
                     "{item} is {} as before, and frozen during its hours{until}",
                     mode_name(reached)
@@ -144,18 +112,12 @@ pub async fn run(
                 mode_name(reached)
             ),
         });
-        if mode == v1::Mode::Open {
+        if mode == Mode::Open {
             text += &still_limited;
         }
         if limits.is_any() {
-            let flag = args
-                .region
-                .as_ref()
-                .map_or(String::new(), |it| format!(" --region {it}"));
-            text += &format!(
-                "\nto put everything back: preau pool reset {}{flag}",
-                args.name
-            );
+            let flag = String::from_iter(place.region.iter().map(|it| format!(" --region {it}")));
+            text += &format!("\nto put everything back: preau pool reset {name}{flag}");
         }
         text
     })
@@ -173,31 +135,8 @@ async fn warn_of_observers(cluster: &cluster::Cluster, pool: &str, region: &str)
 }
 
 impl Args {
-    /// Returns the same flags with the cluster's names.
-    fn spelled(&self, names: &Names) -> Self {
-        let name = names.pool(&self.name);
-        Self {
-            region: self.region.as_ref().map(|it| names.region(&name, it)),
-            class: self.class.as_ref().map(|it| names.class(&name, it)),
-            name,
-            ..self.clone()
-        }
-    }
-
-    /// Whether the place has this mode already, and keeps it as long as a new change would.
-    fn is_set(&self, pool: &v1::Pool, mode: v1::Mode) -> bool {
-        let region = self.region.as_deref().unwrap_or_default();
-        let class = self.class.as_deref().unwrap_or_default();
-        let term = pool.usual_mode(region, class).map(|(_, until_s)| until_s);
-        let mut entries = pool.calendar.iter().filter_map(|it| it.entry.as_ref());
-        let may_be_calendars = mode == v1::Mode::Paused
-            && entries.any(|it| it.region == region && it.class == class && is_pause(it));
-        mode_of(pool, region, class) == Some((mode, self.reason.as_str()))
-            && term.map_or(!may_be_calendars, |until_s| until_s.is_none())
-    }
-
-    fn check_reason(&self, mode: v1::Mode) -> Result<(), Failure> {
-        if self.reason.trim().is_empty() && mode != v1::Mode::Open {
+    fn check_reason(&self, mode: Mode) -> Result<(), Failure> {
+        if self.reason.trim().is_empty() && mode != Mode::Open {
             return Err(Failure::usage(
                 "--reason: nothing given, expected a message that tells users why",
             ));
@@ -210,44 +149,18 @@ impl Args {
         }
         Ok(())
     }
-
-    /// Returns a line for each mode that still keeps users out once this pool, region or class is open. The strictest mode that
-    /// applies to a user counts.
-    fn still_limited(&self, pool: &v1::Pool) -> String {
-        let name = &self.name;
-        let (region, class) = (
-            self.region.as_deref().unwrap_or_default(),
-            self.class.as_deref().unwrap_or_default(),
-        );
-        let overlaps = |a: &str, b: &str| a.is_empty() || b.is_empty() || a == b;
-        let others = modes(pool).into_iter().filter(|other| {
-            let is_itself = (other.region, other.class) == (region, class);
-            !is_itself && overlaps(other.region, region) && overlaps(other.class, class)
-        });
-        let lines = others.map(|other| {
-            let mode = mode_name(other.mode);
-            if mode == "open" {
-                return String::new();
-            }
-            let item = match (other.region, other.class) {
-                ("", "") => format!("pool {name:?}"),
-                (region, "") => format!("region {region:?}"),
-                ("", class) => format!("class {class:?}"),
-                (region, class) => format!("class {class:?} of region {region:?}"),
-            };
-            let flag = |flag: &str, name: &str| match name {
-                "" => String::new(),
-                name => format!(" --{flag} {name}"),
-            };
-            let flags = flag("region", other.region) + &flag("class", other.class);
-            format!("\n{item} is still {mode}; to open it: preau pool open {name}{flags}")
-        });
-        lines.collect()
-    }
 }
 
-fn is_pause(entry: &v1::CalendarEntry) -> bool {
-    matches!(entry.action, Some(v1::calendar_entry::Action::Pause(_)))
+/// Returns a line for each mode that still keeps users out once a place is open. The strictest mode
+/// that applies to a user counts.
+fn still_limited(pool: &LivePool, place: &Place) -> String {
+    let overlaps = |a: &Option<String>, b: &Option<String>| a.is_none() || b.is_none() || a == b;
+    let others = pool.modes.keys().filter(|it| {
+        *it != place && overlaps(&it.region, &place.region) && overlaps(&it.class, &place.class)
+    });
+    let shut = others.filter(|it| pool.mode(it) != Mode::Open);
+    let limits = shut.map(|it| Binding::new(pool.name(), pool.limit_of(Setting::Mode, it)));
+    limits.map(|it| format!("\n{}", it.text())).collect()
 }
 
 /// Refuses `11h`: a pause until eleven must not last eleven hours.

@@ -137,7 +137,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                         .map(thousands);
                     let portal =
                         slots.map_or(String::new(), |it| format!("\n\nportal_slots: {it}"));
-                    regions_table([&pool]).trim_fmt() + &limits_text(limits.as_slice()) + &portal
+                    let binding = limits.iter().flat_map(|it| &it.binding);
+                    let binding = String::from_iter(binding.map(|it| format!("\n\n{}", it.line())));
+                    regions_table([&pool]).trim_fmt()
+                        + &limits_text(limits.as_slice())
+                        + &portal
+                        + &binding
                 },
             )
         }
@@ -163,7 +168,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
                 pool: pool.clone(),
                 name,
             });
-            let changed = cluster.configure(vec![change], 0).await?;
+            let changed = cluster.send([change], 0).await?;
             if let Some(it) = connected {
                 warn_of_removal(&pool, &it.name, it.leases);
             }

@@ -39,9 +39,10 @@ impl State {
         let drafted = self.draft_request(edit, author.by, (now_ms / 1_000).cast_signed())?;
         let Draft { pools, access, .. } = drafted.draft;
         let last_record = self.audit.last();
-        let mut revised = Vec::new();
+        let (mut revised, signals) = (Vec::new(), self.replaced_signals(&pools));
+        self.earlier.forget_signals(&signals);
         if drafted.is_revised {
-            revised = self.keep_revision(author, &edit.changes, &pools);
+            revised = self.keep_revision(author, &edit.changes, &pools, signals);
             self.revision += 1;
         }
         for (event, is_signal) in drafted.events {

@@ -10,8 +10,8 @@ use crate::messages::settings::dates::Dates;
 use crate::messages::settings::layers::Place;
 use crate::messages::settings::rules::{Mode, check_reason};
 
-/// Name of the entry with which a command sets the capacity while the calendar decides it. Of two
-/// entries for one second, it wins.
+/// Name of the entry in which a cluster keeps a capacity [by hand](crate::PoolBudget::by_hand). Of
+/// two entries for one second, it wins.
 pub const SET_BY_HAND: &str = "set-by-hand";
 
 /// The end of a period that lasts for good.
@@ -140,6 +140,24 @@ impl When {
         }
     }
 
+    /// Returns the days of the week and the minute of the day, unless it is for one date.
+    pub fn weekly(&self) -> Option<(u8, u16)> {
+        match *self {
+            Self::At { .. } | Self::Period { .. } => None,
+            Self::Weekly { days, minute, .. }
+            | Self::Dated { days, minute, .. }
+            | Self::WeeklyPeriod { days, minute, .. } => Some((days, minute)),
+        }
+    }
+
+    /// Returns the dates to which it is limited.
+    pub fn dates(&self) -> Option<&Dates> {
+        match self {
+            Self::Dated { dates, .. } | Self::WeeklyPeriod { dates, .. } => Some(dates),
+            _ => None,
+        }
+    }
+
     /// Returns the name of the time zone, if the entry has one of its own.
     pub fn zone(&self) -> Option<&str> {
         match self {
@@ -175,6 +193,17 @@ pub enum Action {
 }
 
 impl CalendarEntry {
+    /// Returns the entry for a capacity by hand.
+    pub(crate) fn by_hand(slots: u64, unix_s: i64) -> Self {
+        Self {
+            name: SET_BY_HAND.into(),
+            region: None,
+            class: None,
+            when: When::At { unix_s },
+            action: Action::SetCapacity(slots),
+        }
+    }
+
     /// Returns the place that it is for.
     pub fn place(&self) -> Place {
         Place::new(self.region.clone(), self.class.clone())

@@ -4,9 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::limits::{DRIFT_PPM, MAX_WEIGHT, MAX_ZONE_BYTES, TTL_MS};
 use crate::messages::check;
-use crate::messages::check::invalid;
+
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, check_caller};
+use crate::messages::settings::budget::check_ceiling;
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::pass::Pass;
@@ -14,7 +15,7 @@ use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::rules::{Mode, Rules, check_class_mode, check_reason};
 
 /// One change of an [`EditBudget`](crate::EditBudget). The log has the positions of changes and of
-/// their fields. A new kind of change is an [`Edit`](crate::Edit).
+/// their fields. Since cluster version 7, a [`Set`](crate::Set) changes settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
@@ -315,13 +316,7 @@ impl SetRegion {
         check::name(&field("name"), &self.name)?;
         check::slots(&field("nominal"), self.nominal)?;
         check::number(&field("weight"), self.weight, &(1..=MAX_WEIGHT))?;
-        if let Some(ceiling) = self.ceiling {
-            check::slots(&field("ceiling"), ceiling)?;
-            if ceiling < self.nominal {
-                let expected = format!("at least the nominal of {}", self.nominal);
-                return Err(invalid(&field("ceiling"), ceiling, expected));
-            }
-        }
-        Ok(())
+        check::slots(&field("ceiling"), self.ceiling.unwrap_or(0))?;
+        check_ceiling(&field("ceiling"), self.ceiling, self.nominal)
     }
 }

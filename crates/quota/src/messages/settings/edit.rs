@@ -7,9 +7,11 @@ use crate::messages::extended::{self, Extended, Variant};
 use crate::messages::settings::change::Change;
 use crate::messages::settings::layers::{EditPool, PoolEdit};
 use crate::messages::settings::region::{EditRegion, RegionSetting};
+use crate::messages::settings::set::Set;
 
 const REGION: u32 = 18;
 const POOL: u32 = 19;
+const SET: u32 = 20;
 
 /// Changes pools, regions and the access list. The state machine makes all changes or none, and
 /// checks only their result.
@@ -34,6 +36,14 @@ pub enum Edit {
     Region(EditRegion),
     /// An edit that names a layer of a pool.
     Pool(EditPool),
+    /// A change of settings in one layer.
+    Set(Set),
+}
+
+impl From<Set> for Edit {
+    fn from(set: Set) -> Self {
+        Self::Set(set)
+    }
 }
 
 impl From<Change> for Edit {
@@ -46,6 +56,7 @@ impl Edit {
     /// Whether this changes what a budget file says of a pool.
     pub(crate) fn is_of_budget(&self) -> bool {
         match self {
+            Self::Set(it) => it.is_of_budget(),
             Self::Region(it) => !it.setting.is_derived(),
             Self::Pool(it) => matches!(it.edit, PoolEdit::Since(_)),
             Self::Change(it) => !matches!(
@@ -68,6 +79,7 @@ impl Edit {
                 RegionSetting::Booking(booking) => booking.is_within_guarantee(),
                 other => matches!(other, RegionSetting::NewUsersPerMinute(_)),
             },
+            Self::Set(it) => it.is_regional(),
             Self::Pool(_) => false,
         }
     }
@@ -90,6 +102,7 @@ impl Serialize for Edit {
             Self::Change(change) => change.serialize(serializer),
             Self::Region(it) => serializer.serialize_newtype_variant("Edit", REGION, "Region", it),
             Self::Pool(it) => serializer.serialize_newtype_variant("Edit", POOL, "Pool", it),
+            Self::Set(it) => serializer.serialize_newtype_variant("Edit", SET, "Set", it),
         }
     }
 }
@@ -99,6 +112,7 @@ impl Extended for Edit {
         match variant.tag {
             REGION => variant.value().map(Self::Region),
             POOL => variant.value().map(Self::Pool),
+            SET => variant.value().map(Self::Set),
             _ => variant.released().map(Self::Change),
         }
     }

@@ -8,6 +8,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::class_booking::ClassSlots;
 use crate::messages::settings::region::RegionSetting;
 use crate::messages::settings::rules::Mode;
+use crate::messages::settings::setting::Setting;
 
 /// A setting that an operator can override.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,6 +40,27 @@ impl Place {
     /// Makes a place.
     pub fn new(region: Option<String>, class: Option<String>) -> Self {
         Self { region, class }
+    }
+
+    /// Returns the place of all users of a region.
+    pub fn region(name: &str) -> Self {
+        Self::new(Some(name.into()), None)
+    }
+}
+
+impl Setting {
+    /// Returns the stack that has its layers at a place, if it has any.
+    pub(crate) fn key(self, place: &Place) -> Option<Overridable> {
+        let region = || place.region.clone();
+        Some(match self {
+            Self::Mode => Overridable::Mode(place.clone()),
+            Self::Capacity => Overridable::Capacity,
+            Self::MaxS | Self::WhenWaitingS | Self::Reclaim => Overridable::Sessions,
+            Self::Ceiling => Overridable::Ceiling(region()?),
+            Self::PortalSlots => Overridable::PortalSlots(region()?),
+            Self::NewUsersPerMinute => Overridable::Rate(region()?),
+            _ => return None,
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Settings of operators: pools, regions, rules, calendars, passes and access.
 
 pub(crate) mod access;
+pub(crate) mod budget;
 pub(crate) mod calendar;
 pub(crate) mod change;
 pub(crate) mod class_booking;
@@ -12,3 +13,6 @@ pub(crate) mod pass;
 pub(crate) mod portal;
 pub(crate) mod region;
 pub(crate) mod rules;
+pub(crate) mod set;
+pub(crate) mod setting;
+pub(crate) mod value;

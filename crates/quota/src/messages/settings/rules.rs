@@ -144,23 +144,7 @@ impl Default for Rules {
 impl Rules {
     /// Refuses invalid values. `field` turns the name of a field into its path.
     pub(crate) fn check(&self, field: impl Fn(&str) -> String) -> Result<(), Refusal> {
-        let most = MAX_CLASSES;
-        if !(1..=most).contains(&self.classes.len()) {
-            let given = format!("{} classes", self.classes.len());
-            return Err(invalid(&field("classes"), given, format!("1 to {most}")));
-        }
-        for (i, class) in self.classes.iter().enumerate() {
-            let of = |name: &str| field(&format!("classes[{i}].{name}"));
-            check::name(&of("name"), &class.name)?;
-            check::number(&of("weight"), class.weight, &(1..=MAX_WEIGHT))?;
-            if self.classes[..i]
-                .iter()
-                .any(|other| other.name == class.name)
-            {
-                let expected = "a name that no other class has";
-                return Err(invalid(&of("name"), format!("{:?}", class.name), expected));
-            }
-        }
+        check_classes(&field("classes"), &self.classes)?;
         check::number(
             &field("priority_after_s"),
             self.priority_after_s,
@@ -189,7 +173,7 @@ impl Rules {
     }
 
     /// The reclaim time, in milliseconds.
-    pub(crate) fn reclaim_after_ms(&self) -> u64 {
+    pub fn reclaim_after_ms(&self) -> u64 {
         let seconds = self.reclaim_after_s.or(self.session.max_s);
         u64::from(seconds.unwrap_or(DEFAULT_RECLAIM_AFTER_S)) * 1_000
     }
@@ -241,6 +225,25 @@ impl SessionRules {
             _ => Ok(()),
         }
     }
+}
+
+/// Refuses too many classes or none, an invalid one, and two of one name.
+pub(crate) fn check_classes(field: &str, classes: &[Class]) -> Result<(), Refusal> {
+    let most = MAX_CLASSES;
+    if !(1..=most).contains(&classes.len()) {
+        let given = format!("{} classes", classes.len());
+        return Err(invalid(field, given, format!("1 to {most}")));
+    }
+    for (i, class) in classes.iter().enumerate() {
+        let of = |name: &str| format!("{field}[{i}].{name}");
+        check::name(&of("name"), &class.name)?;
+        check::number(&of("weight"), class.weight, &(1..=MAX_WEIGHT))?;
+        if classes[..i].iter().any(|other| other.name == class.name) {
+            let expected = "a name that no other class has";
+            return Err(invalid(&of("name"), format!("{:?}", class.name), expected));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a mode that concerns slots, which a class has none of.

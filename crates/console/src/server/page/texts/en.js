@@ -236,6 +236,13 @@ export const texts = (f) => {
     unlentText: (n) => `Never lends ${slots(n)}.`,
     lacks: (n) => `${f.compact(n)} short`,
     shortText: (it, named) => `Short of ${slots(it.slots)}. ${why(it, named)}`,
+    bindingText: ({ layer, lift }) => `This limit ${{
+      budget: 'is that of the budget',
+      calendar: 'comes from the calendar',
+      signal: 'comes from a signal',
+      by_hand: 'was set by hand',
+      override: 'was set for an emergency',
+    }[layer]}. To lift it: ${lift}`,
     rateText: (n) => `Lets in at most ${people(n)} a minute.`,
     lendsText: (n) => `Lends ${slots(n)} to other regions.`,
     classMode: (users, where, mode, early) =>

@@ -295,6 +295,13 @@ export const texts = (f) => {
     unlentText: (n) => `Garde toujours ${slots(n)}.`,
     lacks: (n) => `il manque ${f.compact(n)}`,
     shortText: (it, named) => `Il manque ${slots(it.slots)}. ${why(it, named)}`,
+    bindingText: ({ layer, lift }) => `Cette limite ${{
+      budget: 'est celle du budget',
+      calendar: 'vient du calendrier',
+      signal: 'vient d’un signal',
+      by_hand: 'a été fixée à la main',
+      override: 'a été fixée pour une urgence',
+    }[layer]}. Pour la lever : ${lift}`,
     rateText: (n) => `Fait entrer au plus ${people(n)} par minute.`,
     lendsText: (n) => `Prête ${slots(n)} aux autres régions.`,
     classMode: (users, where, mode, early) =>
