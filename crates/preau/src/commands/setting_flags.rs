@@ -90,6 +90,10 @@ fn flag(setting: Setting) -> Arg {
                     String::from_iter(options)
                 ))
         }
+        // The cluster has the last word, because it has its own list of zones.
+        Kind::Zone => arg.value_name("ZONE").value_parser(move |text: &str| {
+            Ok::<_, String>(parse(text).unwrap_or_else(|_| Value::Text(text.into())))
+        }),
         Kind::Flag => arg
             .value_name("on|off")
             .value_parser(BoolishValueParser::new().map(|it| Value::Number(it.into()))),
