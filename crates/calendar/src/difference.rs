@@ -58,7 +58,7 @@ impl Calendar<'_> {
         let (place, at) = (&known.place, || known.place.clone());
         let (mode, reason) = self.mode(place, now_s);
         let entry = || {
-            let period = last_period(self.entries(place), now_s);
+            let period = last_period(self.entries(place), now_s).filter(|_| mode == Mode::Open);
             let entry = period.or_else(|| self.deciding(place, now_s));
             entry.map_or(NO_ENTRY, |it| &it.name).to_owned()
         };
@@ -73,7 +73,10 @@ impl Calendar<'_> {
         let pause = paused_s
             .and_then(|since_s| self.has_come(place, (since_s, now_s), |it| *it == Action::Resume));
         let ends = [
-            plain.map(|(at_s, _)| Effect::EndPlain(at(), at_s, entry())),
+            plain.map(|(at_s, ending)| {
+                let deciding = Some(entry()).filter(|it| it != NO_ENTRY);
+                Effect::EndPlain(at(), at_s, deciding.unwrap_or(ending))
+            }),
             (known.plain_ended_s > Some(now_s))
                 .then(|| Effect::RestorePlain(at(), NO_ENTRY.into())),
             pause.map(|(_, entry)| Effect::EndPause(at(), entry)),

@@ -237,10 +237,14 @@ impl<'a> Calendar<'a> {
     /// budget's own counts.
     pub(crate) fn planned(&self, at_s: i64) -> Option<(u64, &'a str)> {
         let all = &self.capacities;
-        let entry = capacity_entry(
-            begun(all, at_s, |_| true),
-            last(of_kind(all, |_| true), at_s),
-        )?;
+        // The start or end of a period ends a capacity by hand, as any other entry does.
+        let has_ended = |it: &Timed<'_>| {
+            let mut periods = all.iter().filter(|it| it.entry.when.is_period());
+            matches!(it.rule, Rule::At(set_s) if it.entry.name == SET_BY_HAND
+                && periods.any(|it| it.rule.last(at_s) > Some(set_s)))
+        };
+        let instants = of_kind(all, |_| true).filter(|it| !has_ended(it));
+        let entry = capacity_entry(begun(all, at_s, |_| true), last(instants, at_s))?;
         Some((slots_of(entry), &entry.name))
     }
 

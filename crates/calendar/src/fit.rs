@@ -395,7 +395,9 @@ fn expected(
     by_calendar: Option<u64>,
     clash: Option<Timestamp>,
 ) -> String {
-    let of = by_calendar.map_or(String::new(), |it| format!(" of the calendar's {it} slots"));
+    let of = by_calendar.map_or(String::new(), |it| {
+        format!(" of the {it} slots at that time")
+    });
     match (region.ceiling.filter(|&it| it < room), clash) {
         (Some(ceiling), _) => format!("at most {ceiling}, the region's ceiling"),
         (None, None) => {

@@ -73,12 +73,37 @@ fn is_refused(from: &PoolBudget, to: &PoolBudget, now_s: i64) -> bool {
     to.check_sums().is_err() || refused(to, now_s).is_some() && refused(from, now_s).is_none()
 }
 
+/// Returns the capacity that a pool's calendar says at a time, if it says any.
+fn planned(pool: &PoolBudget, now_s: i64) -> Option<u64> {
+    pool.capacities().next()?;
+    let timetable = timetable(&PoolBudget {
+        by_hand: None,
+        ..pool.clone()
+    })?;
+    Some(Calendar::of(&timetable).capacity(now_s)?.0)
+}
+
+/// Gives a pool the cluster's capacity by hand, unless it has a newer word on today's capacity.
+pub fn keep_by_hand(pool: &mut PoolBudget, cluster: &PoolBudget, now_s: i64) {
+    let capacities = |it: &PoolBudget| (it.capacity, planned(it, now_s));
+    if pool.by_hand.is_none()
+        && cluster.by_hand.is_some()
+        && capacities(pool) == capacities(cluster)
+    {
+        pool.by_hand = cluster.by_hand;
+    }
+}
+
 /// Returns the edits that let a pool or region hold this many slots, or any number.
 pub fn limit(live: &LivePool, place: &Place, slots: Option<u64>, now_s: i64) -> Vec<Edit> {
     match &place.region {
         Some(region) => set_ceiling(live, region, slots, now_s),
         None => {
             let (mut to, slots) = (live.budget.clone(), slots.unwrap_or(MAX_SLOTS));
+            // The budget's own capacity is that of other hours.
+            if planned(&to, now_s).is_some() {
+                return Vec::from_iter(by_hand(live, &to, slots, now_s));
+            }
             // A lone region shares with no other, so its nominal protects nothing.
             if let [only] = &mut to.regions[..] {
                 only.nominal = only.nominal.min(slots.saturating_sub(only.reserves()));
@@ -96,16 +121,13 @@ pub fn set_capacity(live: &LivePool, mut to: PoolBudget, slots: u64, now_s: i64)
         to = live.budget.clone();
     }
     let mut edits = to.edits(Some(&live.budget), now_s);
-    edits.extend(by_hand(live, to, slots, now_s));
+    edits.extend(by_hand(live, &to, slots, now_s));
     edits
 }
 
 /// Returns the edit that lets `slots` count at once, whatever the budget `to` says for now.
-pub fn by_hand(live: &LivePool, mut to: PoolBudget, slots: u64, now_s: i64) -> Option<Edit> {
-    to.by_hand = None;
-    let timetable = to.capacities().next().and_then(|_| timetable(&to));
-    let planned = timetable.and_then(|it| Some(Calendar::of(&it).capacity(now_s)?.0));
-    let wanted = Some(slots).filter(|it| *it != planned.unwrap_or(to.capacity));
+pub fn by_hand(live: &LivePool, to: &PoolBudget, slots: u64, now_s: i64) -> Option<Edit> {
+    let wanted = Some(slots).filter(|it| *it != planned(to, now_s).unwrap_or(to.capacity));
     let mut set = live.change(&Place::default(), Layer::ByHand);
     set.values
         .push((Setting::Capacity, wanted.map(|it| Some(it).into())));

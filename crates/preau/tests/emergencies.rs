@@ -183,3 +183,54 @@ async fn tools_name_the_lowest_limit_and_its_command_lifts_it() {
         );
     }
 }
+
+/// Waits until the leader has ended an override, and a field of Corse has this value.
+async fn until_corse_has(cluster: &Cluster, pointer: &str, expected: impl Into<Value>) {
+    let expected = expected.into();
+    let has_it = async || corse(cluster).pointer(pointer) == Some(&expected);
+    testkit::until(pointer, has_it).await;
+}
+
+#[tokio::test]
+async fn emergency_outlasts_a_closure_and_a_stricter_limit_with_an_end() {
+    let cluster = with_budget().await;
+    let of_corse = |line: &str| run(&cluster, &format!("pool {line} --region corse"), "");
+    of_corse("pause ent --reason incident");
+    assert!(of_corse("close ent --reason lunch --until 3s").contains("this outlasts the closure"));
+    until_corse_has(&cluster, "/mode", "paused").await;
+    of_corse("close ent --reason night");
+    assert_eq!(corse(&cluster)["mode"], "closed");
+    assert!(run(&cluster, "pool reset ent", "").contains("pool reset ent --region corse"));
+
+    of_corse("open ent --slots 20");
+    assert!(of_corse("capacity ent 25").contains("the lower limit of 20 stays"));
+    of_corse("open ent --slots 5 --until 3s");
+    of_corse("capacity ent 10");
+    until_corse_has(&cluster, "/limits/binding/most", 10).await;
+    of_corse("reset ent");
+    assert_eq!(corse(&cluster)["limits"]["binding"]["most"], 120);
+
+    of_corse("close ent --reason night");
+    of_corse("open ent --slots 5 --until 2s");
+    until_corse_has(&cluster, "/mode", "closed").await;
+}
+
+#[tokio::test]
+async fn capacity_by_hand_leaves_the_budget_and_outlasts_an_entry_for_another_day() {
+    let cluster = with_budget().await;
+    let period = |from_h: i64| {
+        let at = |hours: i64| (Timestamp::now() + hours.hours()).strftime("%FT%TZ");
+        format!(
+            "[[pool.calendar]]\nname = 'exam{from_h}'\nat = '{}'\nends = '{}'
+            action = 'capacity'\ncapacity = 150\n",
+            at(from_h),
+            at(from_h + 2)
+        )
+    };
+    let file = [BUDGET, &period(-1)].concat();
+    run(&cluster, "apply -f -", &file);
+    run(&cluster, "pool capacity ent 70", "");
+    run(&cluster, "apply -f -", &(file + &period(900)));
+    assert_eq!(capacity(&cluster), 70);
+    assert!(run(&cluster, "export", "").contains("capacity = 120"));
+}

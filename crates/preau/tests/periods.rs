@@ -186,6 +186,10 @@ fn closure_without_one_clear_end_is_refused() {
         ),
         (&[HOURS, &works(""), done], "Give that one its end"),
         (&[&HOURS.replace("18:00", "never")], "a time of day"),
+        (
+            &[&works("ends = '2h',")],
+            "02:00 for that time on the next day",
+        ),
     ] {
         let error = plan(&budget(entries, ""), "2027-03-02 08:00", &[]).failed(2);
         assert!(error.contains(cure), "{entries:?}: {error}");

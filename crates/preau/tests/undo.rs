@@ -62,7 +62,7 @@ async fn file_keeps_what_its_dated_entries_have_done() {
     );
     assert!(!run(&cluster, "apply -f -", &(file.clone() + &hours)).contains("150 -> 120"));
     assert_eq!((limits(&cluster)[0], mode()), (Some(150), "closed".into()));
-    run(&cluster, "pool capacity ent 170", "");
+    run(&cluster, "pool set ent --capacity 170", "");
     run(&cluster, "apply -f -", &file);
     let trail = cluster.run(&["audit"]);
     assert!(

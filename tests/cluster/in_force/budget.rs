@@ -266,15 +266,14 @@ impl Budget {
         }
     }
 
-    /// Returns all that a file says about the capacity.
-    pub fn capacities(&self) -> (u64, Vec<String>) {
-        let all = self
-            .entries
-            .iter()
-            .filter(|it| matches!(it.action, Action::Capacity(_)));
-        let mut all = Vec::from_iter(all.map(|it| format!("{:?}", (it.when, it.action))));
-        all.sort();
-        (self.limits[&CAPACITY], all)
+    /// Returns the capacity that the entries say, unless the budget's own counts.
+    pub fn planned(&self, now_s: i64) -> Option<u64> {
+        let file = self.exported();
+        let start = self.booking.map(|it| it.at_s);
+        let start = start.filter(|at_s| (at_s - LEAD_S..*at_s).contains(&now_s));
+        let times = [now_s].into_iter().chain(start);
+        let planned = times.map(|it| file.calendars_capacity(it));
+        planned.min_by_key(|it| it.unwrap_or(self.limits[&CAPACITY]))?
     }
 
     /// A booking is refused only if no capacity of the budget has room for it by then.

@@ -19,6 +19,8 @@ struct Override<T> {
     until_s: Option<i64>,
     /// Whether it outlasts commands on the whole pool.
     is_regional: bool,
+    /// Whether a closure by hand has come since, to which it gives way.
+    is_closed: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -28,6 +30,8 @@ pub struct Model {
     earlier: Option<Budget>,
     limits: BTreeMap<Limit, Override<Option<u64>>>,
     modes: BTreeMap<Place, Override<Mode>>,
+    /// The modes that come back when one with an end has had its time.
+    beneath: BTreeMap<Place, Vec<Override<Mode>>>,
     /// Plain openings and closures, and when each was set.
     plain: BTreeMap<Place, (Mode, i64)>,
     /// The last one that an entry has ended, and when.
@@ -88,7 +92,11 @@ impl Model {
     fn mode(&self, place: Place) -> Mode {
         let usual = self.usual_mode(place);
         let is_outside_hours = usual != OPEN && !self.plain.contains_key(&place);
-        let overridden = self.modes.get(&place).map(|it| it.value);
+        let overridden = self
+            .modes
+            .get(&place)
+            .filter(|it| !(it.is_closed && usual.0 == "closed"))
+            .map(|it| it.value);
         let overridden = overridden.filter(|it| it.0 != "frozen" || !is_outside_hours);
         overridden.unwrap_or(usual)
     }
@@ -163,7 +171,8 @@ impl Model {
 
     /// Makes a budget the present one, and returns how `apply` judges it.
     pub fn apply(&mut self, mut budget: Budget, ends_overrides: bool) -> Verdict {
-        let is_same = budget.capacities() == self.budget.capacities();
+        let usual = |it: &Budget| (it.limits[&CAPACITY], it.planned(self.now_s));
+        let is_same = usual(&budget) == usual(&self.budget);
         budget.by_hand.take_if(|_| ends_overrides || !is_same);
         let verdict = budget.verdict(self.now_s);
         if verdict != Verdict::Refused {
@@ -184,7 +193,34 @@ impl Model {
             // The latest value counts.
             self.signals
                 .retain(|it, _| budget.limits.get(it) == self.budget.limits.get(it));
-            self.earlier = Some(std::mem::replace(&mut self.budget, budget));
+            let before = std::mem::replace(&mut self.budget, budget);
+            self.lift_new_limits(&before);
+            self.earlier = Some(before);
+        }
+    }
+
+    /// While everyone may enter, new limits and hours don't count either.
+    fn lift_new_limits(&mut self, before: &Budget) {
+        let capacity = self
+            .limits
+            .get(&CAPACITY)
+            .filter(|it| it.value == Some(UNLIMITED));
+        let Some(until_s) = capacity.map(|it| it.until_s) else {
+            return;
+        };
+        for (&limit, value) in &self.budget.limits {
+            let lifted = (limit.0 == "portal_slots").then_some(UNLIMITED);
+            let lifted = self.until(lifted, until_s, false);
+            if !limit.1.is_empty() && before.limits.get(&limit) != Some(value) {
+                self.limits.entry(limit).or_insert(lifted);
+            }
+        }
+        for place in self.budget.entries.iter().map(|it| it.place) {
+            let open = self.until(OPEN, until_s, false);
+            if before.entries.iter().all(|it| it.place != place) && !self.plain.contains_key(&place)
+            {
+                self.modes.entry(place).or_insert(open);
+            }
         }
     }
 
@@ -194,7 +230,9 @@ impl Model {
             Step::Restore(_) => self.earlier = None,
             Step::Undo => return self.undo(),
             Step::Set(limit, value) => return self.set(limit, value),
-            Step::Capacity(slots) => self.set_capacity(slots),
+            Step::Capacity(slots) => {
+                self.set_capacity(slots, self.budget.planned(self.now_s).is_none());
+            }
 
             Step::Book(hours, slots) => {
                 let budget = self.edited(Edit::Booking(hours, slots));
@@ -264,6 +302,15 @@ impl Model {
                 .extend(end_s.map(|it| (place, ((*mode, *since_s), it))));
             end_s.is_none()
         });
+        self.beneath
+            .retain(|place, _| self.modes.contains_key(place));
+        for (place, beneath) in &mut self.beneath {
+            while self.modes[place].until_s.is_some_and(|it| it <= now_s)
+                && let Some(next) = beneath.pop()
+            {
+                self.modes.insert(*place, next);
+            }
+        }
         self.modes.retain(|&place, it| {
             it.since_s = now_s.min(it.since_s);
             let pauses = |it: &Entry| it.place == place && it.action == Action::Pause;
@@ -304,17 +351,17 @@ impl Model {
         let verdict = budget.verdict(self.now_s);
         match limit {
             _ if verdict == Verdict::Refused => {}
-            CAPACITY => self.set_capacity(value),
+            CAPACITY => self.set_capacity(value, true),
             _ => self.revise(budget),
         }
         verdict
     }
 
     /// The number counts at once. The budget takes it only if a file could.
-    fn set_capacity(&mut self, slots: u64) {
+    fn set_capacity(&mut self, slots: u64, is_own: bool) {
         let mut budget = self.budget.exported();
         budget.limits.insert(CAPACITY, slots);
-        if budget.verdict(self.now_s) == Verdict::Refused {
+        if !is_own || budget.verdict(self.now_s) == Verdict::Refused {
             budget = self.budget.exported();
         }
         let wanted = Some(slots).filter(|it| *it != budget.capacity(self.now_s));
@@ -337,6 +384,7 @@ impl Model {
             since_s: self.now_s,
             until_s,
             is_regional,
+            is_closed: false,
         }
     }
 
@@ -350,6 +398,11 @@ impl Model {
         let lasts = self.modes.get(&place).is_none_or(|it| it.until_s.is_none());
         let until_s = hours.map(|it| self.now_s + it * HOUR);
         if until_s.is_some() || ["pause", "freeze"].contains(&verb) {
+            let mut earlier = self.take_modes(place);
+            let outlasts =
+                |old: Option<i64>| until_s.is_some_and(|new| old.is_none_or(|old| new < old));
+            earlier.retain(|it| mode != OPEN && mode != it.value && outlasts(it.until_s));
+            self.beneath.insert(place, earlier);
             self.modes
                 .insert(place, self.until(mode, until_s, !place.0.is_empty()));
         } else if !(self.mode(place) == mode && lasts) {
@@ -357,8 +410,19 @@ impl Model {
         }
     }
 
+    /// Ends a place's overrides, and returns them from the lowest.
+    fn take_modes(&mut self, place: Place) -> Vec<Override<Mode>> {
+        let beneath = self.beneath.remove(&place).unwrap_or_default();
+        let top = self.modes.remove(&place);
+        top.map_or(Vec::new(), |it| [beneath, vec![it]].concat())
+    }
+
     fn set_plain(&mut self, place: Place, mode: Mode) {
-        self.modes.remove(&place);
+        let mut stops = self.take_modes(place);
+        stops.retain(|it| mode != OPEN && ["paused", "frozen"].contains(&it.value.0));
+        stops.iter_mut().for_each(|it| it.is_closed = true);
+        self.modes.extend(stops.pop().map(|it| (place, it)));
+        self.beneath.insert(place, stops);
         if mode == self.usual_mode(place) {
             return;
         }
@@ -405,6 +469,7 @@ impl Model {
                 None => has_hours || place == ("", "") || self.mode(place) != OPEN,
             };
             if is_meant {
+                self.take_modes(place);
                 self.modes.insert(place, self.until(OPEN, until_s, false));
             }
         }

@@ -111,7 +111,11 @@ impl Event {
             Some(Recorded::LongChange(change)) => Self::long_change(change.setting),
             Some(Recorded::CalendarEntryRun(run)) => {
                 let mut event = Self::changed(run.before, run.after);
-                event.what += &format!(" by calendar entry {:?}", run.entry);
+                event.what += &match &*run.entry {
+                    quota::SET_BY_HAND => ", as it was set by hand".into(),
+                    "none" => ", as the budget says for now".into(),
+                    entry => format!(" by calendar entry {entry:?}"),
+                };
                 event
             }
             Some(Recorded::HolderRemoved(removed)) => {

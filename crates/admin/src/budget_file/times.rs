@@ -102,8 +102,21 @@ impl Times {
         let refuse = |expected| table.invalid("ends", &format!("{ends:?}"), expected);
         if let When::At { unix_s: from_s } = starts {
             let zone = zone(self.zone_in(region));
-            let until_s = zone.and_then(|it| end_after(from_s, ends, &it));
+            let until_s = zone.as_ref().and_then(|it| end_after(from_s, ends, it));
             let until_s = until_s.ok_or_else(|| refuse(ENDS_EXPECTED))?;
+            let is_next_day = |hour: &u8| {
+                let start = Timestamp::from_second(from_s).ok().zip(zone);
+                start.is_some_and(|(at, zone)| zone.to_datetime(at).hour().cast_unsigned() >= *hour)
+            };
+            let hour = ends
+                .trim()
+                .strip_suffix(['h', 'H'])
+                .and_then(|it| it.trim().parse().ok());
+            if let Some(hour) = hour.filter(is_next_day) {
+                let expected =
+                    format!("{hour:02}:00 for that time on the next day, or a date and a time");
+                return Err(table.invalid("ends", &format!("{ends:?}"), &expected));
+            }
             return Ok(When::Period { from_s, until_s });
         }
         let (days, minute) = starts.weekly().unwrap_or_default();

@@ -27,6 +27,7 @@ pub struct Binding {
 impl Binding {
     pub fn new(pool: &str, limit: Limit) -> Self {
         let what = match (&limit.value, limit.setting) {
+            (_, other) if limit.is_hidden => format!("has a looser {} too", other.name()),
             (Value::Number(it), Setting::NewUsersPerMinute) => {
                 format!("admits at most {} a minute", counted(*it, "new user"))
             }

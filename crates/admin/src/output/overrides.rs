@@ -36,6 +36,7 @@ impl Override {
     pub fn new((setting, place): &(Setting, Place), it: &quota::Override) -> Self {
         let usual = match (&it.usual, setting) {
             (Value::Mode(mode, _), _) => mode_name(*mode).into(),
+            (Value::Number(quota::limits::MAX_SLOTS), _) => "no limit".into(),
             (Value::Number(number), _) => thousands(*number),
             (_, Setting::Ceiling | Setting::MaxS) => "none".into(),
             _ => keys::unset(*setting).into(),

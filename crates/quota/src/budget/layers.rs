@@ -43,6 +43,9 @@ pub(crate) struct Stack {
     /// The last one that an entry has ended, and that entry's time. The clock may have been ahead.
     pub ended: Option<((Value, i64), i64)>,
     pub overridden: Option<Overridden>,
+    /// Earlier overrides that come back when a stricter one has had its time. The last is next.
+    #[serde(skip)] // snapshots have a field for it
+    pub beneath: Vec<Overridden>,
 }
 
 /// An operator's value for an emergency. Times are in seconds since 1970 (UTC).
@@ -59,8 +62,11 @@ pub(crate) struct Overridden {
 pub(crate) type Fields = u8;
 /// `max_s`, `when_waiting_s` and `reclaim`, which decide how long a session can last.
 const LENGTH: Fields = 0b111;
-/// Marks a number that counts only below the usual one. Before cluster version 7, none did.
+/// Marks a value that counts only while it is stricter than the usual one. Before cluster version
+/// 7, none did.
 const CAP: Fields = 1 << 7;
+/// Most overrides beneath another one.
+pub(crate) const MAX_BENEATH: usize = 8;
 
 impl Stack {
     pub fn new(own: Value) -> Self {
@@ -71,6 +77,7 @@ impl Stack {
             plain: None,
             ended: None,
             overridden: None,
+            beneath: Vec::new(),
         }
     }
 
@@ -88,6 +95,9 @@ impl Stack {
                 usual.clone()
             }
             (Value::Sessions(..), _) => mixed(usual, &it.value, it.fields),
+            (Value::Mode(..), Value::Mode(Mode::Closed, _)) if it.fields & CAP != 0 => {
+                usual.clone()
+            }
             _ if it.fields & CAP != 0 && self.is_above_usual() => usual.clone(),
             _ => it.value.clone(),
         }
@@ -140,6 +150,42 @@ impl Stack {
         });
     }
 
+    /// Sets an override. If it is stricter than an earlier one and ends sooner, that one waits.
+    pub fn add_override(&mut self, value: Value, since_s: i64, until_s: Option<i64>) {
+        self.beneath.extend(self.overridden.take());
+        self.beneath.retain(|it| {
+            let is_stricter = match (&value, &it.value) {
+                (Value::Mode(new, _), Value::Mode(old, _)) => new != old && *new != Mode::Open,
+                (Value::Slots(Some(new)), Value::Slots(old)) => old.is_none_or(|old| *new < old),
+                _ => false,
+            };
+            is_stricter && until_s.is_some_and(|new| it.until_s.is_none_or(|old| new < old))
+        });
+        self.beneath.truncate(MAX_BENEATH);
+        self.set_override(value, since_s, until_s);
+        self.make_cap();
+    }
+
+    /// Ends the override. Before its time, that is a reset, which also ends those beneath it.
+    pub fn end_override(&mut self, now_s: i64) {
+        let until_s = self.overridden.as_ref().and_then(|it| it.until_s);
+        self.beneath
+            .retain(|_| until_s.is_some_and(|it| it <= now_s));
+        self.overridden = self.beneath.pop();
+    }
+
+    /// Opens or closes by hand. A pause outlasts a closure, or the next opening would end it too.
+    pub fn set_by_hand(&mut self, to: Value, now_s: i64) {
+        let is_closure = matches!(to, Value::Mode(Mode::Closed, _));
+        self.beneath.extend(self.overridden.take());
+        self.beneath.retain_mut(|it| {
+            it.fields |= CAP;
+            is_closure && !matches!(it.value, Value::Mode(Mode::Open | Mode::Closed, _))
+        });
+        self.overridden = self.beneath.pop();
+        self.set_plain(to, now_s);
+    }
+
     /// Takes the session limits in which a request differs from those in force. It only repeats the
     /// others, because its message has room for all.
     pub fn set_sessions(&mut self, to: &Value) {
@@ -164,7 +210,12 @@ impl Stack {
             self.ended.as_ref().map(|it| &it.0.0),
             self.overridden.as_ref().map(|it| &it.value),
         ];
-        upper.into_iter().flatten().chain([&self.own])
+        let beneath = self.beneath.iter().map(|it| &it.value);
+        upper
+            .into_iter()
+            .flatten()
+            .chain(beneath)
+            .chain([&self.own])
     }
 }
 

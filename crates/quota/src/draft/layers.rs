@@ -164,7 +164,8 @@ impl PoolDraft {
         known.or_else(|| self.value(key).map(Stack::new))
     }
 
-    pub fn put(&mut self, key: Key, stack: Stack) {
+    pub fn put(&mut self, key: Key, mut stack: Stack) {
+        stack.beneath.retain(|_| stack.overridden.is_some());
         match &mut self.layers {
             Some(layers) if stack.is_needed() => layers.insert(key, stack),
             Some(layers) => layers.remove(&key),
@@ -208,7 +209,9 @@ impl PoolDraft {
             Some(Term::Usual) => self.set_usual(key, stack, write),
             None if self.sets_own && !is_mode => stack.set_own(write.to),
             // This is how released programs end an override.
-            None if stack.overridden.is_some() && to == stack.usual() => stack.overridden = None,
+            None if stack.overridden.is_some() && to == stack.usual() => {
+                stack.end_override(write.now_s)
+            }
             None if is_stop => stack.set_override(write.to, write.now_s, None),
             None if *key == Key::Sessions => stack.set_sessions(to),
             // A change of a region's weight, for example, repeats its ceiling.

@@ -1,6 +1,7 @@
 //! The budget as a request would leave it, built change by change.
 
 mod access;
+mod everyone;
 mod layers;
 pub(crate) mod overrides;
 pub(crate) mod request;

@@ -53,6 +53,12 @@ impl Drafted {
             this.add(state, edit, &|path| format!("changes[{i}].{path}"))?;
             this.is_revised |= !this.draft.was_signal;
         }
+        let pools = this.draft.pools.iter().filter(|_| state.version() >= 7);
+        let lacking =
+            pools.filter_map(|(name, it)| Some(it.as_ref()?.lacking_for_everyone(state, name)));
+        for set in Vec::from_iter(lacking.flatten()) {
+            this.add(state, &set.into(), &str::to_owned)?;
+        }
         Ok(this)
     }
 

@@ -110,12 +110,9 @@ impl Draft {
             pool.change_to(&set.pool, &key, it)
         });
         let event = self.restack(state, (&set.pool, &key), |stack| match (set.layer, to) {
-            (Layer::Override { until_s }, Some(to)) => stack.set_override(to, now_s, until_s),
+            (Layer::Override { until_s }, Some(to)) => stack.add_override(to, now_s, until_s),
             (Layer::Override { .. }, None) => stack.overridden = None,
-            (_, Some(to)) => {
-                stack.overridden = None;
-                stack.set_plain(to, now_s);
-            }
+            (_, Some(to)) => stack.set_by_hand(to, now_s),
             (_, None) => (stack.plain, stack.ended) = (None, None),
         })?;
         Ok(match change.zip(set.layer.until_s()) {
@@ -167,8 +164,7 @@ impl PoolDraft {
                 (Layer::ByHand, Some(true)) => self.set_by_hand(&mut stack, value, now_s),
                 (Layer::ByHand, Some(false)) => self.end_by_hand(&mut stack),
                 (Layer::Override { until_s }, Some(true)) => {
-                    stack.set_override(value.consistent(), now_s, until_s);
-                    stack.make_cap();
+                    stack.add_override(value.consistent(), now_s, until_s);
                 }
                 (Layer::Override { .. }, Some(false)) => self.end_override(&key, &mut stack),
             }

@@ -53,6 +53,11 @@ impl LivePool {
         // When the limit ends, the pause before it must not come back.
         let opening = match self.is_stopped(place) {
             true => self.change(place, Layer::OVERRIDE).without(Setting::Mode),
+            // Nor must a place stay open without its limit, outside its hours.
+            false if until_s.is_some() && self.mode(place) == Mode::Closed => {
+                let set = self.change(place, Layer::Override { until_s });
+                set.with(Setting::Mode, Value::OPEN)
+            }
             false => self
                 .change(place, Layer::ByHand)
                 .with(Setting::Mode, Value::OPEN),
@@ -94,10 +99,19 @@ impl LivePool {
     /// nothing, and leave a lower emergency limit as it is.
     pub fn limit(&self, place: &Place, slots: u64) -> Vec<Edit> {
         let now = self.value(Setting::PortalSlots, place).number();
-        let is_lower = self.overridden(Setting::PortalSlots, place).is_some()
-            && now.is_some_and(|it| it <= slots);
-        let set = self.change(place, Layer::OVERRIDE);
-        Vec::from_iter((!is_lower).then(|| set.with(Setting::PortalSlots, Some(slots)).into()))
+        let lower = self
+            .overridden(Setting::PortalSlots, place)
+            .filter(|it| now.is_some_and(|now| now <= slots && it.usual != Value::Number(now)));
+        let set = |slots, until_s| {
+            let set = self.change(place, Layer::Override { until_s });
+            set.with(Setting::PortalSlots, slots).into()
+        };
+        match lower.map(|it| it.until_s) {
+            None => vec![set(Some(slots), None)],
+            Some(None) => Vec::new(),
+            Some(_) if now == Some(slots) => vec![set(now, None)],
+            Some(until_s) => vec![set(Some(slots), None), set(now, until_s)],
+        }
     }
 
     /// Returns the edits that lift all limits, apart from [the regions' own](Self::of_regions).

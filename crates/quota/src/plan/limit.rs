@@ -20,6 +20,8 @@ pub struct Limit {
     pub value: Value,
     /// The layer that has the value; `None` for the calendar.
     pub layer: Option<Layer>,
+    /// Whether it is an override that is looser than the usual value, and so isn't in force.
+    pub is_hidden: bool,
     /// The arguments of the `preau` command that lifts it. Capitals stand for a higher number.
     pub lift: Vec<String>,
 }
@@ -103,6 +105,8 @@ impl LivePool {
         Limit {
             setting,
             place: place.clone(),
+            is_hidden: matches!(layer, Some(Layer::Override { .. }))
+                && self.usual(setting, place) == value,
             value,
             layer,
             lift: lift.into_iter().map(Into::into).collect(),

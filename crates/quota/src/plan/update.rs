@@ -48,18 +48,6 @@ impl PoolBudget {
         self.regions.extend(others.into_values().cloned());
     }
 
-    /// Keeps the cluster's capacity by hand, unless this pool has a newer word on the capacity.
-    pub fn keep_by_hand(&mut self, cluster: &Self) {
-        let capacities = |pool: &Self| {
-            let entries = pool.capacities().map(|it| (&it.when, &it.action));
-            let entries = entries.map(|it| crate::codec::append(Vec::new(), &it));
-            (pool.capacity, BTreeSet::from_iter(entries))
-        };
-        if capacities(self) == capacities(cluster) {
-            self.by_hand = self.by_hand.or(cluster.by_hand);
-        }
-    }
-
     /// Adds the bookings that operators have made, unless this pool uses their names for its own.
     /// One that `is_over` stays only if it is in no one's way.
     pub fn keep_bookings(

@@ -10,7 +10,7 @@ use crate::admission::recovery::Recovery;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::allowances::Allowances;
 use crate::budget::kept::Kept;
-use crate::budget::layers::Stack;
+use crate::budget::layers::{MAX_BENEATH, Overridden, Stack};
 use crate::budget::overrides::{Key, Override};
 use crate::budget::region::Turn;
 use crate::budget::requests::Requests;
@@ -118,6 +118,12 @@ pub(super) enum Field {
         pool: String,
         region: String,
         values: Vec<(Setting, Value)>,
+    },
+    /// The overrides [beneath](Stack::beneath) that of a setting.
+    Beneath {
+        pool: String,
+        key: Key,
+        overrides: Vec<Overridden>,
     },
 }
 
@@ -250,10 +256,33 @@ impl State {
             fields.push(Field::LapsedWishes(lapsed));
         }
         for pool in self.pools_by_name() {
-            fields.extend(pool.layers.clone().map(|layers| Field::Layers {
-                pool: pool.name.to_string(),
-                layers: layers.into_iter().collect(),
+            fields.extend(pool.layers.clone().map(|layers| {
+                Field::Layers {
+                    pool: pool.name.to_string(),
+                    layers: layers
+                        .into_iter()
+                        .map(|(key, it)| {
+                            (
+                                key,
+                                Stack {
+                                    beneath: Vec::new(),
+                                    ..it
+                                },
+                            )
+                        })
+                        .collect(),
+                }
             }));
+            let stacks = pool.layers.iter().flatten();
+            fields.extend(
+                stacks
+                    .filter(|it| !it.1.beneath.is_empty())
+                    .map(|(key, it)| Field::Beneath {
+                        pool: pool.name.to_string(),
+                        key: key.clone(),
+                        overrides: it.beneath.clone(),
+                    }),
+            );
         }
         let signals = Some(self.audit.signals()).filter(|it| !it.is_empty());
         fields.extend(signals.map(Field::Signals));
@@ -425,6 +454,18 @@ impl State {
                     (fits && is_in_force && stack.is_needed()).then_some(())?;
                 }
                 self.pools[index].layers = Some(layers.iter().cloned().collect());
+            }
+            Field::Beneath {
+                pool,
+                key,
+                overrides,
+            } => {
+                let (index, draft) = (self.pool_index(pool).ok()?, drafted(self, pool)?);
+                let stack = self.pools[index].layers.as_mut()?.get_mut(key)?;
+                stack.beneath.clone_from(overrides);
+                let fits = stack.values().all(|it| draft.can_have(pool, key, it));
+                (fits && stack.overridden.is_some() && overrides.len() <= MAX_BENEATH)
+                    .then_some(())?;
             }
             Field::Signals(_) => {}
             Field::Values {

@@ -45,6 +45,7 @@ impl State {
                 Field::RegionOption { .. }
                     | Field::Overrides { .. }
                     | Field::Layers { .. }
+                    | Field::Beneath { .. }
                     | Field::Signals(_)
                     | Field::Setting(_)
                     | Field::Values { .. }

@@ -72,7 +72,7 @@ impl Update<'_> {
                 continue;
             };
             if self.undone.is_empty() && !self.ends_overrides {
-                pool.keep_by_hand(known);
+                plan::keep_by_hand(pool, known, now_s());
             }
             if !self.ends_bookings {
                 pool.keep_bookings(known, is_over);

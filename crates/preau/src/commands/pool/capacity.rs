@@ -21,8 +21,8 @@ use crate::commands::booking::warn_of_misfit;
 /// reclaim time. The nominal of a lone region falls with it. To go back: preau budget undo
 ///
 /// If the nominals or bookings need more, the budget keeps its capacity, and the number counts by
-/// hand: each region is guaranteed its proportional part. It also counts by hand against the
-/// calendar. That lasts until the next change of the capacity, or `preau pool reset --all`.
+/// hand: each region is guaranteed its proportional part. So it is while the calendar decides
+/// the capacity. That lasts until the next change of the capacity, or `preau pool reset --all`.
 ///
 /// For a region, this sets the ceiling. If its nominal or its bookings need more, the number is an
 /// emergency limit instead, which lasts until `preau pool reset --region`.
@@ -85,9 +85,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let usual = |pool: &LivePool| pool.usual(setting, &place).number();
     if let Some(slots) = slots.filter(|_| place.region.is_some() && usual(after) != slots) {
         let limit = Binding::new(&name, after.override_of(Setting::PortalSlots, &place));
-        return output.show(&changed, |c| format!(
-            "{}\nits nominal or its bookings need more, so it is an emergency limit; to end it: {}",
-c.text(&format!("{item} has at most {}", counted(slots, "slot"))), limit.lift));
+        let now = limit.most.unwrap_or(slots);
+        let mut text = changed.text(&format!("{item} has at most {}", counted(now, "slot")));
+        text += &format!(
+            "\nits nominal or its bookings need more, so it is an emergency limit; to end it: {}",
+            limit.lift
+        );
+        if now < slots {
+            text += &format!(
+                "\nthe lower limit of {now} stays; to raise it: preau pool open {name} --region {} --slots {slots}",
+                limit.region.unwrap_or_default()
+            );
+        }
+        return output.show(&changed, |_| text.clone());
     }
     if let ([from], [to]) = (&before.budget.regions[..], &after.budget.regions[..])
         && from.nominal != to.nominal

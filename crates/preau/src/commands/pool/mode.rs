@@ -8,7 +8,7 @@ use admin::output::binding::Binding;
 use admin::output::layers::Layers;
 use admin::output::modes::{mode_name, text_of};
 use admin::output::time::text_in;
-use admin::output::{Output, warn};
+use admin::output::{Output, note, warn};
 use quota::limits::MAX_REASON_BYTES;
 use quota::{LivePool, Mode, Place, Setting, Value};
 
@@ -85,6 +85,13 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
                 it.text(&name)
             ));
         }
+    } else if mode == Mode::Closed
+        && !matches!(pool.mode(&place), Mode::Open | Mode::Closed)
+        && pool.version >= 7
+        && pool.overridden(Setting::Mode, &place).is_some()
+    {
+        let stop = Binding::new(&name, pool.override_of(Setting::Mode, &place));
+        note(&format!("this outlasts the closure: {}", stop.text()));
     } else if mode == Mode::Frozen {
         // A freeze admits users, so it waits for the place's hours.
         let after = cluster.live(&name).await.unwrap_or_default();
@@ -117,7 +124,12 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
         }
         if limits.is_any() {
             let flag = String::from_iter(place.region.iter().map(|it| format!(" --region {it}")));
+            // An opening outside the hours is by hand.
+            let opens = limits.is_step() && until_s.is_none() && pool.mode(&place) == Mode::Closed;
             text += &format!("\nto put everything back: preau pool reset {name}{flag}");
+            if opens {
+                text += "\nthat leaves it open by hand, unless you add --all";
+            }
         }
         text
     })

@@ -60,7 +60,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         edits.extend(
             known
                 .zip(capacity)
-                .and_then(|it| plan::by_hand(it.0, pool, it.1, now_s())),
+                .and_then(|it| plan::by_hand(it.0, &pool, it.1, now_s())),
         );
         Ok(edits)
     };
