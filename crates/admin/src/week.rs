@@ -53,15 +53,21 @@ pub struct Change {
     /// Null for all users.
     pub class: Option<String>,
     pub capacity: Option<u64>,
+    /// Set if it is an entry of the regions' host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
 
 impl Week {
     /// Lists the local day of `from_s` and the six next ones. Each region comes with its time zone
-    /// and its bookings.
+    /// and its bookings. The calendar comes with the name of each region's host.
     pub fn new<'a>(
         pool: &str,
         regions: impl Iterator<Item = (&'a str, &'a str, &'a [Booking])>,
-        calendar: impl IntoIterator<Item = &'a CalendarEntry>,
+        calendar: (
+            impl IntoIterator<Item = &'a CalendarEntry>,
+            impl Fn(&str) -> Option<String>,
+        ),
         from_s: i64,
     ) -> Self {
         let regions = regions.map(|(name, zone, bookings)| (name, zone, bookings, None));
@@ -73,7 +79,10 @@ impl Week {
     pub fn with_guarantees<'a>(
         pool: &str,
         regions: impl Iterator<Item = (&'a str, &'a str, &'a [Booking], Option<u64>)>,
-        calendar: impl IntoIterator<Item = &'a CalendarEntry>,
+        (calendar, host_of): (
+            impl IntoIterator<Item = &'a CalendarEntry>,
+            impl Fn(&str) -> Option<String>,
+        ),
         from_s: i64,
     ) -> Self {
         let entries = Vec::from_iter(calendar.into_iter().cloned());
@@ -86,13 +95,16 @@ impl Week {
                 .iter()
                 .find_map(|it| it.region.as_deref().filter(|it| *it == region));
 
+            let host = host_of(region).map(|it| quota::Place::of_host(&it));
             let days = known.entry((
+                host.clone(),
                 own.or(bookings.first().map(|_| region)),
                 zone,
                 to_book.map(|it| it > 0),
             ));
             let days = days.or_insert_with(|| {
-                let mut days = days_of(&entries, bookings, region, zone, from_s)?;
+                let mut days =
+                    days_of(&entries, bookings, (region, host.as_deref()), zone, from_s)?;
                 for day in &mut days {
                     day.at_once =
                         to_book.and_then(|slots| hours_at_once(day, bookings, zone, slots));
@@ -214,7 +226,7 @@ fn hours_at_once(
 fn days_of(
     entries: &[CalendarEntry],
     bookings: &[Booking],
-    region: &str,
+    (region, host): (&str, Option<&str>),
     zone_name: &str,
     from_s: i64,
 ) -> Option<Vec<Day>> {
@@ -236,13 +248,21 @@ fn days_of(
     let mut days: Vec<Day> = dates.map(day).collect();
     // An hour more, because the clocks may go back.
     let (mut changes, end_s) = (Vec::new(), start_s + (7 * 24 + 1) * 3_600);
-    let own = entries
-        .iter()
-        .filter(|it| it.region.as_ref().is_none_or(|it| it == region));
+    let own = entries.iter().filter(|it| {
+        it.region
+            .as_deref()
+            .is_none_or(|it| it == region || Some(it) == host)
+    });
     let own = own.filter_map(|it| {
         Some((
             it,
-            Rule::of(&it.when, it.region.as_ref().map(|_| zone_name))?,
+            Rule::of(
+                &it.when,
+                it.region
+                    .as_ref()
+                    .filter(|it| *it == region)
+                    .map(|_| zone_name),
+            )?,
         ))
     });
     let own = Vec::from_iter(own);
@@ -299,7 +319,10 @@ impl Change {
             Action::Pause { .. } => ("pause", None),
             Action::Resume => ("resume", None),
         };
-        Self::new(action, entry.class.clone(), capacity)
+        Self {
+            host: entry.place().host_name().map(Into::into),
+            ..Self::new(action, entry.class.clone(), capacity)
+        }
     }
 
     fn new(action: &'static str, class: Option<String>, capacity: Option<u64>) -> Self {
@@ -309,6 +332,7 @@ impl Change {
             action,
             class,
             capacity,
+            host: None,
         }
     }
 
@@ -326,6 +350,11 @@ impl Change {
     fn text(&self) -> String {
         let object = self.class.clone().or(self.capacity.map(thousands));
         let object = object.map_or(String::new(), |it| format!(" {it}"));
-        format!("{} {}{object}", self.time, self.action.replace('_', " "))
+        let host = String::from_iter(self.host.iter().map(|it| format!(" (host {it})")));
+        format!(
+            "{} {}{object}{host}",
+            self.time,
+            self.action.replace('_', " ")
+        )
     }
 }

@@ -1,6 +1,6 @@
 //! Converts records of the audit trail.
 
-use quota::{AuditEvent, AuditRecord, MemberChange, Subject};
+use quota::{AuditEvent, AuditRecord, Layer, MemberChange, Place, Set, Setting, Subject, Value};
 
 use crate::v1;
 use crate::v1::audit_record::Event;
@@ -40,7 +40,26 @@ impl From<AuditEvent> for Event {
                 after: Some(after.into()),
                 cleared: is_cleared,
                 hidden: is_hidden,
+                entry: String::new(),
             }),
+            AuditEvent::HostCapacity {
+                pool,
+                place,
+                entry,
+                before,
+                after,
+            } => {
+                let set = Set::new(&pool, Place::region(&place), Layer::Budget);
+                Self::ValuesSet(v1::ValuesSet {
+                    before: vec![v1::SettingValue::new(
+                        Setting::HostCapacity,
+                        Some(Value::Number(before)),
+                    )],
+                    after: Some(set.with(Setting::HostCapacity, Some(after)).into()),
+                    entry,
+                    ..Default::default()
+                })
+            }
             AuditEvent::LongChange(setting) => Self::LongChange(v1::LongChange {
                 setting: Some(setting.into()),
             }),

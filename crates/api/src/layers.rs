@@ -62,6 +62,7 @@ impl From<Overridable> for v1::Overridable {
             Overridable::Capacity => Self::new("capacity", "", ""),
             Overridable::Ceiling(region) => Self::new("ceiling", &region, ""),
             Overridable::PortalSlots(region) => Self::new("portal_slots", &region, ""),
+            Overridable::HostCapacity(host) => Self::new("host.capacity", &host, ""),
             Overridable::Sessions => Self::new("session", "", ""),
             Overridable::Rate(region) => Self::new("new_users_per_minute", &region, ""),
         }

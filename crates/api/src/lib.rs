@@ -14,6 +14,7 @@ mod gate;
 pub mod health;
 pub mod history;
 mod hold;
+mod host;
 mod layers;
 pub mod listen;
 mod live;
@@ -32,6 +33,7 @@ pub mod unary;
 mod write_buffer;
 
 pub use convert::{configured, grant, holder_removed, lease, region, returned, seq_reused};
+pub use host::hosts;
 pub use queue::{queue_grant, renew};
 
 /// Generated messages, clients and servers.

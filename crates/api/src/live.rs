@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use quota::{
-    Budget, CalendarEntry, Change, Edit, LivePool, Override, Place, PoolBudget, RegionBudget,
-    Revision, Setting, Value,
+    Budget, CalendarEntry, Change, Edit, HostBudget, LivePool, Override, Place, PoolBudget,
+    RegionBudget, Revision, Setting, Value,
 };
 
 use crate::names::non_empty;
@@ -92,6 +92,11 @@ fn in_force(pool: &v1::Pool, details: &Details<'_>) -> PoolBudget {
         ttl_ms: status.ttl_ms,
         drift_ppm: status.drift_ppm,
         regions: pool.regions.iter().map(region).collect(),
+        hosts: Vec::from_iter(pool.hosts.iter().map(|it| HostBudget {
+            name: it.name.clone(),
+            capacity: it.capacity,
+            regions: it.regions.iter().cloned().collect(),
+        })),
         rules: (status.rules.clone())
             .and_then(|it| rules("rules", it).ok())
             .unwrap_or_default(),
@@ -116,14 +121,20 @@ fn modes(pool: &v1::Pool) -> BTreeMap<Place, Value> {
     let own = own.map(|it| ("", it.mode, &it.reason, &it.class_modes));
     let regions = pool.regions.iter();
     let regions = regions.map(|it| (&*it.name, it.mode, &it.reason, &it.class_modes));
-    let all = own.chain(regions).flat_map(|(region, own, why, classes)| {
-        let classes = classes.iter().map(|it| (&*it.class, it.mode, &it.reason));
-        let all = classes.chain([("", own, why)]);
-        all.filter_map(move |(class, it, why)| {
-            let value = Value::Mode(mode("mode", it).ok()?, why.clone());
-            Some((place(region, class), value))
-        })
-    });
+    let places = Vec::from_iter(pool.hosts.iter().map(|it| Place::of_host(&it.name)));
+    let hosts = pool.hosts.iter().zip(&places);
+    let hosts = hosts.map(|(it, place)| (&**place, it.mode, &it.reason, &it.class_modes));
+    let all = own
+        .chain(hosts)
+        .chain(regions)
+        .flat_map(|(region, own, why, classes)| {
+            let classes = classes.iter().map(|it| (&*it.class, it.mode, &it.reason));
+            let all = classes.chain([("", own, why)]);
+            all.filter_map(move |(class, it, why)| {
+                let value = Value::Mode(mode("mode", it).ok()?, why.clone());
+                Some((place(region, class), value))
+            })
+        });
     all.collect()
 }
 
@@ -141,7 +152,15 @@ fn overrides(
         let (setting, place) = (Setting::NewUsersPerMinute, Place::region(&region.name));
         Some((setting, place, it.usual.into(), it.until_unix_s))
     });
-    let all = listed.chain(rates);
+    let hosts = pool.hosts.iter().filter_map(|it| {
+        Some((
+            Setting::HostCapacity,
+            Place::host(&it.name),
+            Value::Number(it.usual_capacity?),
+            it.until_unix_s,
+        ))
+    });
+    let all = listed.chain(rates).chain(hosts);
     all.map(|(setting, place, usual, until_s)| ((setting, place), Override { usual, until_s }))
         .collect()
 }

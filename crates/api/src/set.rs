@@ -45,6 +45,7 @@ fn value(field: &str, message: v1::SettingValue) -> Result<(Setting, Option<Valu
             Said::Unset(_) => Value::Unset,
             Said::Number(it) => Value::Number(it),
             Said::Text(it) => Value::Text(it),
+            Said::Regions(it) => Value::Regions(it.names.into_iter().collect()),
             Said::Mode(it) => Value::Mode(mode(&format!("{field}.mode"), it.mode)?, it.reason),
             Said::Classes(it) => {
                 let all = it.classes.into_iter();
@@ -72,6 +73,9 @@ impl v1::SettingValue {
             Value::Unset => Said::Unset(v1::Flag {}),
             Value::Number(it) => Said::Number(it),
             Value::Text(it) => Said::Text(it),
+            Value::Regions(it) => Said::Regions(v1::RegionNames {
+                names: it.into_iter().collect(),
+            }),
             Value::Mode(mode, reason) => Said::Mode(v1::ModeValue {
                 mode: v1::Mode::from(mode).into(),
                 reason,

@@ -54,6 +54,13 @@ impl Calendar<'_> {
         Some((at_s, entry.name.clone()))
     }
 
+    /// Returns the calendar's capacity and its entry, unless the state has that capacity.
+    fn new_capacity(&self, timetable: &Timetable, now_s: i64) -> Option<(Option<u64>, String)> {
+        let (slots, entry) = self.capacity(now_s).unzip();
+        let entry = entry.or_else(|| Some(&last_period(&self.capacities, now_s)?.name));
+        (slots != timetable.calendar_capacity).then(|| (slots, entry.unwrap_or(NO_ENTRY).into()))
+    }
+
     fn effects_on(&self, known: &ModeLayers, now_s: i64) -> impl Iterator<Item = Effect> + use<> {
         let (place, at) = (&known.place, || known.place.clone());
         let (mode, reason) = self.mode(place, now_s);
@@ -127,16 +134,18 @@ fn effects(timetable: &Timetable, now_s: i64) -> Vec<Effect> {
         });
     let places = timetable.modes.iter().cloned().chain(open);
     let modes = places.flat_map(|it| calendar.effects_on(&it, now_s));
-    let (slots, entry) = calendar.capacity(now_s).unzip();
     if !timetable.has_layers {
+        let slots = calendar.capacity(now_s).map(|it| it.0);
         let differing = modes.filter_map(|it| match it {
             Effect::Mode(place, ..) => Some(place),
             _ => None,
         });
         return vec![Effect::Adopt(slots, differing.collect())];
     }
-    let entry = entry.or_else(|| Some(&last_period(&calendar.capacities, now_s)?.name));
-    let capacity = Effect::Capacity(slots, entry.unwrap_or(NO_ENTRY).into());
+    let hosts = timetable.hosts.iter().filter_map(|host| {
+        let (slots, entry) = Calendar::of(host).new_capacity(host, now_s)?;
+        Some(Effect::HostCapacity(host.pool.clone(), slots, entry))
+    });
     let booked = bookings::due(timetable, now_s)
         .into_iter()
         .filter_map(|it| match it.setting {
@@ -144,8 +153,15 @@ fn effects(timetable: &Timetable, now_s: i64) -> Vec<Effect> {
             RegionSetting::ClassSlots(name, to) => Some(Effect::ClassSlots(it.region, name, to)),
             _ => None,
         });
-    let capacity = (slots != timetable.calendar_capacity).then_some(capacity);
-    capacity.into_iter().chain(modes).chain(booked).collect()
+    let capacity = calendar
+        .new_capacity(timetable, now_s)
+        .map(|it| Effect::Capacity(it.0, it.1));
+    capacity
+        .into_iter()
+        .chain(hosts)
+        .chain(modes)
+        .chain(booked)
+        .collect()
 }
 
 /// Returns the next time at which a pool's calendar or bookings can say something else.
@@ -168,5 +184,11 @@ pub fn next_change(timetable: &Timetable, now_s: i64) -> Option<i64> {
         .filter_map(|it| it.rule.next(now_s))
         .chain(claims.flatten())
         .chain(booked)
+        .chain(
+            timetable
+                .hosts
+                .iter()
+                .filter_map(|it| next_change(it, now_s)),
+        )
         .min()
 }

@@ -52,7 +52,8 @@ impl Misfit {
 /// Finds a booking of the budget file that fits no capacity. Those of operators don't count, or a
 /// region could keep an admin from changing the budget.
 pub fn unfit(mut timetable: Timetable, now_s: i64) -> Option<Misfit> {
-    for region in &mut timetable.regions {
+    let hosted = timetable.hosts.iter_mut().flat_map(|it| &mut it.regions);
+    for region in timetable.regions.iter_mut().chain(hosted) {
         region.settings.bookings.retain(|it| !it.stays());
     }
     misfit(&timetable, now_s, |_, _| true)
@@ -61,6 +62,19 @@ pub fn unfit(mut timetable: Timetable, now_s: i64) -> Option<Misfit> {
 /// Finds a booking that is still to end, and fits no capacity that the budget has by then.
 /// `is_judged` chooses bookings by their region and name.
 pub fn misfit(
+    timetable: &Timetable,
+    now_s: i64,
+    is_judged: impl Fn(&str, &str) -> bool,
+) -> Option<Misfit> {
+    with_hosts(timetable).find_map(|it| misfit_in(it, now_s, &is_judged))
+}
+
+/// Returns each host as a pool of its own, and then the pool.
+fn with_hosts(timetable: &Timetable) -> impl Iterator<Item = &Timetable> {
+    timetable.hosts.iter().chain([timetable])
+}
+
+fn misfit_in(
     timetable: &Timetable,
     now_s: i64,
     is_judged: impl Fn(&str, &str) -> bool,
@@ -92,6 +106,11 @@ pub fn misfit(
 /// Finds the first few bookings that are still to end, and won't get their slots at the capacity
 /// of their own hours.
 pub fn shortfalls(timetable: &Timetable, now_s: i64) -> Vec<Misfit> {
+    let all = with_hosts(timetable).flat_map(|it| shortfalls_in(it, now_s));
+    all.take(MAX_SHORTFALLS).collect()
+}
+
+fn shortfalls_in(timetable: &Timetable, now_s: i64) -> Vec<Misfit> {
     let pool = Pool::new(timetable, |claim, _| claim.booking.slots.is_some());
     let calendar = Calendar::of(timetable);
     let steps = |from_s, until_s| {
@@ -308,7 +327,10 @@ impl<'a> Pool<'a> {
                         region: regions[*at].name.clone(),
                         booking: claim.booking.name.clone(),
                         slots: claim.slots,
-                        expected,
+                        expected: match quota::Place::host_in(&self.timetable.pool) {
+                            Some(host) => format!("{expected}, in host {host:?}"),
+                            None => expected,
+                        },
                     });
                 }
             }

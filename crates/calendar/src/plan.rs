@@ -70,7 +70,8 @@ pub fn begins(region: &RegionBudget, booking: &Booking, now_s: i64) -> Option<i6
 
 /// Whether a cluster refuses a change of a pool's budget.
 fn is_refused(from: &PoolBudget, to: &PoolBudget, now_s: i64) -> bool {
-    to.check_sums().is_err() || refused(to, now_s).is_some() && refused(from, now_s).is_none()
+    to.check_sums().and(to.check_hosts()).is_err()
+        || refused(to, now_s).is_some() && refused(from, now_s).is_none()
 }
 
 /// Returns the capacity that a pool's calendar says at a time, if it says any.
@@ -94,9 +95,12 @@ pub fn keep_by_hand(pool: &mut PoolBudget, cluster: &PoolBudget, now_s: i64) {
     }
 }
 
-/// Returns the edits that let a pool or region hold this many slots, or any number.
+/// Returns the edits that let a pool, host or region hold this many slots, or any number.
 pub fn limit(live: &LivePool, place: &Place, slots: Option<u64>, now_s: i64) -> Vec<Edit> {
     match &place.region {
+        Some(_) if let Some(host) = place.host_name() => {
+            set_host(live, host, slots.unwrap_or(MAX_SLOTS), now_s)
+        }
         Some(region) => set_ceiling(live, region, slots, now_s),
         None => {
             let (mut to, slots) = (live.budget.clone(), slots.unwrap_or(MAX_SLOTS));
@@ -134,6 +138,18 @@ pub fn by_hand(live: &LivePool, to: &PoolBudget, slots: u64, now_s: i64) -> Opti
     (wanted != live.capacity_by_hand()).then(|| set.into())
 }
 
+/// Returns the edits that set a host's capacity. If its regions need more, or the calendar decides
+/// it, the number becomes an emergency limit instead, and the budget stays as it is.
+fn set_host(live: &LivePool, host: &str, slots: u64, now_s: i64) -> Vec<Edit> {
+    let (mut to, place) = (live.budget.clone(), Place::host(host));
+    let own = std::mem::replace(&mut to.host_mut(host).capacity, slots);
+    let is_planned = live.usual(Setting::HostCapacity, &place).number() != Some(own);
+    match is_planned || is_refused(&live.budget, &to, now_s) {
+        true => live.limit(&place, slots),
+        false => to.edits(Some(&live.budget), now_s),
+    }
+}
+
 /// Returns the edits that set a region's ceiling. If its nominal or its bookings need more, the
 /// number becomes an emergency limit instead, and the budget stays as it is.
 fn set_ceiling(live: &LivePool, region: &str, slots: Option<u64>, now_s: i64) -> Vec<Edit> {
@@ -154,7 +170,7 @@ fn set_ceiling(live: &LivePool, region: &str, slots: Option<u64>, now_s: i64) ->
 pub fn fitted(mut pool: PoolBudget, now_s: i64) -> PoolBudget {
     let mut needed = pool.capacity.max(pool.promised());
     if let Some(mut table) = with_bookings(&pool).filter(|it| unfit(it.clone(), now_s).is_some()) {
-        table.capacity = Some(MAX_SLOTS);
+        (table.capacity, table.hosts) = (Some(MAX_SLOTS), Vec::new());
         while let Some(it) = unfit(table.clone(), now_s) {
             let fits = |slots| {
                 let mut table = table.clone();

@@ -20,7 +20,7 @@ pub fn next_capacities(state: &State, pool: &str, now_s: i64) -> Vec<(u32, u64)>
         return Vec::new();
     }
     upcoming(state, pool, now_s, |entry| match entry.action {
-        Action::SetCapacity(capacity) => Some(capacity),
+        Action::SetCapacity(capacity) if entry.region.is_none() => Some(capacity),
         _ => None,
     })
 }
@@ -94,7 +94,17 @@ pub fn coming(state: &State, pool: &str, now_s: i64) -> Vec<Coming> {
         let actions = end.into_iter().flat_map(|at_s| {
             let actions = match entry.action {
                 Action::SetCapacity(_) => {
-                    let slots = calendar.planned(at_s).map(|it| it.0).or(timetable.capacity);
+                    let host = timetable
+                        .hosts
+                        .iter()
+                        .find(|it| Some(&it.pool) == entry.region.as_ref());
+                    let slots = match host {
+                        Some(it) => Calendar::of(it)
+                            .planned(at_s)
+                            .map(|it| it.0)
+                            .or(it.capacity),
+                        None => calendar.planned(at_s).map(|it| it.0).or(timetable.capacity),
+                    };
                     Vec::from_iter(slots.map(Action::SetCapacity))
                 }
                 _ => {
@@ -133,17 +143,22 @@ fn next_time(
     None
 }
 
-/// Returns the openings, closures and pauses that a pool's calendar will apply next, each with the
-/// seconds until then, in the order of the times.
+/// Returns the openings, closures, pauses and capacities of hosts that a pool's calendar will apply
+/// next, each with the seconds until then, in the order of the times.
 pub fn next_modes(state: &State, pool: &str, now_s: i64) -> Vec<(u32, CalendarEntry)> {
-    let overrides = state.overrides(pool);
+    let (overrides, hosts) = (state.overrides(pool), state.hosts(pool));
     upcoming(state, pool, now_s, |entry| {
+        if let Action::SetCapacity(_) = entry.action {
+            let host = hosts
+                .iter()
+                .find(|it| Some(&*it.name) == entry.place().host_name())?;
+            return host.overridden.is_none().then(|| entry.clone());
+        }
         let is_overridden = overrides.iter().any(|it| {
             matches!(&it.usual, Change::SetMode { region, class, .. }
                 if (region, class) == (&entry.region, &entry.class))
         });
-        let is_mode = !matches!(entry.action, Action::SetCapacity(_));
-        (is_mode && !is_overridden).then(|| entry.clone())
+        (!is_overridden).then(|| entry.clone())
     })
 }
 

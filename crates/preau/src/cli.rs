@@ -8,8 +8,8 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use futures_util::future::LocalBoxFuture;
 
 use crate::commands::{
-    access, apply, audit, backup, booking, budget, cert, console, doctor, export, holder, init,
-    key, leader, lease, member, pass, pool, region, report, restore, status, ticket, watch,
+    access, apply, audit, backup, booking, budget, cert, console, doctor, export, holder, host,
+    init, key, leader, lease, member, pass, pool, region, report, restore, status, ticket, watch,
 };
 use crate::migrate;
 use crate::serve::{config_check, recover};
@@ -67,6 +67,7 @@ const GROUPS: [(&str, &str); 6] = [
 enum Command {
     Pool(pool::Args),
     Region(region::Args),
+    Host(host::Args),
     Lease(lease::Args),
     Holder(holder::Args),
     Booking(booking::Args),
@@ -137,6 +138,7 @@ impl Cli {
             Command::Migrate(args) => block_on(migrate::run(args, output)),
             Command::Pool(args) => block_on(pool::run(args, output)),
             Command::Region(args) => block_on(region::run(args, output)),
+            Command::Host(args) => block_on(host::run(args, output)),
             Command::Booking(args) => block_on(booking::run(args, output)),
             Command::Plan(args) => block_on(plan::run(args, output)),
             Command::Holder(args) => block_on(holder::run(args, output)),

@@ -19,6 +19,7 @@ mod doctor;
 mod emergencies;
 mod export;
 mod history;
+mod hosts;
 mod migrate;
 mod nodes;
 mod periods;

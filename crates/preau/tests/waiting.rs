@@ -331,7 +331,7 @@ async fn modes_apply_to_a_pool_or_a_region() {
         (
             &["region", "set", "ent", "a", "--zone", "Paris"],
             1,
-            "set_zone.zone: \"Paris\" given, expected a time zone",
+            "set.zone: \"Paris\" given, expected a time zone",
         ),
         (
             &["region", "set", "ent", "a", "--reserve", "400"],

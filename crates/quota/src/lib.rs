@@ -106,6 +106,7 @@ pub use messages::settings::change::{Change, SetPool, SetRegion, Term};
 pub use messages::settings::class_booking::{BookedClass, ClassSlots};
 pub use messages::settings::dates::{Dates, Day};
 pub use messages::settings::edit::{Edit, EditBudget};
+pub use messages::settings::host::HostBudget;
 pub use messages::settings::layers::{
     EditPool, Effect, FollowCalendar, Overridable, Place, PoolEdit,
 };
@@ -124,6 +125,7 @@ pub use state::State;
 pub use state::revisions::Revision;
 pub use view::audit::AuditFilter;
 pub use view::health::{GateView, RegionHealth, StuckLease};
+pub use view::hosts::HostView;
 pub use view::layers::ModeLayers;
 pub use view::leases::{LeasePhase, LeaseView};
 pub use view::overrides::{OverrideView, RateOverride};

@@ -169,3 +169,6 @@ pub const MAX_BOOKINGS: usize = 64;
 pub const BOOKING_S: RangeInclusive<u32> = 1..=604_800;
 /// A region's limit of new users per minute.
 pub const NEW_USERS_PER_MINUTE: RangeInclusive<u64> = 1..=100_000_000;
+
+/// Most hosts of one pool.
+pub const MAX_HOSTS: usize = 256;

@@ -471,5 +471,5 @@ pub struct Fault {
 
 mod census;
 mod file;
-pub use census::{Census, RegionCount};
+pub use census::{Census, Host, RegionCount};
 pub use file::{ReadError, Writer, read, read_file};

@@ -11,6 +11,7 @@ fn broken(seconds: u64, regions: impl Fn(u64) -> [RegionCount; 2]) -> Vec<Rule> 
             at_ns: second * 1_000_000_000,
             pool: "ent".into(),
             capacity: 100,
+            hosts: Vec::new(),
             reclaim_ms: 60_000,
             ttl_ms: 10_000,
             shortens: true,

@@ -6,9 +6,10 @@ use arbitrary::Unstructured;
 use quota::limits::MAX_SLOTS;
 use quota::{
     Action, Bucket, CalendarEntry, Change, Class, ClassCount, ClassPriority, Command, Dates,
-    EditBudget, LeaseId, LogEntry, Mode, Pass, PassCount, PortalAnswers, PortalSettings,
-    QueueReport, Reclaim, RemoveHolder, Renew, Reply, Return, Rules, RunCalendarEntry,
-    SessionRules, SetPool, SetRegion, State, Take, Term, TokenClaim, When,
+    EditBudget, Layer, LeaseId, LogEntry, Mode, Pass, PassCount, Place, PortalAnswers,
+    PortalSettings, QueueReport, Reclaim, RemoveHolder, Renew, Reply, Return, Rules,
+    RunCalendarEntry, SessionRules, Set, SetPool, SetRegion, Setting, State, Take, Term,
+    TokenClaim, Value, When,
 };
 
 use crate::{messages, snapshot};
@@ -240,6 +241,7 @@ impl Run {
                 entry: "entry".into(),
                 occurrence_s: data.arbitrary()?,
             }),
+            13 => EditBudget::new(self.request(), vec![set(data)?.into()]).into(),
             _ => {
                 let count = data.int_in_range(1..=3)?;
                 let changes = (0..count)
@@ -373,6 +375,36 @@ fn slots(data: &mut Unstructured<'_>) -> arbitrary::Result<u64> {
         1 => data.arbitrary()?,
         _ => data.int_in_range(0..=120)?,
     })
+}
+
+/// Any settings, at any place and in any layer. Half of the changes are of a host.
+fn set(data: &mut Unstructured<'_>) -> arbitrary::Result<Set> {
+    let mut place = Place::new(region(data)?, class(data)?);
+    if data.arbitrary()? {
+        place = Place::host(data.choose(&["east", "west"])?);
+    }
+    let layers = [
+        Layer::Budget,
+        Layer::Budget,
+        Layer::Signal,
+        Layer::ByHand,
+        Layer::OVERRIDE,
+    ];
+    let mut set = Set::new(&name(data, &POOLS)?, place, *data.choose(&layers)?);
+    let settings = Vec::from_iter(set.place.settings().chain([Setting::Mode]));
+    for _ in 0..data.int_in_range(1..=2)? {
+        let setting = *data.choose(&settings)?;
+        set = match setting {
+            _ if data.ratio(1, 5)? => set.without(setting),
+            Setting::Mode => set.with(setting, Value::Mode(Mode::Paused, "panne".into())),
+            Setting::HostRegions => {
+                let names = [name(data, &REGIONS)?, name(data, &REGIONS)?];
+                set.with(setting, Value::Regions(names.into()))
+            }
+            _ => set.with(setting, Some(slots(data)?)),
+        };
+    }
+    Ok(set)
 }
 
 fn change(data: &mut Unstructured<'_>) -> arbitrary::Result<Change> {

@@ -237,6 +237,7 @@ impl Coordinator {
         let target = share.min(wanted);
         let demands: u8 = self.leases.iter().flatten().map(Lease::demand).sum();
         let room = demands.min(self.capacity).saturating_sub(self.counted());
+        let room = room.min(self.room_in_host(holder, bounds));
         let room = if bounds.bug == Some(Bug::GrowUnconfirmed) {
             u8::MAX
         } else {
@@ -264,6 +265,23 @@ impl Coordinator {
             rest,
         };
         lease.answer
+    }
+
+    /// Returns the slots by which a holder's host lets it grow.
+    fn room_in_host(&self, holder: usize, bounds: &Bounds) -> u8 {
+        let hosted = self.leases.len() - 1;
+        let counts =
+            |it: &&Lease| bounds.bug != Some(Bug::HostForgetsClosing) || it.phase == Phase::Live;
+        let held = self.leases[..hosted]
+            .iter()
+            .flatten()
+            .filter(counts)
+            .map(|it| it.slots)
+            .sum();
+        bounds
+            .host
+            .filter(|_| holder < hosted)
+            .map_or(u8::MAX, |most| most.saturating_sub(held))
     }
 
     /// Returns how many of its slots a holder's lease keeps, or `None` if the lease can't be extended. Slots are

@@ -46,6 +46,8 @@ pub enum Bug {
     AnswerUndecided,
     /// Reclaimed slots come free before the holder's earlier grant ends.
     ReclaimEarly,
+    /// A host counts only its live leases.
+    HostForgetsClosing,
 }
 
 /// Size of the model.
@@ -61,6 +63,9 @@ pub struct Bounds {
     pub ttl_ticks: u8,
     /// How long a holder may keep more than its share, in ticks of the fastest clock. `None` for any time.
     pub reclaim_ticks: Option<u8>,
+    /// The capacity of a host that all holders but the last one share. The model then checks only
+    /// the bounds, because its shares are those of one region.
+    pub host: Option<u8>,
     /// The planted bug, if any.
     pub bug: Option<Bug>,
 }
@@ -322,6 +327,12 @@ impl Model for Bounds {
                     && state.coordinator.counted() <= bounds.capacity
                     && state.violation != Some(Violation::GrantedTooMuch)
             }),
+            Property::always("never over a host", |bounds: &Bounds, state: &State| {
+                let hosted = state.holders.iter().rev().skip(1);
+                bounds
+                    .host
+                    .is_none_or(|most| hosted.map(Holder::usable_slots).sum::<u8>() <= most)
+            }),
             Property::always("every slot in use is counted", |_, state: &State| {
                 let counted = |of| state.coordinator.counted_for(of);
                 let mut holders = state.holders.iter().enumerate();
@@ -335,7 +346,7 @@ impl Model for Bounds {
                 progress::comes_free(bounds, state)
             }),
             Property::always("shares settle", |bounds: &Bounds, state: &State| {
-                progress::settles(bounds, state)
+                bounds.host.is_some() || progress::settles(bounds, state)
             }),
             Property::always("no holder hoards", |bounds: &Bounds, state: &State| {
                 progress::is_reclaimed(bounds, state)

@@ -17,6 +17,7 @@ fn bounds(holders: &[(u8, u8)], capacity: u8, ttl_ticks: u8) -> Bounds {
         capacity,
         ttl_ticks,
         reclaim_ticks: None,
+        host: None,
         bug,
     }
 }
@@ -124,6 +125,19 @@ fn guarantees_hold_when_slots_are_reclaimed() {
         assert_eq!(broken(bounds), None);
         println!("{holders:?} in {:?}", begun.elapsed());
     }
+}
+
+#[test]
+#[ignore = "long: explores every state"]
+fn host_stays_within_its_capacity_unless_it_forgets_a_restarted_holder() {
+    let bounds = |bug| Bounds {
+        host: Some(1),
+        bug,
+        ..bounds(&[(2, 1), (1, 1), (1, 1)], 2, 2)
+    };
+    assert_eq!(broken(bounds(None)), None);
+    let found = broken(bounds(Some(Bug::HostForgetsClosing)));
+    assert_eq!(found.map(|it| it.0), Some("never over a host"));
 }
 
 #[test]

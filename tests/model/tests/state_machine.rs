@@ -266,6 +266,7 @@ fn state_machine_matches_every_coordinator_step_of_the_model() {
             lowered,
             ttl_ticks: 2,
             reclaim_ticks: None,
+            host: None,
             bug: None,
         };
         let (states, steps) = every_step(&bounds);
@@ -283,6 +284,7 @@ fn random_walks(walks: usize, bug: Option<Bug>) -> Result<usize, String> {
         lowered: 7,
         ttl_ticks: 3,
         reclaim_ticks: Some(2),
+        host: None,
         bug,
     };
     let mut carried_out = 0;

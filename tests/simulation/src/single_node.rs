@@ -69,7 +69,7 @@ impl Cluster {
     }
 
     /// Founds the cluster, and sets its budget.
-    pub fn set_up(&self, budget: Vec<Change>) -> impl Future<Output = ()> + use<> {
+    pub fn set_up(&self, budget: Vec<v1::Edit>) -> impl Future<Output = ()> + use<> {
         let (net, within) = (self.net.clone(), Duration::from_secs(5));
         let members = vec![v1::MemberAddress {
             node_id: NODE,
@@ -84,7 +84,7 @@ impl Cluster {
             role: v1::Role::FrontEnd.into(),
             ..Default::default()
         });
-        let changes = budget.into_iter().chain([role]).map(Into::into).collect();
+        let changes = budget.into_iter().chain([role.into()]).collect();
         let mut budget = v1::EditBudgetRequest::default();
         (budget.changes, budget.request_id) = (changes, "1".into());
         async move {

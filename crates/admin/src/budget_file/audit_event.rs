@@ -4,13 +4,13 @@
 //! the readers of the console and the report.
 
 use crate::terminal::calendar::local_time;
-use crate::terminal::modes::mode_name;
+use crate::terminal::modes::{mode_name, part_text};
 use api::v1;
 use api::v1::audit_record::Event as Recorded;
 use api::v1::change::Change;
 use api::v1::set_term::Term;
 use api::v1::{long_change, members_changed};
-use quota::{CalendarEntry, Layer, Set, Setting, Words};
+use quota::{CalendarEntry, Layer, Place, Set, Setting, Words};
 use serde::Serialize;
 
 use crate::budget_file::access::{self, role_name};
@@ -66,6 +66,14 @@ pub fn lacks_values(record: &v1::AuditRecord) -> bool {
     set.option.and_then(|it| it.option).is_none() && record.edited.is_none()
 }
 
+fn by_entry(entry: &str) -> String {
+    match entry {
+        quota::SET_BY_HAND => ", as it was set by hand".into(),
+        "none" => ", as the budget says for now".into(),
+        entry => format!(" by calendar entry {entry:?}"),
+    }
+}
+
 impl Event {
     pub fn of_record(record: &v1::AuditRecord) -> Self {
         let event = Self::new(record.event.clone());
@@ -102,6 +110,9 @@ impl Event {
                 let set = it.after.and_then(v1::Set::known);
                 let mut event =
                     set.map_or_else(Self::unknown, |set| Self::set(before, set, it.cleared));
+                if !it.entry.is_empty() {
+                    event.what += &by_entry(&it.entry);
+                }
                 if it.hidden {
                     event.what += ", in the budget alone";
                     event = event.titled(HIDDEN);
@@ -111,11 +122,7 @@ impl Event {
             Some(Recorded::LongChange(change)) => Self::long_change(change.setting),
             Some(Recorded::CalendarEntryRun(run)) => {
                 let mut event = Self::changed(run.before, run.after);
-                event.what += &match &*run.entry {
-                    quota::SET_BY_HAND => ", as it was set by hand".into(),
-                    "none" => ", as the budget says for now".into(),
-                    entry => format!(" by calendar entry {entry:?}"),
-                };
+                event.what += &by_entry(&run.entry);
                 event
             }
             Some(Recorded::HolderRemoved(removed)) => {
@@ -155,6 +162,10 @@ impl Event {
     /// Describes a change of settings. Without values `before` it, its place is new.
     fn set(before: Vec<(Setting, quota::Value)>, after: Set, is_cleared: bool) -> Self {
         let (is_new, region) = (before.is_empty(), after.place.region.unwrap_or_default());
+        if is_cleared && after.layer == Layer::Budget {
+            return Self::about(&after.pool, &region, "removed")
+                .titled(("hébergement retiré", "host removed"));
+        }
         let earlier = |setting| Some(before.iter().find(|it| it.0 == setting)?.1.clone());
         let named = after.values.into_iter();
         let named = Vec::from_iter(named.filter_map(|it| Some((it.0, earlier(it.0), it.1?))));
@@ -178,6 +189,9 @@ impl Event {
         };
         let title = match (is_new, region.is_empty()) {
             (true, true) => ("pool créé", "pool created"),
+            (true, false) if Place::host_in(&region).is_some() => {
+                ("hébergement ajouté", "host added")
+            }
             (true, false) => ("région ajoutée", "region added"),
             (false, _) => ("", ""),
         };
@@ -227,7 +241,7 @@ impl Event {
     fn about(pool: &str, region: &str, what: &str) -> Self {
         let item = match region {
             "" => format!("pool {pool:?}"),
-            region => format!("pool {pool:?}, region {region:?}"),
+            region => format!("pool {pool:?}, {}", part_text(region)),
         };
         Self {
             pool: Some(pool.into()),

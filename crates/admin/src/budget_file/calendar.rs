@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::toml_file::TomlTable;
 use api::v1;
+use quota::Place;
 
 use prost::Message as _;
 use quota::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES, MAX_REASON_BYTES, MAX_SLOTS};
-use quota::{Action, CalendarEntry, PoolBudget, RegionBudget, Rules, When};
+use quota::{Action, CalendarEntry, PoolBudget, RegionBudget, When};
 
 use super::dates::Limits;
 use super::ends;
@@ -37,7 +38,7 @@ pub(super) fn take(
     // An export of release 0.6.0 has marked the closures that were meant to last.
     let mut lasting = BTreeSet::new();
     for mut table in table.tables("calendar", MAX_CALENDAR_ENTRIES)? {
-        let (entries, limits) = take_entry(&mut table, &regions, &pool.rules, schools)?;
+        let (entries, limits) = take_entry(&mut table, &regions, pool, schools)?;
         if table.former_flag("late")? {
             lasting.extend(entries.iter().map(|it| it.name.clone()));
         }
@@ -114,11 +115,15 @@ fn never_opened(all: &[CalendarEntry]) -> Option<&CalendarEntry> {
 fn take_entry(
     table: &mut TomlTable<'_>,
     regions: &Regions<'_>,
-    rules: &Rules,
+    PoolBudget { rules, hosts, .. }: &PoolBudget,
     schools: &Schools,
 ) -> Result<Group, String> {
     let name = table.required_name()?;
     let (region, regions) = (regions.take(table)?, regions.all);
+    let names = Vec::from_iter(hosts.iter().map(|it| &*it.name));
+    let host = table
+        .one_of("host", "a host of this pool in the file", &names)?
+        .map(|at| &hosts[at]);
     let names: Vec<&str> = rules.classes.iter().map(|it| it.name.as_str()).collect();
     let class = table.one_of("class", "a class of this pool in the file", &names)?;
     let class = class.map(|at| &rules.classes[at]);
@@ -126,6 +131,22 @@ fn take_entry(
     if for_each && region.is_some() {
         return Err(table.invalid("for_each_region", "true", "either this or region, not both"));
     }
+    if let Some(host) = host.filter(|_| for_each || region.is_some()) {
+        return Err(table.invalid(
+            "host",
+            &format!("{:?}", host.name),
+            "either a host or regions, not both",
+        ));
+    }
+    let hosted = host.map(|host| {
+        Vec::from_iter(
+            regions
+                .iter()
+                .filter(|it| host.regions.contains(&it.name))
+                .cloned(),
+        )
+    });
+    let regions = hosted.as_deref().unwrap_or(regions);
     let is_for_pool = !for_each && region.is_none() && class.is_none();
     let action = take_action(table, is_for_pool)?;
     let times = Times::take(table)?;
@@ -167,7 +188,9 @@ fn take_entry(
         };
         Ok(CalendarEntry {
             name,
-            region: region.map(|region| region.name.clone()),
+            region: region
+                .map(|it| it.name.clone())
+                .or(host.map(|it| Place::of_host(&it.name))),
             class: class.map(|class| class.name.clone()),
             when,
             action: action.clone(),
@@ -197,7 +220,8 @@ fn take_action(table: &mut TomlTable<'_>, is_for_pool: bool) -> Result<Action, S
         "pause" => Action::Pause { reason: reason()? },
         "resume" => Action::Resume,
         "capacity" if !is_for_pool => {
-            let expected = "another action: only the pool has a capacity, not a region or class";
+            let expected =
+                "another action: only the pool and hosts have a capacity, not a region or class";
             return Err(table.invalid("action", "\"capacity\"", expected));
         }
         "capacity" => Action::SetCapacity(table.required_number("capacity", 0..=MAX_SLOTS)?),

@@ -20,12 +20,13 @@ pub struct Diff {
     left_alone: Vec<Item>,
 }
 
-/// A pool, a region of a pool, or the role of a caller.
+/// A pool, a region or host of a pool, or the role of a caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 enum Item {
     Pool { pool: String },
     Region { pool: String, region: String },
+    Host { pool: String, host: String },
     Access { access: String },
 }
 
@@ -60,6 +61,18 @@ impl Diff {
                 diff.add(Item::region(name, &it.name), known, it, of_region);
             }
             diff.remove(regions.into_keys().map(|it| Item::region(name, it)));
+            for it in &pool.hosts {
+                let known = known.and_then(|known| known.host(&it.name));
+                diff.add(Item::host(name, &it.name), known, it, |it, is_new| {
+                    settings(Setting::of_hosts(), it, is_new)
+                });
+            }
+            let hosts = known.iter().flat_map(|it| &it.hosts);
+            diff.remove(
+                hosts
+                    .filter(|it| pool.host(&it.name).is_none())
+                    .map(|it| Item::host(name, &it.name)),
+            );
         }
         let gone = from.pools.iter().filter(|it| to.pool(&it.name).is_none());
         diff.remove(gone.map(|it| Item::pool(&it.name)));
@@ -201,6 +214,13 @@ impl Item {
         }
     }
 
+    fn host(pool: &str, host: &str) -> Self {
+        Self::Host {
+            pool: pool.into(),
+            host: host.into(),
+        }
+    }
+
     fn access(name: &str) -> Self {
         Self::Access {
             access: name.into(),
@@ -213,6 +233,7 @@ impl fmt::Display for Item {
         match self {
             Self::Pool { pool } => write!(f, "pool {pool:?}"),
             Self::Region { pool, region } => write!(f, "region {region:?} of pool {pool:?}"),
+            Self::Host { pool, host } => write!(f, "host {host:?} of pool {pool:?}"),
             Self::Access { access } => write!(f, "access {access:?}"),
         }
     }

@@ -80,6 +80,10 @@ impl File {
                 self.set("reserve", reserve.cast_signed());
             }
         }
+        for host in &pool.hosts {
+            self.table("pool.host", &host.name);
+            self.settings(Setting::of_hosts(), host);
+        }
         let entries = Vec::from_iter(pool.calendar.iter().filter(|it| counts(pool, it)).cloned());
         let unended = ends::unended(&entries, &pool.regions);
         for entry in &entries {
@@ -110,7 +114,10 @@ impl File {
 
     fn entry(&mut self, entry: &CalendarEntry) {
         self.table("pool.calendar", &entry.name);
-        self.given("region", entry.region.as_deref());
+        match entry.place().host_name() {
+            Some(host) => self.set("host", host),
+            None => self.given("region", entry.region.as_deref()),
+        }
         self.given("class", entry.class.as_deref());
         self.when(&entry.when);
         let (action, reason, capacity) = match &entry.action {

@@ -18,7 +18,9 @@ pub fn in_table(
     all: impl Iterator<Item = Setting>,
     table: &'static str,
 ) -> impl Iterator<Item = Setting> {
-    all.filter(move |it| split(*it).0 == table && it.declared().kind != Kind::Classes)
+    all.filter(move |it| {
+        split(*it).0 == table && !matches!(it.declared().kind, Kind::Classes | Kind::Regions)
+    })
 }
 
 /// Takes settings from a table. Those that it leaves out keep their values.
@@ -60,7 +62,7 @@ pub fn parse(setting: Setting, text: &str) -> Option<Value> {
             .find(|it| it.1.0 == word)
             .map(|it| Value::Number(it.0)),
         Kind::Zone => zone_name(text).map(Value::Text),
-        Kind::Flag | Kind::Classes | Kind::Mode => None,
+        Kind::Flag | Kind::Classes | Kind::Mode | Kind::Regions => None,
     }
 }
 
@@ -74,6 +76,7 @@ pub fn expected(setting: Setting) -> String {
             Vec::from_iter(all.iter().map(|it| format!("{:?}", it.0))).join(" or ")
         }
         Kind::Zone => ZONE_EXPECTED.into(),
+        Kind::Regions => "regions of its pool".into(),
         Kind::Flag | Kind::Classes | Kind::Mode => "true or false".into(),
     };
     own + &String::from_iter(aliases)
@@ -84,6 +87,9 @@ pub fn toml(setting: Setting, value: &Value) -> Option<toml::Value> {
     let it = setting.declared();
     if let Value::Text(text) = value {
         return Some(text.as_str().into());
+    }
+    if let Value::Regions(names) = value {
+        return (!names.is_empty()).then(|| Vec::from_iter(names.iter().cloned()).into());
     }
     let number = value.number()?;
     let alias = it.aliases.iter().find(|it| it.1 == Some(number));

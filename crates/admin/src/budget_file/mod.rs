@@ -13,6 +13,7 @@ pub mod diff;
 mod ends;
 pub mod export;
 pub mod holidays;
+mod host;
 pub mod keys;
 mod names;
 mod pool;

@@ -30,6 +30,17 @@ impl Names {
         meant("region", given, self.regions(pool))
     }
 
+    /// Returns the name of a host of a pool.
+    pub fn host(&self, pool: &str, given: &str) -> String {
+        meant("host", given, self.hosts(pool))
+    }
+
+    /// Returns the names of a pool's hosts.
+    pub fn hosts(&self, pool: &str) -> Vec<&str> {
+        let hosts = self.of(pool).flat_map(|pool| &pool.hosts);
+        hosts.map(|it| &*it.name).collect()
+    }
+
     /// Returns the name of a class of a pool.
     pub fn class(&self, pool: &str, given: &str) -> String {
         meant("class", given, self.classes(pool))

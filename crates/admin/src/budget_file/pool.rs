@@ -41,6 +41,7 @@ pub(super) fn take(table: &mut TomlTable<'_>, folder: Option<&Path>) -> Result<P
     let by_name = Vec::from_iter(regions.iter().map(|(it, school)| (&*it.name, school)));
     let schools = Schools::read(table, folder, &school, &by_name)?;
     pool.regions = regions.into_iter().map(|it| it.0).collect();
+    super::host::take_all(table, &mut pool)?;
     booking::take_all(table, &mut pool, &schools)?;
     let entries = calendar::take(table, &pool, &schools)?;
     pool.set_entries(entries);

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashSet};
 
 use input::name::{find, key, suggestion};
 
-use quota::{Budget, PoolBudget};
+use quota::{Budget, Place, PoolBudget};
 
 use crate::budget_file::names::Names;
 
-/// Gives pools and regions the names that they have in the cluster. Returns a note for each.
+/// Gives pools, hosts and regions the names that they have in the cluster. Returns a note for each.
 pub fn respell(budget: &mut Budget, names: &Names) -> Vec<String> {
     let mut notes = Vec::new();
     let mut note = |what: &str, (from, to): &(String, String)| {
@@ -25,7 +25,21 @@ pub fn respell(budget: &mut Budget, names: &Names) -> Vec<String> {
         for renamed in rename(regions, names.regions(&pool.name)) {
             note("region", &renamed);
             rename_in_calendar(pool, &renamed.0, &renamed.1);
+            for host in &mut pool.hosts {
+                let was_there = host.regions.remove(&renamed.0);
+                host.regions.extend(was_there.then(|| renamed.1.clone()));
+            }
         }
+        let hosts = pool.hosts.iter_mut().map(|host| &mut host.name);
+        for renamed in rename(hosts, names.hosts(&pool.name)) {
+            note("host", &renamed);
+            rename_in_calendar(
+                pool,
+                &Place::of_host(&renamed.0),
+                &Place::of_host(&renamed.1),
+            );
+        }
+        pool.hosts.sort_by(|a, b| a.name.cmp(&b.name));
     }
     notes.extend(respell_roles(budget, names));
     notes

@@ -252,7 +252,7 @@ fn each_error_names_pool_region_and_field() {
             entry(
                 "action = \"capacity\"\ncapacity = 5\nfor_each_region = true\nat = \"2027-04-06 08:45\"",
             ),
-            "calendar 1: action: \"capacity\" given, expected another action: only the pool has a capacity",
+            "calendar 1: action: \"capacity\" given, expected another action: only the pool and hosts have a capacity",
         ),
         (
             entry("action = \"open\"\nregion = \"b\"\nat = \"2027-04-06 08:45\""),

@@ -81,10 +81,13 @@ pub fn of_setting(setting: Setting, value: &quota::Value) -> Values {
     let value = match (&setting.declared().kind, keys::toml(setting, value)) {
         (Kind::Flag, Some(toml::Value::Boolean(true))) => Some(Value::Text("on".into())),
         (Kind::Flag, _) => Some(Value::Text("off".into())),
+        (_, Some(_)) if let quota::Value::Regions(names) = value => Some(Value::Text(
+            Vec::from_iter(names.iter().cloned()).join(" + "),
+        )),
         (_, Some(toml::Value::String(text))) => Some(Value::Text(text)),
         _ => value.number().map(Value::Number),
     };
-    vec![(setting.name().into(), value)]
+    vec![(setting.name().trim_start_matches("host.").into(), value)]
 }
 
 /// Returns the field of a calendar entry.

@@ -71,7 +71,16 @@ pub fn modes(status: &Status) -> Vec<Problem> {
             .regions
             .iter()
             .map(|own| (Some(&own.name), &own.class_modes));
-        for (region, classes) in [(None, &pool.class_modes)].into_iter().chain(regions) {
+        let places = Vec::from_iter(pool.hosts.iter().map(|it| quota::Place::of_host(&it.name)));
+        let hosts = places
+            .iter()
+            .map(Some)
+            .zip(pool.hosts.iter().map(|it| &it.class_modes));
+        for (region, classes) in [(None, &pool.class_modes)]
+            .into_iter()
+            .chain(hosts)
+            .chain(regions)
+        {
             let paused = classes.iter().filter(|class| class.mode == "paused");
             found.extend(paused.map(|class| Problem::ClassPaused {
                 pool: pool.name.clone(),
@@ -146,7 +155,7 @@ fn slow_portals(pool: &Pool) -> Option<Problem> {
 
 fn full(pool: &Pool) -> Option<Problem> {
     let is_full = |region: &&Region| {
-        pool.mode == "open" && region.mode == "open" && region.longest_wait_s() >= SHORT_WAIT_S
+        pool.mode_in(region) == "open" && region.longest_wait_s() >= SHORT_WAIT_S
     };
     let mut regions: Vec<Waiting> = pool
         .regions
@@ -180,22 +189,35 @@ fn stopped(pool: &Pool) -> Vec<Problem> {
         found.push(problem(pool.mode, &pool.reason, Vec::new(), pool.queued()));
     }
     // A pool that is closed for the night must not hide a pause that outlasts it.
-    let is_shown = |region: &&Region| match region.mode {
+    let is_shown = |mode: &str| match mode {
         "open" => false,
         "closed" => pool.mode == "open",
         _ => matches!(pool.mode, "open" | "closed"),
     };
-    for region in pool.regions.iter().filter(is_shown) {
-        let same = found.iter_mut().find_map(|problem| match problem {
-            Problem::Stopped {
-                mode,
-                reason,
-                regions,
-                waiting,
-                ..
-            } if *mode == region.mode && *reason == region.reason => Some((regions, waiting)),
-            _ => None,
-        });
+    for host in pool.hosts.iter().filter(|it| is_shown(it.mode)) {
+        let place = vec![quota::Place::of_host(&host.name)];
+        found.push(problem(
+            host.mode,
+            &host.reason,
+            place,
+            pool.queued_in(host),
+        ));
+    }
+    let hosts = found.len();
+    for region in pool.regions.iter().filter(|it| is_shown(it.mode)) {
+        let same = found
+            .iter_mut()
+            .skip(hosts)
+            .find_map(|problem| match problem {
+                Problem::Stopped {
+                    mode,
+                    reason,
+                    regions,
+                    waiting,
+                    ..
+                } if *mode == region.mode && *reason == region.reason => Some((regions, waiting)),
+                _ => None,
+            });
         match same {
             Some((regions, waiting)) => {
                 regions.push(region.name.clone());

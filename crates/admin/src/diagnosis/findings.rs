@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::problem::Problem;
 use super::supervisor::{CHECK, command};
 use crate::output::{counted, thousands};
+use crate::terminal::modes::part;
 
 /// Shows where each pod runs, or why it doesn't.
 const PODS: Option<&str> = Some("kubectl -n preau get pods -o wide");
@@ -117,7 +118,10 @@ impl Problem {
             Self::ClockWrong { .. } => command("timedatectl set-ntp true", None),
             Self::CertificateExpires { .. } => "preau cert new --help".into(),
             Self::Overridden { pool, regions } => match &regions[..] {
-                [region] => format!("preau pool reset {} --region {}", word(pool), word(region)),
+                [place] => {
+                    let (kind, name) = part(place);
+                    format!("preau pool reset {} --{kind} {}", word(pool), word(name))
+                }
                 _ => format!("preau pool reset {}", word(pool)),
             },
             Self::SchoolCalendarEnds { .. } => "preau apply -f budget.toml".into(),
@@ -387,11 +391,12 @@ impl Problem {
 }
 
 fn resume(pool: &str, region: Option<&String>, class: Option<&String>) -> String {
-    let flag = |name, value: Option<&String>| {
-        value.map_or_else(String::new, |value| format!(" --{name} {}", word(value)))
-    };
-    let (region, class) = (flag("region", region), flag("class", class));
-    format!("preau pool open {}{region}{class}", word(pool))
+    let flags = [region.map(|it| part(it)), class.map(|it| ("class", &**it))];
+    let flags = flags
+        .into_iter()
+        .flatten()
+        .map(|(flag, it)| format!(" --{flag} {}", word(it)));
+    format!("preau pool open {}{}", word(pool), String::from_iter(flags))
 }
 
 /// Quotes a name for a shell. Front-ends choose their own names, and operators paste the command.

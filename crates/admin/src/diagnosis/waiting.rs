@@ -101,20 +101,32 @@ pub fn why_limited(
             )
         }
         Some(LimitedBy::Owed) => format!("the region {}", shortage.debt_text().unwrap_or_default()),
+        Some(LimitedBy::Host) if let Some(host) = pool.host_of(&region.name) => format!(
+            "its host {:?} is full, and the region's share is {} of the host's {}",
+            host.name,
+            region.target,
+            counted(host.capacity, "slot")
+        ),
         Some(LimitedBy::Pool) => full_text(pool, region, limits),
         _ => format!("of the limit {:?}", shortage.reason),
     }
 }
 
 fn mode_text(pool: &Pool, region: &Region, class: Option<&str>) -> Option<String> {
-    let classes = pool.class_modes.iter().chain(&region.class_modes);
+    let host = pool.host_of(&region.name);
+    let classes = pool
+        .class_modes
+        .iter()
+        .chain(&region.class_modes)
+        .chain(host.into_iter().flat_map(|it| &it.class_modes));
     let classes = classes.filter(|it| Some(&*it.class) == class);
     let classes = classes.map(|it| (format!("class {:?}", it.class), it.mode, &it.reason));
     let places = [
         ("the pool".to_owned(), pool.mode, &pool.reason),
         ("the region".to_owned(), region.mode, &region.reason),
     ];
-    let mut modes = places.into_iter().chain(classes);
+    let host = host.map(|it| (format!("its host {:?}", it.name), it.mode, &it.reason));
+    let mut modes = places.into_iter().chain(host).chain(classes);
     let (what, mode, reason) = modes.find(|it| !["open", "frozen"].contains(&it.1))?;
     Some(match reason.is_empty() {
         true => format!("{what} is {mode}"),

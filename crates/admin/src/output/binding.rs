@@ -11,7 +11,7 @@ use super::{counted, thousands};
 pub struct Binding {
     /// `mode`, or the setting's key in a budget file.
     pub setting: &'static str,
-    /// Null if the whole pool has it.
+    /// Null if the whole pool has it, and `host:NAME` if a host does.
     pub region: Option<String>,
     /// Null for a mode.
     pub most: Option<u64>,
@@ -33,6 +33,9 @@ impl Binding {
             }
             (Value::Number(it), Setting::PortalSlots) => {
                 format!("has at most {}", counted(*it, "slot"))
+            }
+            (Value::Number(it), Setting::HostCapacity) => {
+                format!("has a capacity of {}", thousands(*it))
             }
             (Value::Number(it), other) => format!("has a {} of {}", other.name(), thousands(*it)),
             (Value::Mode(mode, _), _) => format!("is {}", mode_name(*mode)),

@@ -1,6 +1,7 @@
 //! Everything that commands print: tables for people, JSON for programs.
 
 pub mod binding;
+pub mod hosts;
 pub mod layers;
 pub mod limits;
 pub mod overrides;

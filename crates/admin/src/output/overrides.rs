@@ -14,7 +14,7 @@ use crate::budget_file::keys;
 pub struct Override {
     /// `mode`, `capacity`, `ceiling`, `portal_slots`, `session` or `new_users_per_minute`.
     pub setting: &'static str,
-    /// Null for the whole pool.
+    /// Null for the whole pool, and `host:NAME` for a host.
     pub region: Option<String>,
     /// Null for all users.
     pub class: Option<String>,
@@ -42,7 +42,7 @@ impl Override {
             _ => keys::unset(*setting).into(),
         };
         let (setting, usual) = match keys::split(*setting) {
-            ("", key) => (key, usual),
+            ("" | "host", key) => (key, usual),
             (table, key) => (table, format!("{key} {usual}")),
         };
         Self {

@@ -2,6 +2,7 @@
 
 use std::iter::once;
 
+use super::hosts::hosts_text;
 use comfy_table::Table;
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, MAX_SLOTS};
 
@@ -138,6 +139,7 @@ impl Pool {
             self.portals_text(),
             overrides_text(&self.overrides),
             pools_table([self]).trim_fmt(),
+            hosts_text(std::slice::from_ref(self)),
             regions_table([self]).trim_fmt(),
             self.queues_text(),
             self.rules.text(),
@@ -153,7 +155,12 @@ impl Pool {
         let pool = (format!("pool {:?}", self.name), self.mode, &self.reason);
         let regions = self.regions.iter();
         let regions = regions.map(|r| (format!("region {:?}", r.name), r.mode, &r.reason));
+        let hosts = self
+            .hosts
+            .iter()
+            .map(|it| (format!("host {:?}", it.name), it.mode, &it.reason));
         let lines: Vec<String> = std::iter::once(pool)
+            .chain(hosts)
             .chain(regions)
             .filter(|(_, mode, reason)| *mode != "open" || !reason.is_empty())
             .map(|(name, mode, reason)| match reason.as_str() {
@@ -175,7 +182,12 @@ impl Pool {
                 .iter()
                 .map(move |own| (place.clone(), own))
         });
-        let lines = pool.chain(regions).map(|(place, own)| {
+        let hosts = self.hosts.iter().flat_map(|host| {
+            host.class_modes
+                .iter()
+                .map(|own| (format!(" of host {:?}", host.name), own))
+        });
+        let lines = pool.chain(hosts).chain(regions).map(|(place, own)| {
             let ClassMode {
                 class,
                 mode,

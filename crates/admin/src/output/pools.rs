@@ -1,5 +1,6 @@
 //! Pools and regions as the cluster reports them. The field names here are those of the JSON output.
 
+use super::hosts::Host;
 use api::v1;
 use quota::limits::DEFAULT_SLOW_MS;
 use serde::{Serialize, Serializer};
@@ -48,6 +49,7 @@ pub struct Pool {
     pub calendar: Vec<CalendarEntry>,
     pub overrides: Vec<Override>,
     pub regions: Vec<Region>,
+    pub hosts: Vec<Host>,
 }
 
 /// A region; `RegionStatus` in `lease.proto` explains the fields.
@@ -165,7 +167,7 @@ pub struct Reserve {
 #[derive(Debug, Clone, Serialize)]
 pub struct CalendarEntry {
     pub name: String,
-    /// Null for an entry of the pool itself.
+    /// Null for an entry of the pool itself, and `host:NAME` for one of a host.
     pub region: Option<String>,
     /// Null for an entry that is for all users.
     pub class: Option<String>,
@@ -197,12 +199,12 @@ impl Pool {
         self.regions.iter().map(|region| region.short).sum()
     }
 
-    /// The mode that counts in a region: the stricter of its own and the pool's.
+    /// The mode that counts in a region: the strictest of its own, its host's and the pool's.
     pub(crate) fn mode_in(&self, region: &Region) -> &'static str {
         let strictest_first = ["draining", "closed", "paused", "frozen"];
-        let mut modes = strictest_first.into_iter();
+        let (mut modes, host) = (strictest_first.into_iter(), self.host_of(&region.name));
         modes
-            .find(|it| [self.mode, region.mode].contains(it))
+            .find(|it| [self.mode, host.map_or("", |it| it.mode), region.mode].contains(it))
             .unwrap_or(region.mode)
     }
 
@@ -294,6 +296,7 @@ impl Pool {
                 .filter_map(CalendarEntry::of)
                 .collect(),
             overrides: Vec::new(),
+            hosts: pool.hosts.into_iter().map(Into::into).collect(),
             regions: pool
                 .regions
                 .into_iter()

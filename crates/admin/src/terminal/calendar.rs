@@ -13,7 +13,10 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
 /// Returns when an entry takes effect: `mon-fri 08:45 local`.
 pub(crate) fn when_text(entry: &CalendarEntry) -> String {
-    times_text(&entry.when, entry.region.is_some())
+    times_text(
+        &entry.when,
+        entry.region.is_some() && entry.place().host_name().is_none(),
+    )
 }
 
 /// Returns times in words. Without a zone of their own, they are local if they are for a region.
@@ -71,8 +74,15 @@ pub(crate) fn action_text(entry: &CalendarEntry) -> String {
         Action::Pause { reason } => format!("pause, {reason:?}"),
         Action::Resume => "resume".into(),
     };
-    let of = [("region", &entry.region), ("class", &entry.class)].into_iter();
-    let of = Vec::from_iter(of.filter_map(|(what, it)| Some(format!("{what} {:?}", it.as_ref()?))));
+    let class = entry.class.iter().map(|it| format!("class {it:?}"));
+    let of = Vec::from_iter(
+        entry
+            .region
+            .as_deref()
+            .map(super::modes::part_text)
+            .into_iter()
+            .chain(class),
+    );
     match of.is_empty() {
         true => action,
         false => format!("{action} ({})", of.join(", ")),

@@ -11,8 +11,26 @@ pub fn place_text(pool: &str, region: &str, class: &str) -> String {
     };
     match region {
         "" => format!("{class}pool {pool:?}"),
-        region => format!("{class}region {region:?} of pool {pool:?}"),
+        region => format!("{class}{} of pool {pool:?}", part_text(region)),
     }
+}
+
+/// Returns the kind and the name of a region, or of [a host](Place::host).
+pub fn part(place: &str) -> (&'static str, &str) {
+    Place::host_in(place).map_or(("region", place), |it| ("host", it))
+}
+
+/// Names a region or host: `region "corse"`.
+pub fn part_text(place: &str) -> String {
+    let (kind, name) = part(place);
+    format!("{kind} {name:?}")
+}
+
+/// Returns the flag for a region or host after a space, or nothing for the pool.
+pub fn part_flag(place: Option<&str>) -> String {
+    place
+        .map(part)
+        .map_or(String::new(), |(kind, name)| format!(" --{kind} {name}"))
 }
 
 /// Names a place of a pool.

@@ -241,6 +241,7 @@ pub(super) fn reason_text(reason: &str, language: Language) -> &'static str {
             "places dues par une autre région",
             "slots owed by a borrower",
         ),
+        Some(LimitedBy::Host) => ("hébergement plein", "full host"),
         Some(LimitedBy::Pool) => ("capacité totale atteinte", "full pool"),
         _ => ("cause non relevée", "reason not recorded"),
     };

@@ -23,7 +23,7 @@ const MAX_MINUTES: u64 = 7 * 24 * 60;
 #[serde(deny_unknown_fields)]
 pub struct Order {
     pool: String,
-    /// The whole pool if there is none.
+    /// A region, or `host:NAME` for a host. The whole pool if there is none.
     region: Option<String>,
     action: Action,
     /// Why, for the audit trail. Users read it during a pause.
@@ -83,7 +83,7 @@ pub struct Forecast {
 #[derive(Debug, Serialize)]
 struct Effect {
     name: String,
-    /// The region's own mode after the change.
+    /// The mode of the region or its host after the change.
     mode: &'static str,
     in_use: u64,
     waiting: u64,
@@ -111,9 +111,14 @@ impl Order {
         let effects = before.regions.iter().map(|region| {
             // A leader of release 0.6.0 computes none.
             let slots = slots.get(&region.name);
+            let place = Place::region(&region.name);
+            let host = after.host_of(&place).map(|it| after.mode(&it));
             Effect {
                 name: region.name.clone(),
-                mode: mode_name(after.mode(&Place::region(&region.name))),
+                mode: mode_name(
+                    host.filter(|it| *it != Mode::Open)
+                        .unwrap_or(after.mode(&place)),
+                ),
                 in_use: region.in_use,
                 waiting: region.queued(),
                 before: slots.map_or(region.held, |it| it.before),
@@ -121,14 +126,31 @@ impl Order {
             }
         });
         let is_meant = |effect: &Effect| match &self.region {
-            Some(region) => *region == effect.name || effect.before != effect.after,
+            Some(place) => {
+                let host = now
+                    .host_of(&Place::region(&effect.name))
+                    .and_then(|it| it.region);
+                *place == effect.name
+                    || Some(place) == host.as_ref()
+                    || effect.before != effect.after
+            }
             None => true,
         };
         let kept = now.of_regions().filter(|_| self.region.is_none());
         Ok(Forecast {
             revision: live.revision,
             mode: mode_name(after.mode(&Place::default())),
-            over_by: before.held.saturating_sub(after.in_force.capacity),
+            over_by: before
+                .hosts
+                .iter()
+                .filter_map(|it| {
+                    Some(
+                        it.held
+                            .saturating_sub(after.in_force.host(&it.name)?.capacity),
+                    )
+                })
+                .sum::<u64>()
+                .max(before.held.saturating_sub(after.in_force.capacity)),
             regions: effects.filter(is_meant).collect(),
             kept: kept.filter_map(|it| it.1.region.clone()).collect(),
         })
@@ -199,7 +221,7 @@ impl Order {
             .pool(&self.pool)
             .map_err(|_| missing("pool", &self.pool))?;
         if let Some(name) = &self.region
-            && pool.budget.region(name).is_none()
+            && !pool.has(&Place::region(name))
         {
             return Err(missing("region", name));
         }

@@ -102,7 +102,13 @@ fn weeks(status: &Status, limits: &[RegionLimits]) -> Vec<Week> {
                 .iter()
                 .filter(|it| it.last_unix_s.or(it.next_unix_s).is_some());
             let entries = entries.map(|it| &it.message);
-            Week::new(&pool.name, regions, entries, Timestamp::now().as_second())
+            let host_of = |region: &str| Some(pool.host_of(region)?.name.clone());
+            Week::new(
+                &pool.name,
+                regions,
+                (entries, host_of),
+                Timestamp::now().as_second(),
+            )
         });
     weeks.collect()
 }

@@ -34,6 +34,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("map.js", JS, include_str!("page/map.js")),
     ("lines.js", JS, include_str!("page/lines.js")),
     ("portal.js", JS, include_str!("page/portal.js")),
+    ("hosts.js", JS, include_str!("page/hosts.js")),
     ("week.js", JS, include_str!("page/week.js")),
     ("scale.js", JS, include_str!("page/scale.js")),
     ("change.js", JS, include_str!("page/change.js")),

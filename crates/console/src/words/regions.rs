@@ -19,5 +19,6 @@ pub fn region_names() -> &'static BTreeMap<&'static str, String> {
 
 /// Returns `Île-de-France` for `ile-de-france`. Any other name stays as the operator typed it.
 pub fn region_name(region: &str) -> &str {
-    region_names().get(region).map_or(region, String::as_str)
+    let name = quota::Place::host_in(region).unwrap_or(region);
+    region_names().get(region).map_or(name, String::as_str)
 }

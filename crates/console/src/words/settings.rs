@@ -69,6 +69,9 @@ fn of_setting(setting: Setting, value: &Value, language: Language) -> List {
             }));
         }
         (_, Value::Text(text)) => text.clone(),
+        (_, Value::Regions(all)) => {
+            Vec::from_iter(all.iter().map(|it| super::region_name(it))).join(", ")
+        }
         (Kind::Number(unit, _), &Value::Number(number)) => quantity(number, *unit, language),
         (Kind::Choice(all), &Value::Number(at)) => {
             all.get(at as usize).map_or("", |it| t(it.1)).into()

@@ -85,7 +85,12 @@ pub async fn watch_capacity(
                 let region = pool.regions.iter().find(|own| own.name == config.region);
                 let ceiling = region.and_then(|region| region.ceiling);
                 let capacity = pool.status.map(|status| status.capacity);
-                observer.set_region_capacity(ceiling.into_iter().chain(capacity).min());
+                let hosts = pool
+                    .hosts
+                    .iter()
+                    .filter(|it| it.regions.contains(&config.region));
+                let limits = hosts.map(|it| it.capacity).chain(ceiling).chain(capacity);
+                observer.set_region_capacity(limits.min());
             }
             sleep(READ_CAPACITY_EVERY).await;
         }

@@ -93,29 +93,36 @@ fn openings(pool: &v1::Pool, region: &str, modes: &Modes) -> Openings {
 /// that applies to them must let them in. Returns `None` if the calendar doesn't open what is closed.
 fn opens_unix_s(pool: &v1::Pool, region: &str, class: &str) -> Option<i64> {
     let status = pool.regions.iter().find(|status| status.name == region);
-    let pool_mode = pool.status.as_ref().map(v1::PoolStatus::mode);
-    let region_mode = status.map(v1::RegionStatus::mode);
+
     let of_class = |modes: &[v1::ClassMode]| {
         let own = modes.iter().find(|own| own.class == class);
         own.map(v1::ClassMode::mode)
     };
-    let modes = [
-        // Calendar entries of the pool itself have an empty region, and those for all users an empty class.
-        (("", ""), pool_mode),
-        ((region, ""), region_mode),
-        (
-            ("", class),
-            pool.status.as_ref().and_then(|s| of_class(&s.class_modes)),
-        ),
-        (
-            (region, class),
-            status.and_then(|s| of_class(&s.class_modes)),
-        ),
+    let host = pool
+        .hosts
+        .iter()
+        .find(|it| it.regions.iter().any(|it| it == region));
+    let host_place = host
+        .map(|it| quota::Place::of_host(&it.name))
+        .unwrap_or_default();
+    // Calendar entries of the pool itself have an empty region, and those for all users an empty class.
+    let places = [
+        pool.status
+            .as_ref()
+            .map(|it| ("", it.mode(), &it.class_modes)),
+        host.map(|it| (&*host_place, it.mode(), &it.class_modes)),
+        status.map(|it| (region, it.mode(), &it.class_modes)),
     ];
-    latest_opening(
-        pool,
-        modes.map(|(place, mode)| (place, mode.unwrap_or_default())),
-    )
+    let modes = places
+        .into_iter()
+        .flatten()
+        .flat_map(|(place, mode, classes)| {
+            [
+                ((place, ""), mode),
+                ((place, class), of_class(classes).unwrap_or_default()),
+            ]
+        });
+    latest_opening(pool, modes)
 }
 
 /// A region and a class. Either can be empty.

@@ -1,7 +1,7 @@
 //! Ends the overrides whose time is up.
 
 use quota::limits::MAX_CHANGES;
-use quota::{Edit, EditBudget, EditRegion, State};
+use quota::{Edit, EditBudget, EditRegion, Layer, Place, Set, Setting, State};
 
 /// Returns the request that ends the overrides that are due, and when the next one will be.
 pub(super) fn due_ends(state: &State, now_s: i64) -> (Option<EditBudget>, Option<i64>) {
@@ -12,6 +12,13 @@ pub(super) fn due_ends(state: &State, now_s: i64) -> (Option<EditBudget>, Option
         timed.extend(state.rate_overrides(&pool.name).iter().filter_map(|it| {
             let usual = EditRegion::rate(&pool.name, &it.region, it.usual);
             Some((it.until_s?, Edit::Region(usual)))
+        }));
+        timed.extend(state.hosts(&pool.name).into_iter().filter_map(|it| {
+            let set = Set::new(&pool.name, Place::host(&it.name), Layer::OVERRIDE);
+            Some((
+                it.overridden?.until_s?,
+                set.without(Setting::HostCapacity).into(),
+            ))
         }));
     }
     let (due, later): (Vec<_>, Vec<_>) = timed.into_iter().partition(|it| it.0 <= now_s);

@@ -101,7 +101,12 @@ fn region(pool: &PoolView, region: RegionView, queue: &QueueView, now_s: u32) ->
         nominal: region.nominal,
         held: region.held,
         in_use: queue.in_use,
-        mode: v1::Mode::from(region.mode).into(),
+        // A minute has no hosts, so a host's mode counts as that of its regions.
+        mode: v1::Mode::from(match pool.mode {
+            quota::Mode::Open => queue.mode,
+            _ => region.mode,
+        })
+        .into(),
         portal_limit: region.portal.limit,
         name: region.name,
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use api::health::{MAX_PROBLEMS, MAX_REGIONS_WITH_METRICS as MAX_REGIONS, SYMPTOMS};
 use api::v1::RegionFinding;
 use monitoring::Metrics;
+use quota::HostView;
 use quota::{
     ClassView, LimitedBy, Mode, PoolView, QueueView, RegionDetails, RegionHealth, RegionView,
     State, UserTotals,
@@ -20,6 +21,8 @@ const CLASS_LABELS: [&str; 3] = ["pool", "region", "class"];
 #[derive(Debug, Default)]
 pub struct Budget {
     pools: Vec<PoolView>,
+    /// Each with the name of its pool.
+    hosts: Vec<(Arc<str>, HostView)>,
     regions: Vec<Region>,
     /// The labels of each region, and its desired slots.
     desired: Vec<([Arc<str>; 2], f64)>,
@@ -83,6 +86,8 @@ impl Budget {
                         classes: classes.clone(),
                     }));
             }
+            this.hosts
+                .extend(state.hosts(&name).into_iter().map(|it| (name.clone(), it)));
             this.pools.push(pool);
         }
         let below = this
@@ -119,6 +124,7 @@ impl Budget {
     /// Adds the metrics.
     pub fn add_to(&self, to: &mut Metrics) {
         self.add_pools(to);
+        self.add_hosts(to);
         self.add_regions(to);
         self.add_shortages(to);
         self.add_queues(to);
@@ -196,6 +202,25 @@ impl Budget {
             "pool_reserved_slots",
             "Slots set aside for front-ends that are cut off",
             |pool| pool.reserved,
+        );
+    }
+
+    fn add_hosts(&self, to: &mut Metrics) {
+        let mut add = |name, help, figure: fn(&HostView) -> u64| {
+            let hosts = self.hosts.iter().take(MAX_REGIONS);
+            let values = hosts
+                .map(|(pool, it)| ([pool.clone(), it.name.as_str().into()], figure(it) as f64));
+            to.gauges(name, ["pool", "host"], help, values);
+        };
+        add(
+            "host_capacity_slots",
+            "Slots that the host's regions may hold together",
+            |it| it.capacity,
+        );
+        add(
+            "host_held_slots",
+            "Slots that the host's regions hold",
+            |it| it.held,
         );
     }
 

@@ -95,6 +95,7 @@ pub(super) fn pool_in_force(state: &State, forecasts: &Forecasts, name: &str) ->
         passes: state.passes(name).iter().map(Into::into).collect(),
         overrides: state.overrides(name).into_iter().map(Into::into).collect(),
         cluster_version: state.version().into(),
+        hosts: api::hosts(state, name),
     }
 }
 

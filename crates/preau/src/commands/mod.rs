@@ -11,6 +11,7 @@ pub mod console;
 pub mod doctor;
 pub mod export;
 pub mod holder;
+pub mod host;
 pub mod init;
 pub mod key;
 pub mod leader;

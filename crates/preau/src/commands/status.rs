@@ -8,6 +8,7 @@ use admin::diagnosis::{
     shortages,
 };
 use admin::failure::Failure;
+use admin::output::hosts::hosts_text;
 use admin::output::limits::{RegionLimits, limits_text};
 use admin::output::overrides::overrides_text;
 use admin::output::pool_tables::{pools_table, regions_table};
@@ -200,7 +201,13 @@ fn text(all: &Diagnosed) -> String {
                 text += &format!("\n\n{portals}");
             }
         }
-        text += &format!("\n\n{pools}\n\n{regions}{}", limits_text(&all.limits));
+        let tables = [pools, hosts_text(&budget.pools), regions].into_iter();
+        text.extend(
+            tables
+                .filter(|it| !it.is_empty())
+                .map(|it| format!("\n\n{it}")),
+        );
+        text += &limits_text(&all.limits);
         let short = [
             shortages(&budget.pools, &all.limits),
             admin::diagnosis::bindings(&all.limits),

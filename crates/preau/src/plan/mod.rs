@@ -18,6 +18,7 @@ use admin::week::Week;
 use calendar::{Calendar, plan};
 use input::{name, number};
 use jiff::Timestamp;
+use quota::HostView;
 use quota::limits::MAX_SLOTS;
 use quota::{Budget, Mode, PoolBudget, PoolView, RegionView, State};
 use serde::Serialize;
@@ -290,7 +291,14 @@ fn show_week(
     });
     let from_s = at_s.unwrap_or_else(|| Timestamp::now().as_second());
     output.show(
-        &Week::with_guarantees(&pool.name, regions, &pool.calendar, from_s),
+        &Week::with_guarantees(
+            &pool.name,
+            regions,
+            (&pool.calendar, |it: &str| {
+                Some(pool.host_of(it)?.name.clone())
+            }),
+            from_s,
+        ),
         Week::text,
     )
 }
@@ -330,10 +338,14 @@ impl Plan {
             .iter()
             .map(|region| demands.remove(&region.name))
             .collect();
-        let mut asked = Vec::new();
+        let (mut asked, hosts) = (Vec::new(), state.hosts(&pool.name));
         for (region, total) in regions.iter().zip(totals) {
             let (mut all, mut kept_out) = (0, 0);
-            let closed = closed_classes(pool, region);
+            let closed = closed_classes(
+                pool,
+                hosts.iter().find(|it| it.regions.contains(&region.name)),
+                region,
+            );
             for class in &pool.rules.classes {
                 let part = demands.remove(&format!("{}/{}", region.name, class.name));
                 all += part.unwrap_or(0);
@@ -435,9 +447,19 @@ impl Plan {
 }
 
 /// The classes that can't enter the region.
-fn closed_classes(pool: &PoolView, region: &RegionView) -> Vec<String> {
-    let is_open = pool.mode == Mode::Open && region.mode == Mode::Open;
-    let shut = || pool.class_modes.iter().chain(&region.class_modes);
+fn closed_classes(pool: &PoolView, host: Option<&HostView>, region: &RegionView) -> Vec<String> {
+    let is_open = [
+        pool.mode,
+        host.map_or(Mode::Open, |it| it.mode),
+        region.mode,
+    ] == [Mode::Open; 3];
+    let of_host = host.map_or(&[][..], |it| &it.class_modes);
+    let shut = || {
+        pool.class_modes
+            .iter()
+            .chain(of_host)
+            .chain(&region.class_modes)
+    };
     let classes = (0..).zip(&pool.rules.classes);
     let closed = classes.filter(|&(at, _)| !is_open || shut().any(|mode| mode.class == at));
     closed.map(|(_, class)| class.name.clone()).collect()

@@ -11,7 +11,8 @@ use crate::markdown::{table, with_separators};
 use crate::pages::page;
 
 /// Every kind of table, in a file that sets an unknown key there.
-const TABLES: [(&str, &str); 9] = [
+const TABLES: [(&str, &str); 10] = [
+    ("[[pool.host]]", "[[pool.host]]\nname = 'a'\ncapacity = 1"),
     (
         "[[pool.booking]]",
         "[[pool.booking]]\nname = 'a'\nfor_each_region = true\nat = '2027-04-06'\nends = '9:00'",
@@ -48,6 +49,7 @@ pub fn table_of_pools() -> String {
         ("calendar", "Changes at set times."),
         ("booking", "Slots that are free for a region at set times."),
         ("region", "Regions."),
+        ("host", "Regions that share servers."),
         (
             "school_calendar",
             "A file or a list of files with [the holidays](#school-days) of all regions, relative to the budget file.",
@@ -62,6 +64,10 @@ pub fn table_of_pools() -> String {
 
 pub fn table_of_sessions() -> String {
     table_of_settings(None, keys::in_table(Setting::of_pools(), "session"), &[])
+}
+
+pub fn table_of_hosts() -> String {
+    table_of_settings(Some("host"), Setting::of_hosts(), &[])
 }
 
 pub fn table_of_regions() -> String {

@@ -43,6 +43,7 @@ pub fn table_of_limits() -> String {
     let limits = limits! {
         "Pools" MAX_POOLS;
         "Regions of a pool" MAX_REGIONS_PER_POOL;
+        "Hosts of a pool" MAX_HOSTS;
         "Slots of a pool, region or lease" MAX_SLOTS;
         "Classes of a pool" MAX_CLASSES;
         "Entries of a pool's calendar; `for_each_region` makes one for each region"

@@ -37,6 +37,7 @@ fn generate(name: &str) -> Option<String> {
         "pool-settings" => budget_file::table_of_pools(),
         "session-settings" => budget_file::table_of_sessions(),
         "region-settings" => budget_file::table_of_regions(),
+        "host-settings" => budget_file::table_of_hosts(),
         "class-options" => budget_file::table_of_class_options(),
         "errors" => errors::table_of_errors(),
         "node-metrics" => metrics::table_of_metrics(&node::metric_descriptions()),

@@ -73,7 +73,7 @@ fn help_groups_all_commands_and_begins_with_the_budget() {
         Vec::from_iter(lines.filter_map(|it| it.split_whitespace().next()))
     }));
     assert_eq!(groups.len(), 6, "{help}");
-    assert_eq!(groups[0][..3], ["pool", "region", "lease"]);
+    assert_eq!(groups[0][..3], ["pool", "region", "host"]);
     let root = preau::test_support::command_line();
     let shown = root.get_subcommands().filter(|it| !it.is_hide_set());
     let all = shown.map(|it| it.get_name());

@@ -8,8 +8,10 @@
 //! 4. spare slots that no arrivals justify.
 //!
 //! A region leaves free what the others lack in an earlier line, so it gains nothing by renewing
-//! first. Only sums are read: the cost doesn't grow with the number of regions or holders.
+//! first. That holds in its pool and in its host.
+//! Only sums are read: the cost doesn't grow with the number of regions or holders.
 
+use crate::budget::bound::Bound;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::budget::trickle::Trickle;
@@ -43,19 +45,27 @@ impl Pool {
     /// Returns the slots that a region may take, if it first gives back `idle` of its own.
     pub fn may_take(&self, region: &Region, idle: u64) -> u64 {
         let standing = self.standing(region, idle);
-        let others = self.demand_beside(region);
-        let unheld = self.usable().saturating_sub(self.held - idle);
-        let free = unheld.saturating_sub(others.kept);
-        let kept = (region.kept.slots() + idle).min(unheld);
         let room = (standing.guarantee).saturating_sub(region.leases.held - idle);
-        let supply = [
-            room.min(free).max(kept),
-            free.saturating_sub(others.lacks.guaranteed),
-            free.saturating_sub(others.lacks.guaranteed + others.lacks.trickle),
-            free.saturating_sub(others.lacks.all),
-        ];
-        let lines = standing.lines().into_iter().zip(supply);
-        lines.fold(0, |most, (asked, supply)| most.max(asked.min(supply)))
+        let mut lines = standing.lines();
+        for Bound {
+            usable,
+            held,
+            others,
+            ..
+        } in self.bounds(region)
+        {
+            let unheld = usable.saturating_sub(held - idle);
+            let free = unheld.saturating_sub(others.kept);
+            let kept = (region.kept.slots() + idle).min(unheld);
+            let supply = [
+                room.min(free).max(kept),
+                free.saturating_sub(others.lacks.guaranteed),
+                free.saturating_sub(others.lacks.guaranteed + others.lacks.trickle),
+                free.saturating_sub(others.lacks.all),
+            ];
+            lines = std::array::from_fn(|line| lines[line].min(supply[line]));
+        }
+        lines.into_iter().fold(0, u64::max)
     }
 
     fn standing(&self, region: &Region, idle: u64) -> Standing {
@@ -76,8 +86,9 @@ impl Pool {
             self.regions[index].trickle = Trickle::default();
             return;
         }
-        let owed_to_others = self.demand_beside(region).lacks.guaranteed;
-        let free = (self.free() + region.kept.slots()).saturating_sub(owed_to_others);
+        let free = self.least(region, |it| {
+            (it.free() + region.kept.slots()).saturating_sub(it.others.lacks.guaranteed)
+        });
         (self.regions[index].trickle).earn(returned, (own, target), free);
     }
 
@@ -93,11 +104,14 @@ impl Pool {
     /// Slots that the sharing rules give a region, once the others have given theirs back.
     pub fn target(&self, region: &Region) -> u64 {
         let (need, wish) = (region.counted.asked.need, region.counted.asked.wish);
-        if !self.is_contended() {
+        let host = self.host_of(region).filter(|it| it.is_contended());
+        if !self.is_contended() && host.is_none() {
             return wish;
         }
         // A region need not wait for the next rebalance to get what is certainly its due.
-        let certain = match self.demand.asked.claim() <= self.usable() {
+        let fits = self.demand.asked.claim() <= self.usable()
+            && host.is_none_or(|it| it.demand.asked.claim() <= it.usable());
+        let certain = match fits {
             true => need,
             false => need.min(self.guarantee(region)),
         };

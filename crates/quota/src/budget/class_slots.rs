@@ -69,7 +69,8 @@ impl Pool {
         }
         // No session uses them yet, so they pay first when a limit falls or an owner comes back.
         let most = region.usable().unwrap_or(u64::MAX);
-        let excess = (self.held.saturating_sub(self.usable()))
+        let excess = self
+            .over_by(region)
             .max(region.leases.held.saturating_sub(most))
             .max(has.saturating_sub(self.lasting_target(region)))
             .max(self.recalled(region));
@@ -132,6 +133,9 @@ impl Pool {
         let before = leases.for_classes;
         leases.set_for_classes(slots);
         self.held = self.held - before + slots;
+        if let Some(host) = self.regions[index].host.map(|it| &mut self.hosts.all[it]) {
+            host.held = host.held - before + slots;
+        }
         self.for_classes = self.for_classes - before + slots;
         before
     }

@@ -17,13 +17,12 @@ impl Pool {
     /// guarantee, and all slots that no other region has users for. A pause costs none while no
     /// other region is short.
     pub fn lasting_target(&self, region: &Region) -> u64 {
-        let others = self.demand_beside(region);
-        let harms_none = others.lacks.all == 0;
-        if !region.admits && harms_none && !self.is_frozen_above_limits(region) {
+        let harms_none = || self.bounds(region).all(|it| it.others.lacks.all == 0);
+        if !region.admits && harms_none() && !self.is_frozen_above_limits(region) {
             return region.leases.own();
         }
         let guaranteed = region.need().min(self.guarantee(region));
-        let left = self.usable().saturating_sub(others.asked.users);
+        let left = self.least(region, |it| it.usable.saturating_sub(it.others.asked.users));
         let most = region.ceiling.unwrap_or(u64::MAX);
         self.target(region).max(guaranteed.max(left).min(most))
     }
@@ -34,7 +33,7 @@ impl Pool {
         let most = region.ceiling.unwrap_or(u64::MAX);
         self.accounts.version() >= 6
             && self.status_in(region).mode == Mode::Frozen
-            && (self.held > self.usable() || region.leases.own() > most)
+            && (self.over_by(region) > 0 || region.leases.own() > most)
     }
 
     /// Slots that a frozen region may fill again. An operator's limit for its portal lowers them,
@@ -60,7 +59,11 @@ impl Pool {
 
     /// Guaranteed slots that the other regions need, beyond the free slots.
     fn lacking_beside(&self, region: &Region) -> u64 {
-        (self.demand.lacks.guaranteed - region.counted.lacks.guaranteed).saturating_sub(self.free())
+        // The pool counts only those for which a host has room, so none counts twice.
+        let bounds = self.bounds(region);
+        bounds
+            .map(|it| it.others.lacks.guaranteed.saturating_sub(it.free()))
+            .sum()
     }
 
     /// Whether a region would have room for all its users, alone with its guarantee. Its sessions

@@ -2,10 +2,12 @@
 
 pub(crate) mod allocator;
 pub(crate) mod allowances;
+pub(crate) mod bound;
 pub(crate) mod calendar;
 pub(crate) mod class_slots;
 pub(crate) mod debts;
 pub(crate) mod demand;
+pub(crate) mod host;
 pub(crate) mod kept;
 pub(crate) mod layers;
 pub(crate) mod lending;

@@ -61,22 +61,27 @@ impl Modes {
     }
 }
 
-/// The modes that were set for a single class, in a pool and in one of its regions.
+/// The modes of a pool, of one of its hosts, and of a region there.
+pub(crate) type Around<'a> = [&'a Modes; 3];
+
+/// The modes that were set for a single class.
 pub(crate) fn class_statuses<'a>(
     class: &str,
-    pool: &'a Modes,
-    region: &'a Modes,
+    modes: Around<'a>,
 ) -> impl Iterator<Item = &'a ModeStatus> + Clone + use<'a> {
-    let statuses = [pool.classes.get(class), region.classes.get(class)];
-    statuses.into_iter().flatten()
+    modes.map(|it| it.classes.get(class)).into_iter().flatten()
 }
 
-/// What the rules, the modes of a pool and those of one of its regions say about each class.
-pub(crate) fn class_terms(rules: &Rules, pool: &Modes, region: &Modes) -> TermsByClass {
-    let mut terms = TermsByClass::default();
-    let all = pool.all.last_closed(&region.all);
+/// The mode for all users that says when they were last closed and opened.
+pub(crate) fn last_closed([pool, host, region]: Around<'_>) -> &ModeStatus {
+    pool.all.last_closed(&host.all).last_closed(&region.all)
+}
+
+/// What the rules and the modes say about each class.
+pub(crate) fn class_terms(rules: &Rules, modes: Around<'_>) -> TermsByClass {
+    let (mut terms, all) = (TermsByClass::default(), last_closed(modes));
     for (terms, class) in terms.iter_mut().zip(&rules.classes) {
-        let mut own = class_statuses(&class.name, pool, region);
+        let mut own = class_statuses(&class.name, modes);
         let last = own.clone().fold(all, ModeStatus::last_closed);
         *terms = ClassTerms {
             priority: class.priority,

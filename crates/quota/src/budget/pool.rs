@@ -10,12 +10,13 @@ use crate::admission::queue::TermsByClass;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::calendar::Scheduled;
 use crate::budget::demand::{Asked, Demand};
+use crate::budget::host::Hosts;
 use crate::budget::layers::Layers;
-use crate::budget::mode::{ModeStatus, Modes, class_statuses, class_terms};
+use crate::budget::mode::{Around, ModeStatus, Modes, class_statuses, class_terms};
 use crate::budget::overrides::Overrides;
 use crate::budget::region::Region;
 use crate::budget::reserves::Reserves;
-use crate::budget::sharing::{Guarantees, Part, RegionRequest, fill, share_by_name};
+use crate::budget::sharing::{Guarantees, Hosting, Part, RegionRequest, share_by_name};
 use crate::budget::wishes::LapsedWishes;
 use crate::index::{LeaseId, LeaseIndex, RegionIndex, Slab};
 use crate::leases::holders::Holders;
@@ -50,6 +51,7 @@ pub(crate) struct Pool {
     pub passes: Vec<PassStatus>,
     pub region_names: BTreeMap<SmolStr, RegionIndex>,
     pub regions: Slab<RegionIndex, Region>,
+    pub hosts: Hosts,
     pub holders: Holders,
     pub lifetimes: Lifetimes,
     pub lapsed: LapsedWishes,
@@ -63,6 +65,7 @@ pub(crate) struct Pool {
     pub leases: u64,
     /// Leases with a queue.
     pub with_queue: u64,
+    /// Of a host, it has only what that has room for.
     pub demand: Demand,
     pub nominals: u64,
     /// Booked slots above the nominals.
@@ -127,6 +130,7 @@ impl Pool {
             passes: Vec::new(),
             region_names: BTreeMap::new(),
             regions: Slab::default(),
+            hosts: Hosts::default(),
             holders: Holders::default(),
             lifetimes: Lifetimes::default(),
             lapsed: LapsedWishes::default(),
@@ -168,7 +172,7 @@ impl Pool {
         self.capacity.saturating_sub(self.reserved)
     }
 
-    /// The demand of all other regions.
+    /// The demand of all other regions, if this one has no host.
     pub fn demand_beside(&self, region: &Region) -> Demand {
         self.demand.without(region.counted)
     }
@@ -200,7 +204,19 @@ impl Pool {
 
     /// Slots that a region's nominal and its bookings guarantee.
     pub fn guarantee(&self, region: &Region) -> u64 {
-        self.guarantees.of(region.nominal, region.extra())
+        let (owned, host) = ((region.nominal, region.extra()), self.host_of(region));
+        let (nominal, extra) = host.map_or(owned, |it| it.guarantees.parts(owned));
+        self.guarantees.of(nominal, extra)
+    }
+
+    /// Returns how far the pool can keep the guarantees that the hosts can keep.
+    fn guarantees_now(&self) -> Guarantees {
+        let (nominals, extras) = self.hosts.cut;
+        Guarantees::new(
+            self.usable(),
+            self.nominals.saturating_sub(nominals),
+            self.extras.saturating_sub(extras),
+        )
     }
 
     /// Whether the regions ask for more than there is.
@@ -245,6 +261,9 @@ impl Pool {
         self.leases = self.leases - before.count + now.count;
         self.with_queue = self.with_queue - before.with_queue + now.with_queue;
         let region = &mut self.regions[index];
+        if let Some(host) = region.host.map(|it| &mut self.hosts.all[it]) {
+            host.held = host.held - before.held + now.held;
+        }
         region.leases.replace(before, now);
         let (old, new) = (before.plain_demand(), now.plain_demand());
         if old != new {
@@ -274,14 +293,20 @@ impl Pool {
         let region = &mut self.regions[index];
         let now = self.accounts.count_demand(region, guarantee, freed);
         let before = std::mem::replace(&mut region.counted, now);
-        self.demand = self.demand.replacing(before, now);
+        match region.host {
+            Some(host) => self.count_in_host(host, before, now),
+            None => self.demand = self.demand.replacing(before, now),
+        }
         let figures = |it: Asked| (it.claim(), it.need, it.wish);
         self.is_unbalanced |= figures(before.asked) != figures(now.asked);
     }
 
     /// Counts the demand of all regions again.
     pub fn recount(&mut self) {
-        self.guarantees = Guarantees::new(self.usable(), self.nominals, self.extras);
+        if !self.hosts.all.is_empty() {
+            self.sum_hosts();
+        }
+        self.guarantees = self.guarantees_now();
         for index in Vec::from_iter(self.region_names.values().copied()) {
             self.count_demand(index, 0);
         }
@@ -289,7 +314,7 @@ impl Pool {
 
     /// Follows a change of the capacity, the reserves or the nominals.
     fn update_guarantees(&mut self) {
-        if self.guarantees != Guarantees::new(self.usable(), self.nominals, self.extras) {
+        if self.guarantees != self.guarantees_now() {
             self.recount();
         }
     }
@@ -337,13 +362,22 @@ impl Pool {
         region: RegionIndex,
         change: impl FnOnce(&mut Reserves) -> T,
     ) -> T {
-        let reserves = &mut self.regions[region].reserves;
+        let (host, reserves) = (
+            self.regions[region].host,
+            &mut self.regions[region].reserves,
+        );
         let (reserved, promised) = (reserves.reserved(), reserves.promised);
         let changed = change(reserves);
         self.promised = self.promised - promised + reserves.promised;
+        if let Some(host) = host.map(|it| &mut self.hosts.all[it]) {
+            host.promised = host.promised - promised + reserves.promised;
+        }
         if reserved != reserves.reserved() {
             self.reserved = self.reserved - reserved + reserves.reserved();
             self.is_unbalanced = true;
+            if host.is_some() {
+                self.recount();
+            }
         }
         changed
     }
@@ -355,7 +389,7 @@ impl Pool {
         let mut changed = BTreeMap::new();
         for index in regions {
             let admits = self.status_in(&self.regions[index]).mode == Mode::Open;
-            let terms = class_terms(&self.rules, &self.modes, &self.regions[index].modes);
+            let terms = class_terms(&self.rules, self.modes_in(&self.regions[index]));
             let before = self.change_region(index, |region| {
                 region.admits = admits;
                 region.queue.set_terms(terms)
@@ -370,7 +404,14 @@ impl Pool {
 
     /// The mode that applies to all users of a region.
     pub fn status_in<'a>(&'a self, region: &'a Region) -> &'a ModeStatus {
-        self.modes.all.stricter(&region.modes.all)
+        let [pool, host, region] = self.modes_in(region);
+        pool.all.stricter(&host.all).stricter(&region.all)
+    }
+
+    /// The modes of a region's pool, its host and its own. The pool stands in for a missing host.
+    pub fn modes_in<'a>(&'a self, region: &'a Region) -> Around<'a> {
+        let host = self.host_of(region).map(|it| &it.terms.modes);
+        [&self.modes, host.unwrap_or(&self.modes), &region.modes]
     }
 
     /// The classes that are shut in a region, each with the strictest mode that applies to its users.
@@ -378,7 +419,7 @@ impl Pool {
         let classes = (0..).zip(&self.rules.classes);
         let shut = classes.filter(|&(at, _)| region.queue.is_shut(at));
         let modes = shut.filter_map(|(at, class)| {
-            let own = class_statuses(&class.name, &self.modes, &region.modes);
+            let own = class_statuses(&class.name, self.modes_in(region));
             let all = own.chain([self.status_in(region)]);
             let last_closed = all.clone().reduce(ModeStatus::last_closed)?;
             Some(ClassMode {
@@ -394,7 +435,7 @@ impl Pool {
     /// Its cost grows with the number of regions, so pools with more regions are rebalanced less often: every 64 ms
     /// with 4,096 regions. With queues, whose demands change with every report, it is at most every 100 ms.
     pub fn rebalance_due(&self) -> Option<ClusterTime> {
-        if !self.is_unbalanced || !self.is_contended() {
+        if !self.is_unbalanced || !self.is_contended() && self.hosts.signs.contended == 0 {
             return None;
         }
         let by_regions = self.region_names.len() as u64 / REGIONS_PER_MS;
@@ -413,7 +454,7 @@ impl Pool {
     }
 
     /// Returns the regions' shares if they claim these slots. Both are in the order of their names.
-    pub fn shares(&self, claims: impl Iterator<Item = u64>) -> Vec<Part> {
+    pub fn shares(&self, claims: impl Iterator<Item = u64>, hosting: &mut Hosting) -> Vec<Part> {
         let regions = self.regions_by_name().zip(claims);
         let requests = regions.map(|(region, demand)| RegionRequest {
             name: &region.name,
@@ -422,18 +463,26 @@ impl Pool {
             ceiling: None,
             weight: region.weight,
         });
-        share_by_name(self.usable(), self.guarantees.slots.into(), requests)
+        share_by_name(
+            (self.usable(), hosting),
+            self.guarantees.slots.into(),
+            requests,
+        )
     }
 
     /// Shares the capacity among the regions: by their needs, and the rest by their wishes.
     pub fn rebalance(&mut self, now: ClusterTime) {
         self.update_guarantees();
-        let mut parts = self.shares(self.regions_by_name().map(|it| it.counted.asked.claim()));
+        let (claims, mut hosting) = (
+            self.regions_by_name().map(|it| it.counted.asked.claim()),
+            self.hosting(),
+        );
+        let mut parts = self.shares(claims, &mut hosting);
         if self.demand.asked.claim() < self.usable() {
             for (part, region) in parts.iter_mut().zip(self.regions_by_name()) {
                 part.wants = region.counted.asked.wish - region.counted.asked.need;
             }
-            fill(self.usable() - self.demand.asked.claim(), &mut parts);
+            hosting.fill(self.usable() - self.demand.asked.claim(), &mut parts);
         }
         for (&index, part) in self.region_names.values().zip(parts) {
             self.regions[index].share = part.slots;

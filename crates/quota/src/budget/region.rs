@@ -42,6 +42,8 @@ pub(crate) struct Region {
     pub reserves: Reserves,
     pub options: RegionOptions,
     pub settings: RegionSettings,
+    /// The position of its host.
+    pub host: Option<usize>,
 
     /// Whether the modes of the region and its pool admit users. Single classes can still be shut.
     pub admits: bool,
@@ -112,6 +114,7 @@ impl Region {
             reserves: Reserves::default(),
             options: RegionOptions::default(),
             settings: RegionSettings::default(),
+            host: None,
             trickle: Trickle::default(),
             rate: Rate::default(),
             block_tokens: BlockTokens::default(),

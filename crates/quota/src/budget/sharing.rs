@@ -7,6 +7,7 @@
 //! 2. Regions that want more borrow the slots that are left, up to their ceilings. They are shared max-min fair by
 //!    weight: the borrowed part of each region rises at a speed proportional to its weight, until the region has all
 //!    it wants. This is *progressive filling* (Bertsekas and Gallager, Data Networks, section 6.5.2).
+//!    A region also stops rising when its host is full.
 //!
 //! Example: a pool has 100 slots, and the nominals are 60 for Bretagne and 40 for Normandie.
 //! While Bretagne wants 10 slots, Normandie can have 90. Once Bretagne wants 60 again, the result
@@ -46,7 +47,8 @@ pub fn share(capacity: u64, requests: &[RegionRequest<'_>]) -> Vec<u64> {
     order.sort_unstable_by_key(|&i| requests[i].name);
     let nominals = requests.iter().map(|it| u128::from(it.nominal)).sum();
     let mut granted = vec![0; requests.len()];
-    let parts = share_by_name(capacity, nominals, order.iter().map(|&i| requests[i]));
+    let sorted = order.iter().map(|&i| requests[i]);
+    let parts = share_by_name((capacity, &mut Hosting::default()), nominals, sorted);
     for (i, part) in order.into_iter().zip(parts) {
         granted[i] = part.slots;
     }
@@ -54,8 +56,9 @@ pub fn share(capacity: u64, requests: &[RegionRequest<'_>]) -> Vec<u64> {
 }
 
 /// Does the same as [`share`] for requests that are sorted by name. `nominals` is their sum.
+/// The nominals of each host's regions must fit into that host.
 pub(crate) fn share_by_name<'a>(
-    capacity: u64,
+    (capacity, hosting): (u64, &mut Hosting),
     nominals: u128,
     requests: impl Iterator<Item = RegionRequest<'a>>,
 ) -> Vec<Part> {
@@ -72,7 +75,8 @@ pub(crate) fn share_by_name<'a>(
         }
     };
     let mut parts: Vec<Part> = requests.map(part).collect();
-    fill(left, &mut parts);
+    hosting.take(parts.iter().map(|it| it.slots));
+    hosting.fill(left, &mut parts);
     parts
 }
 
@@ -105,9 +109,23 @@ impl Guarantees {
 
     /// The guarantee of a region that has booked `extra` slots above its nominal.
     pub fn of(self, nominal: u64, extra: u64) -> u64 {
+        let (nominal, extra) = self.parts((nominal, extra));
+        nominal + extra
+    }
+
+    /// The parts of that guarantee that come from the nominal, and from the booked slots.
+    pub fn parts(self, (nominal, extra): (u64, u64)) -> (u64, u64) {
         let left = self.slots.saturating_sub(self.nominals);
-        guaranteed(nominal, self.slots, self.nominals.into())
-            + guaranteed(extra, left, self.extras.into())
+        (
+            guaranteed(nominal, self.slots, self.nominals.into()),
+            guaranteed(extra, left, self.extras.into()),
+        )
+    }
+
+    /// The nominals and the booked slots that aren't guaranteed.
+    pub fn cut(self) -> (u64, u64) {
+        let (nominals, extras) = self.parts((self.nominals, self.extras));
+        (self.nominals - nominals, self.extras - extras)
     }
 }
 
@@ -123,13 +141,31 @@ pub(crate) struct Part {
 /// Shares `amount` among `parts` by progressive filling, in whole slots. Among equal
 /// remainders the first ones are rounded up.
 pub(crate) fn fill(amount: u64, parts: &mut [Part]) {
+    let poured = pour(amount, parts);
+    for &(i, _) in poured.remainders.iter().take(poured.left) {
+        parts[i].slots += 1;
+    }
+}
+
+/// The slots that are left once all parts have their whole ones.
+#[derive(Default)]
+struct Poured {
+    left: usize,
+    /// The position of each part that wants more, and its fraction of a slot. The largest is first.
+    remainders: Vec<(usize, u128)>,
+    /// The denominator of those fractions.
+    weights: u128,
+}
+
+/// Does the same as [`fill`], but rounds every part down.
+fn pour(amount: u64, parts: &mut [Part]) -> Poured {
     let wanted: u128 = parts.iter().map(|part| u128::from(part.wants)).sum();
     let mut left = u128::from(amount);
     if wanted <= left {
         for part in parts {
             part.slots += part.wants;
         }
-        return;
+        return Poured::default();
     }
     // A part that gets all it wants at the current level drops out, which raises the level of the others. After a few
     // passes no other part drops out.
@@ -166,9 +202,83 @@ pub(crate) fn fill(amount: u64, parts: &mut [Part]) {
         left -= whole;
     }
     rest.sort_unstable_by_key(|&(i, remainder)| (Reverse(remainder), i));
-    let left = usize::try_from(left).unwrap_or(usize::MAX);
-    for &(i, _) in rest.iter().take(left) {
-        parts[i].slots += 1;
+    Poured {
+        left: usize::try_from(left).unwrap_or(usize::MAX),
+        remainders: rest,
+        weights,
+    }
+}
+
+/// The host of each part, and the slots that each host has left.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Hosting {
+    hosts: Vec<Option<usize>>,
+    rooms: Vec<u64>,
+}
+
+impl Hosting {
+    pub fn new(hosts: Vec<Option<usize>>, rooms: Vec<u64>) -> Self {
+        Self { hosts, rooms }
+    }
+
+    /// Takes each part's slots from its host.
+    pub fn take(&mut self, slots: impl Iterator<Item = u64>) {
+        for (host, slots) in self.hosts.iter().zip(slots) {
+            if let Some(room) = host.and_then(|it| self.rooms.get_mut(it)) {
+                *room = room.saturating_sub(slots);
+            }
+        }
+    }
+
+    /// Does the same as [`fill`], but a part also stops when its host is full.
+    pub fn fill(&mut self, mut amount: u64, parts: &mut [Part]) {
+        if self.rooms.is_empty() {
+            return fill(amount, parts);
+        }
+        let mut members = vec![Vec::new(); self.rooms.len()];
+        for (i, host) in self.hosts.iter().enumerate() {
+            host.iter().for_each(|it| members[*it].push(i));
+        }
+        let mut open = Vec::from_iter(parts.iter().map(|it| Part { slots: 0, ..*it }));
+        // A host that overflows is full at any higher level too. Its parts drop out, which raises
+        // the level of the others.
+        let (mut tried, poured) = loop {
+            let mut tried = open.clone();
+            let poured = pour(amount, &mut tried);
+            let (mut fractions, mut overflows) = (vec![0; parts.len()], false);
+            poured
+                .remainders
+                .iter()
+                .for_each(|it| fractions[it.0] = it.1);
+            for (members, room) in members.iter().zip(&mut self.rooms) {
+                let whole: u128 = members.iter().map(|&i| u128::from(tried[i].slots)).sum();
+                let fractions: u128 = members.iter().map(|&i| fractions[i]).sum();
+                if whole + fractions.div_ceil(poured.weights.max(1)) > u128::from(*room) {
+                    let mut own = Vec::from_iter(members.iter().map(|&i| open[i]));
+                    fill(*room, &mut own);
+                    for (&i, own) in members.iter().zip(own) {
+                        parts[i].slots += own.slots;
+                        open[i].wants = 0;
+                    }
+                    (amount, *room, overflows) = (amount - *room, 0, true);
+                }
+            }
+            if !overflows {
+                break (tried, poured);
+            }
+        };
+        self.take(tried.iter().map(|it| it.slots));
+        let has_room = |it: &&(usize, u128)| match self.hosts[it.0].map(|it| &mut self.rooms[it]) {
+            Some(room) => room.checked_sub(1).inspect(|left| *room = *left).is_some(),
+            None => true,
+        };
+        for &(i, _) in poured.remainders.iter().filter(has_room).take(poured.left) {
+            tried[i].slots += 1;
+        }
+        parts
+            .iter_mut()
+            .zip(tried)
+            .for_each(|(part, it)| part.slots += it.slots);
     }
 }
 

@@ -19,6 +19,8 @@ pub enum LimitedBy {
     Owed,
     /// It has its share of a full pool.
     Pool,
+    /// It has its share of a full host.
+    Host,
 }
 
 impl LimitedBy {
@@ -30,6 +32,7 @@ impl LimitedBy {
         Self::Rate,
         Self::Owed,
         Self::Pool,
+        Self::Host,
     ];
 
     /// Returns the name that the protocol, JSON and the metrics have.
@@ -41,6 +44,7 @@ impl LimitedBy {
             Self::Rate => "rate",
             Self::Owed => "owed",
             Self::Pool => "pool",
+            Self::Host => "host",
         }
     }
 
@@ -103,6 +107,15 @@ impl Pool {
         }
     }
 
+    /// Whether a larger pool would give a region no more slots, because its host is full.
+    fn is_bound_by_host(&self, region: &Region) -> bool {
+        self.host_of(region).is_some_and(|host| {
+            let regions = self.regions.iter().filter(|it| it.1.host == region.host);
+            let slots = regions.map(|(_, it)| self.target(it) + it.counted.asked.aside);
+            slots.sum::<u64>() >= host.usable() || host.unheld() == 0 && self.unheld() > 0
+        })
+    }
+
     /// Returns `None` if the region has slots for all its users, or may take them now.
     pub fn shortage(
         &self,
@@ -132,6 +145,8 @@ impl Pool {
             LimitedBy::Portal
         } else if debtor.is_some() {
             LimitedBy::Owed
+        } else if self.is_bound_by_host(region) {
+            LimitedBy::Host
         } else {
             LimitedBy::Pool
         };

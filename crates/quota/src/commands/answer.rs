@@ -1,5 +1,6 @@
 //! The answers to front-ends. A lease keeps its last answer, so a retry gets the same one.
 
+use crate::budget::mode::last_closed;
 use crate::index::LeaseIndex;
 use crate::leases::lease::{AnswerKind, Granted, Lease};
 use crate::messages::reply::{QueueGrant, Reply, Returned};
@@ -54,7 +55,7 @@ impl State {
             others_wait: pool.accounts.others_wait(pool, region),
             session: pool.rules.session,
             now_ms: self.now.0,
-            closed_s: pool.modes.all.last_closed(&region.modes.all).closed_s,
+            closed_s: last_closed(pool.modes_in(region)).closed_s,
             rules_revision: pool.rules_revision,
             forecast: None,
             claimed: region.claims.asked_of(lease.id),

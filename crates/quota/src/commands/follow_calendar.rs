@@ -47,6 +47,19 @@ impl State {
                 | Effect::RestorePlain(at, entry)
                 | Effect::EndPause(at, entry) => (Key::Mode(at.clone()), entry),
                 Effect::Capacity(_, entry) => (Key::Capacity, entry),
+                Effect::HostCapacity(host, slots, entry) => {
+                    let changed = draft.pool(self, name)?.plan_host(host, *slots);
+                    events.extend(changed.filter(|it| it.0 != it.1).map(|(before, after)| {
+                        AuditEvent::HostCapacity {
+                            pool: name.into(),
+                            place: host.clone(),
+                            entry: entry.clone(),
+                            before,
+                            after,
+                        }
+                    }));
+                    continue;
+                }
                 Effect::Booked(region, slots) => {
                     edit(region, RegionSetting::Booked(*slots))?;
                     continue;
@@ -110,6 +123,9 @@ fn take_effect(stack: &mut Stack, effect: &Effect) {
         Effect::EndPlain(_, at_s, _) => stack.ended = stack.plain.take().map(|it| (it, *at_s)),
         Effect::RestorePlain(..) => stack.plain = stack.ended.take().map(|it| it.0),
         Effect::EndPause(..) => stack.overridden = None,
-        Effect::Booked(..) | Effect::ClassSlots(..) | Effect::Adopt(..) => {}
+        Effect::Booked(..)
+        | Effect::ClassSlots(..)
+        | Effect::HostCapacity(..)
+        | Effect::Adopt(..) => {}
     }
 }

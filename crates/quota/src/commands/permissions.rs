@@ -287,7 +287,10 @@ fn allows_pool_edit(
             let region = match it {
                 Overridable::Mode(place) => place.region.as_deref(),
                 Overridable::PortalSlots(region) | Overridable::Rate(region) => Some(&**region),
-                Overridable::Capacity | Overridable::Ceiling(_) | Overridable::Sessions => None,
+                Overridable::Capacity
+                | Overridable::HostCapacity(_)
+                | Overridable::Ceiling(_)
+                | Overridable::Sessions => None,
             };
             (region, "end this override")
         }

@@ -9,6 +9,7 @@
 
 use smol_str::SmolStr;
 
+use crate::budget::pool::Pool;
 use crate::budget::reserves::Reserves;
 use crate::budget::sharing::guaranteed;
 use crate::draft::drafted;
@@ -155,7 +156,7 @@ impl State {
         let mut left = self.pools[pool].capacity;
         for (nth, region) in (1..).zip(regions.into_iter().take(count)) {
             if self.leases.is_used_up() || self.make_room(MAX_LEASES).is_err() {
-                return;
+                break;
             }
             let of = &self.pools[pool];
             let due = guaranteed(of.regions[region].nominal, of.capacity, of.nominals.into());
@@ -169,6 +170,15 @@ impl State {
             holders.add_lease(lost_cluster(), index, epoch);
             self.count_new_lease(index);
         }
+        // The front-ends of each host may have had all of its capacity.
+        let full = Vec::from_iter(
+            self.pools[pool]
+                .hosts
+                .all
+                .iter()
+                .map(|it| it.terms.capacity),
+        );
+        self.pools[pool].count_unseen(&full, u64::MAX);
     }
 
     /// Raises the slots of the lost cluster's leases to the `held` ones, if the pool's capacity is lower.
@@ -198,12 +208,33 @@ impl State {
             return 0;
         }
         lost.sort_by_key(|&index| self.leases[index].region != region);
+        let hosts = self.pools[pool].hosts.all.iter().enumerate();
+        let own = self.pools[pool].regions[region].host;
+        let held = Vec::from_iter(hosts.map(|(at, it)| {
+            it.held
+                .saturating_sub(if Some(at) == own { kept } else { 0 })
+        }));
         let mut left = kept;
-        for index in lost {
+        for &index in &lost {
             let moved = left.min(self.leases[index].slots);
             left -= moved;
             self.change_lease(index, |lease| lease.slots -= moved);
         }
+        let unclaimed = lost.into_iter().map(|it| self.leases[it].slots).sum();
+        self.pools[pool].count_unseen(&held, unclaimed);
         kept
+    }
+}
+
+impl Pool {
+    /// Lets each host count these slots, as far as the lost cluster has `unclaimed` ones left.
+    fn count_unseen(&mut self, held: &[u64], unclaimed: u64) {
+        for (host, held) in self.hosts.all.iter_mut().zip(held) {
+            let seen = host.held - host.terms.unseen;
+            host.terms.unseen = held.saturating_sub(seen).min(unclaimed);
+        }
+        if !held.is_empty() {
+            self.sum_hosts();
+        }
     }
 }

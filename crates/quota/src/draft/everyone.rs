@@ -26,11 +26,17 @@ impl PoolDraft {
             until_s: capacity.until_s,
         };
         let mut all = Vec::new();
-        for place in self.regions.keys().map(|it| Place::region(it)) {
+        for place in self
+            .regions
+            .keys()
+            .chain(self.hosts.keys())
+            .map(|it| Place::region(it))
+        {
             for (setting, lifted) in [
                 (Setting::Ceiling, None),
                 (Setting::NewUsersPerMinute, None),
                 (Setting::PortalSlots, Some(MAX_SLOTS)),
+                (Setting::HostCapacity, Some(MAX_SLOTS)),
             ] {
                 let stack = |pool: &Self| pool.stack(&setting.key(&place)?);
                 let is_new = stack(self).is_some_and(|it| {

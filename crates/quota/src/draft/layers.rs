@@ -173,6 +173,19 @@ impl PoolDraft {
         };
     }
 
+    /// Gives a host the calendar's capacity. Returns the capacity in force before and after.
+    pub fn plan_host(&mut self, host: &str, slots: Option<u64>) -> Option<(u64, u64)> {
+        let key = Key::HostCapacity(host.into());
+        let mut stack = self.stack(&key)?;
+        stack.calendar = slots.map(|it| Value::Slots(Some(it.min(MAX_SLOTS))));
+        let to = stack.in_force().limit()?;
+        self.put(key, stack);
+        Some((
+            std::mem::replace(&mut self.hosts.get_mut(host)?.capacity, to),
+            to,
+        ))
+    }
+
     /// Sets a region's rate, and returns the one that is in force then.
     pub(super) fn rate_in_layers(
         &mut self,
@@ -284,7 +297,7 @@ impl PoolDraft {
     /// Returns the capacities that the calendar's entries set.
     pub(super) fn capacities(&self) -> impl Iterator<Item = u64> {
         self.calendar.iter().filter_map(|it| match it.entry.action {
-            Action::SetCapacity(slots) => Some(slots),
+            Action::SetCapacity(slots) if it.entry.region.is_none() => Some(slots),
             _ => None,
         })
     }
@@ -332,7 +345,8 @@ impl PoolDraft {
         let places = classes
             .chain([None])
             .map(|it| Place::new(Some(region.into()), it));
-        let limits = [Key::Ceiling, Key::PortalSlots, Key::Rate].map(|it| it(region.into()));
+        let limits = [Key::Ceiling, Key::PortalSlots, Key::Rate, Key::HostCapacity]
+            .map(|it| it(region.into()));
         for key in places.map(Key::Mode).chain(limits) {
             self.layers.as_mut().map(|it| it.remove(&key));
         }

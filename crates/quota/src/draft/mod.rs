@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use smol_str::SmolStr;
 
 use crate::budget::calendar::{Scheduled, keep_dates, replaced};
+use crate::budget::host::HostTerms;
 use crate::budget::layers::{Layers, Stack};
 use crate::budget::mode::Modes;
 use crate::budget::overrides::Overrides;
@@ -58,6 +59,8 @@ pub(crate) struct PoolDraft {
     /// The region whose passes the changes that follow remove, if the request has named it.
     pub passes_of: Option<Option<String>>,
     pub regions: BTreeMap<String, RegionDraft>,
+    /// By the names of their places.
+    pub hosts: BTreeMap<String, HostTerms>,
     /// Whether this is another pool than the one that has the name now, if any.
     pub is_new: bool,
     /// Whether front-ends may have slots of the pool from a cluster whose data is lost.
@@ -133,6 +136,10 @@ impl Draft {
                 let draft = self.pool(state, pool)?;
                 draft.region(pool, name)?;
                 draft.regions.remove(name);
+                draft
+                    .hosts
+                    .values_mut()
+                    .for_each(|it| _ = it.regions.remove(name));
                 draft.drop_orphaned_overrides();
                 draft.drop_layers_of(name);
             }
@@ -150,7 +157,10 @@ impl Draft {
                 }
                 let modes = match region {
                     None => &mut draft.modes,
-                    Some(region) => &mut draft.region(pool, region)?.modes,
+                    Some(place) => match draft.hosts.contains_key(place) {
+                        true => &mut draft.hosts.entry(place.clone()).or_default().modes,
+                        false => &mut draft.region(pool, place)?.modes,
+                    },
                 };
                 let status = modes.get_mut(class.as_deref());
                 status.set(*mode, reason, state.now.second());
@@ -312,6 +322,7 @@ impl PoolDraft {
             passes: Vec::new(),
             passes_of: None,
             regions: BTreeMap::new(),
+            hosts: BTreeMap::new(),
             is_new: true,
             recovers: false,
             has_new_sums: true,
@@ -336,7 +347,8 @@ impl PoolDraft {
     /// Replaces the rules, and forgets the modes of classes that they lack.
     fn set_rules(&mut self, rules: Rules) {
         let regions = self.regions.values_mut().map(|region| &mut region.modes);
-        for modes in regions.chain([&mut self.modes]) {
+        let hosts = self.hosts.values_mut().map(|host| &mut host.modes);
+        for modes in regions.chain(hosts).chain([&mut self.modes]) {
             modes.keep_classes_of(&rules);
         }
         self.rules = rules;
@@ -393,6 +405,15 @@ impl PoolDraft {
         Err(invalid(field, format!("{class:?}"), expected))
     }
 
+    /// Returns the modes of a region or host, or else those of the pool.
+    pub fn modes_at(&self, place: Option<&str>) -> Option<&Modes> {
+        let Some(place) = place else {
+            return Some(&self.modes);
+        };
+        let host = self.hosts.get(place).map(|it| &it.modes);
+        host.or_else(|| Some(&self.regions.get(place)?.modes))
+    }
+
     /// The draft of a region, which must exist.
     pub fn region(&mut self, pool: &str, name: &str) -> Result<&mut RegionDraft, Refusal> {
         self.regions
@@ -442,6 +463,12 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         passes: pool.passes.clone(),
         passes_of: None,
         regions: regions.collect(),
+        hosts: pool
+            .hosts
+            .all
+            .iter()
+            .map(|it| (it.place.clone(), it.terms.clone()))
+            .collect(),
         is_new: false,
         recovers: false,
         has_new_sums: false,

@@ -2,6 +2,7 @@
 
 use crate::budget::overrides::{Key, Value};
 use crate::draft::PoolDraft;
+use crate::limits::MAX_SLOTS;
 use crate::messages::settings::change::{Change, SetPool};
 use crate::messages::settings::edit::Edit;
 use crate::messages::settings::layers::Place;
@@ -84,10 +85,7 @@ impl PoolDraft {
                     .iter()
                     .all(|class| self.rules.has_class(class))
                     .then_some(())?;
-                let modes = match region {
-                    None => &self.modes,
-                    Some(region) => &self.regions.get(region)?.modes,
-                };
+                let modes = self.modes_at(region.as_deref())?;
                 super::settings::mode(pool, region.as_deref(), class.as_deref(), modes)
             }
             Key::Capacity => Change::SetCapacity {
@@ -97,8 +95,8 @@ impl PoolDraft {
             Key::Ceiling(region) => self.regions.get(region)?.terms(pool, region),
             Key::PortalSlots(region) => self.regions.get(region)?.portal(pool, region),
             Key::Sessions => self.rules(pool),
-            // No released change sets it.
-            Key::Rate(_) => return None,
+            // No released change sets them.
+            Key::Rate(_) | Key::HostCapacity(_) => return None,
         })
     }
 
@@ -108,6 +106,7 @@ impl PoolDraft {
             Key::Rate(region) => Some(Value::Slots(
                 self.regions.get(region)?.settings.new_users_per_minute,
             )),
+            Key::HostCapacity(host) => Some(Value::Slots(Some(self.hosts.get(host)?.capacity))),
             _ => target(&self.setting("", key)?).map(|(_, _, value)| value),
         }
     }
@@ -118,6 +117,9 @@ impl PoolDraft {
             (Key::Rate(region), Value::Slots(rate)) => {
                 let checked = RegionSetting::NewUsersPerMinute(*rate).check(str::to_owned);
                 self.regions.contains_key(region) && checked.is_ok()
+            }
+            (Key::HostCapacity(host), Value::Slots(Some(slots))) => {
+                self.hosts.contains_key(host) && *slots <= MAX_SLOTS
             }
             _ => self.change_to(pool, key, value).is_some(),
         }

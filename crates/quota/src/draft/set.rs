@@ -8,6 +8,7 @@ use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::budget::{PoolBudget, RegionBudget};
 use crate::messages::settings::calendar::SET_BY_HAND;
+use crate::messages::settings::host::HostBudget;
 use crate::messages::settings::layers::Place;
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::rules::Mode;
@@ -16,10 +17,11 @@ use crate::messages::settings::setting::{Setting, Settings};
 use crate::messages::settings::value::Value;
 use crate::state::State;
 
-/// The values of a pool without its regions, or those of one region.
+/// The values of a pool without its regions and hosts, or those of one of these.
 #[derive(Clone)]
 enum Values {
     Pool(PoolBudget),
+    Host(HostBudget),
     Region(RegionBudget),
 }
 
@@ -27,6 +29,9 @@ impl Draft {
     /// Makes a change, whose fields were checked. Returns its audit records.
     pub fn set(&mut self, state: &State, set: &Set) -> Result<Vec<AuditEvent>, Refusal> {
         let is_new = self.find_place(state, set)?;
+        if set.removes_host() {
+            return Ok(vec![self.pool(state, &set.pool)?.remove_host(set)]);
+        }
         let (modes, others): (Vec<_>, Vec<_>) =
             (set.values.iter().cloned()).partition(|it| it.0 == Setting::Mode);
         let mut events = Vec::new();
@@ -83,6 +88,18 @@ impl Draft {
             pool.check_class("class", class)?;
         }
         match &set.place.region {
+            Some(place) if pool.hosts.contains_key(place) => Ok(false),
+            Some(place) if let Some(host) = Place::host_in(place) => {
+                if !creates {
+                    return Err(invalid(
+                        "host",
+                        format!("{host:?}"),
+                        format!("a host of pool {name:?}"),
+                    ));
+                }
+                pool.hosts.insert(place.clone(), Default::default());
+                Ok(true)
+            }
             Some(region) if creates && !pool.regions.contains_key(region) => {
                 let mut new = RegionDraft::default();
                 new.take(RegionBudget::default());
@@ -166,7 +183,7 @@ impl PoolDraft {
                 (Layer::Override { until_s }, Some(true)) => {
                     stack.add_override(value.consistent(), now_s, until_s);
                 }
-                (Layer::Override { .. }, Some(false)) => self.end_override(&key, &mut stack),
+                (Layer::Override { .. }, Some(false)) => self.end_override(&key, &mut stack, now_s),
             }
             if !stack.values().all(|it| self.can_have(&set.pool, &key, it)) {
                 return Err(invalid(
@@ -180,6 +197,10 @@ impl PoolDraft {
         }
         match own {
             Values::Pool(it) => self.take(it),
+            Values::Host(it) => {
+                let host = self.hosts.entry(Place::of_host(&it.name)).or_default();
+                (host.capacity, host.regions) = (it.capacity, it.regions);
+            }
             Values::Region(it) => {
                 let region = self.regions.get_mut(&it.name);
                 region
@@ -190,6 +211,21 @@ impl PoolDraft {
         Ok(())
     }
 
+    /// Removes a host with its layers, and returns the record of that.
+    fn remove_host(&mut self, set: &Set) -> AuditEvent {
+        let own = self.seen_from(Layer::Budget, &set.place);
+        let place = set.place.region.as_deref().unwrap_or_default();
+        self.hosts.remove(place);
+        self.drop_layers_of(place);
+        AuditEvent::Set {
+            before: Setting::of_hosts().map(|it| (it, own.get(it))).collect(),
+            after: Set::new(&set.pool, set.place.clone(), Layer::Budget)
+                .without(Setting::HostCapacity),
+            is_cleared: true,
+            is_hidden: false,
+        }
+    }
+
     /// The leader finds the calendar's capacity again, if there is one.
     fn end_by_hand(&mut self, stack: &mut Stack) {
         self.calendar.retain(|it| it.entry.name != SET_BY_HAND);
@@ -198,7 +234,7 @@ impl PoolDraft {
         }
     }
 
-    fn end_override(&self, key: &Key, stack: &mut Stack) {
+    fn end_override(&self, key: &Key, stack: &mut Stack, now_s: i64) {
         // See `LivePool::is_of_region`: an opening of all regions is known by this one's end.
         let until_s = stack.overridden.as_ref().and_then(|it| it.until_s);
         let mut others = self.layers.iter().flatten();
@@ -210,13 +246,25 @@ impl PoolDraft {
                         it.until_s == until_s && matches!(it.value, Stacked::Mode(Mode::Open, _))
                     })
             });
-        stack.overridden.take_if(|_| !is_marker);
-        stack.overridden.iter_mut().for_each(|it| it.fields = 0);
+        match &mut stack.overridden {
+            Some(it) if is_marker => it.fields = 0,
+            _ => stack.end_override(now_s),
+        }
     }
 
     /// Returns a place's values in force.
     fn values(&self, place: &Place) -> Values {
         let region = place.region.as_ref();
+        if let Some((host, name)) = region
+            .and_then(|it| self.hosts.get(it))
+            .zip(place.host_name())
+        {
+            return Values::Host(HostBudget {
+                name: name.into(),
+                capacity: host.capacity,
+                regions: host.regions.clone(),
+            });
+        }
         let region = region.and_then(|name| Some(self.regions.get(name)?.in_force(name)));
         region.map_or_else(|| Values::Pool(self.in_force()), Values::Region)
     }
@@ -251,12 +299,14 @@ impl PoolDraft {
     pub fn own(&self, name: &str) -> PoolBudget {
         let mut own = match self.seen_from(Layer::Budget, &Place::default()) {
             Values::Pool(it) => it,
-            Values::Region(_) => PoolBudget::default(),
+            _ => PoolBudget::default(),
         };
         own.name = name.into();
-        for region in self.regions.keys() {
-            if let Values::Region(it) = self.seen_from(Layer::Budget, &Place::region(region)) {
-                own.regions.push(it);
+        for place in self.regions.keys().chain(self.hosts.keys()) {
+            match self.seen_from(Layer::Budget, &Place::region(place)) {
+                Values::Region(it) => own.regions.push(it),
+                Values::Host(it) => own.hosts.push(it),
+                Values::Pool(_) => {}
             }
         }
         own.set_entries(self.calendar.iter().map(|it| it.entry.clone()));
@@ -315,9 +365,7 @@ impl RegionDraft {
 
 /// Returns the stacks of a place's limits, each with one of its settings.
 fn keys(place: &Place) -> Vec<(Setting, Key)> {
-    let own = Setting::all().filter(|it| it.is_of_region() == place.region.is_some());
-    let limits = own.filter(|it| *it != Setting::Mode);
-    let mut all = Vec::from_iter(limits.filter_map(|it| Some((it, it.key(place)?))));
+    let mut all = Vec::from_iter(place.settings().filter_map(|it| Some((it, it.key(place)?))));
     all.dedup_by(|a, b| a.1 == b.1);
     all
 }
@@ -326,6 +374,7 @@ impl Values {
     fn get(&self, setting: Setting) -> Value {
         match self {
             Self::Pool(it) => it.get(setting),
+            Self::Host(it) => it.get(setting),
             Self::Region(it) => it.get(setting),
         }
     }
@@ -337,6 +386,7 @@ impl Values {
                 it.rules.session.min_s = 0;
                 it.set(setting, value);
             }
+            Self::Host(it) => it.set(setting, value),
             Self::Region(it) => it.set(setting, value),
         }
     }
@@ -344,6 +394,7 @@ impl Values {
     fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::Pool(it) => it.check_rules(),
+            Self::Host(_) => Ok(()),
             Self::Region(it) => it.check(),
         }
     }
@@ -372,6 +423,7 @@ impl Values {
                 (it.rules.session, it.rules.reclaim) = (session, reclaim);
             }
             (Self::Pool(it), value) => it.set(setting, value.limit().into()),
+            (Self::Host(it), value) => it.set(setting, value.limit().into()),
             (Self::Region(it), value) => it.set(setting, value.limit().into()),
         }
     }

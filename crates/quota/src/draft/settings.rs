@@ -58,11 +58,7 @@ impl Draft {
                 class,
                 ..
             } => {
-                let draft = self.pool(state, pool).ok()?;
-                let modes = match region {
-                    None => &draft.modes,
-                    Some(region) => &draft.regions.get(region)?.modes,
-                };
+                let modes = self.pool(state, pool).ok()?.modes_at(region.as_deref())?;
                 mode(pool, region.as_deref(), class.as_deref(), modes)
             }
             Change::SetCapacity { pool, .. } => Change::SetCapacity {

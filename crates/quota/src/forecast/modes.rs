@@ -8,6 +8,8 @@ use crate::messages::settings::rules::{Mode, Rules};
 #[derive(Debug, Clone)]
 pub(super) struct PlannedModes {
     pub pool: Modes,
+    /// With the names of their places.
+    pub hosts: Vec<(String, Modes)>,
     /// Entries that have yet to take effect, in the order of their times, in seconds from now.
     pub entries: Vec<(u32, CalendarEntry)>,
 }
@@ -31,7 +33,12 @@ impl PlannedModes {
                 Some(name) => regions
                     .iter_mut()
                     .find(|region| region.name == name.as_str())
-                    .map(|region| &mut region.modes),
+                    .map(|region| &mut region.modes)
+                    .or(self
+                        .hosts
+                        .iter_mut()
+                        .find(|it| it.0 == *name)
+                        .map(|it| &mut it.1)),
             };
             if let Some(modes) = modes {
                 let status = modes.get_mut(entry.class.as_deref());
@@ -39,8 +46,13 @@ impl PlannedModes {
             }
         }
         for region in regions {
-            let is_open = self.pool.all.stricter(&region.modes.all).mode == Mode::Open;
-            region.set_terms(is_open, class_terms(rules, &self.pool, &region.modes));
+            let host = region.host.map_or(&self.pool, |it| &self.hosts[it].1);
+            let modes = [&self.pool, host, &region.modes];
+            let (is_open, terms) = (
+                modes.iter().all(|it| it.all.mode == Mode::Open),
+                class_terms(rules, modes),
+            );
+            region.set_terms(is_open, terms);
         }
     }
 }

@@ -47,16 +47,36 @@ const TOLERANCE: f64 = 500.0;
 #[derive(Debug, Clone)]
 pub struct Outlook {
     now_s: u32,
-    /// Slots that reserves take off the capacity.
-    reserved: u64,
-    /// Slots that the regions can share, and from when on, in seconds from now.
-    usable: Vec<(u32, u64)>,
+    capacity: Capacity,
+    hosts: Vec<Capacity>,
     /// Changes of bookings: the time, the region's position, and what it has booked from then on.
     bookings: Vec<(u32, usize, RegionSetting)>,
     rules: Arc<Rules>,
     modes: PlannedModes,
     lifetimes: Vec<ClassLifetimes>,
     regions: Vec<RegionOutlook>,
+}
+
+/// The capacity of a pool or host.
+#[derive(Debug, Clone)]
+struct Capacity {
+    /// Slots that reserves take off it.
+    reserved: u64,
+    /// From when on it has each value, in seconds from now.
+    steps: Vec<(u32, u64)>,
+}
+
+impl Capacity {
+    fn new(capacity: u64, reserved: u64) -> Self {
+        let steps = vec![(0, capacity)];
+        Self { reserved, steps }
+    }
+
+    /// Returns the slots that the regions can share just before a time.
+    fn usable(&self, before_s: u32) -> u64 {
+        let step = self.steps.iter().rfind(|it| it.0 < before_s);
+        step.map_or(0, |it| it.1.saturating_sub(self.reserved))
+    }
 }
 
 impl State {
@@ -73,14 +93,21 @@ impl State {
         let regions = pool.regions_by_name();
         let regions = regions.map(|region| RegionOutlook::new(pool, region, self.now));
         let regions: Vec<RegionOutlook> = regions.collect();
+        let hosts = pool.hosts.all.iter();
         Some(Outlook {
             now_s,
-            reserved: pool.reserved,
-            usable: vec![(0, pool.usable())],
+            capacity: Capacity::new(pool.capacity, pool.reserved),
+            hosts: hosts
+                .clone()
+                .map(|it| Capacity::new(it.terms.capacity, it.reserved))
+                .collect(),
             bookings: Vec::new(),
             rules: Arc::clone(&pool.rules),
             modes: PlannedModes {
                 pool: pool.modes.clone(),
+                hosts: hosts
+                    .map(|it| (it.place.clone(), it.terms.modes.clone()))
+                    .collect(),
                 entries: Vec::new(),
             },
             lifetimes: pool.lifetimes.classes.clone(),
@@ -92,8 +119,7 @@ impl State {
 impl Outlook {
     /// Expects another capacity `in_s` seconds from now, because the calendar says so. Changes are given in their order.
     pub fn plan_capacity(&mut self, in_s: u32, capacity: u64) {
-        let usable = capacity.saturating_sub(self.reserved);
-        self.usable.push((in_s, usable));
+        self.capacity.steps.push((in_s, capacity));
     }
 
     /// Expects a setting that [follows](RegionSetting::is_derived) from the bookings, `in_s` seconds
@@ -112,8 +138,15 @@ impl Outlook {
     /// Expects a calendar entry to take effect `in_s` seconds from now. Entries are given in their
     /// order.
     pub fn plan_entry(&mut self, in_s: u32, entry: &CalendarEntry) {
-        match entry.action {
-            Action::SetCapacity(capacity) => self.plan_capacity(in_s, capacity),
+        let mut hosts = self.modes.hosts.iter();
+        match (
+            &entry.action,
+            hosts.position(|it| Some(&it.0) == entry.region.as_ref()),
+        ) {
+            (Action::SetCapacity(slots), Some(host)) => self.hosts[host].steps.push((in_s, *slots)),
+            (Action::SetCapacity(slots), None) if entry.region.is_none() => {
+                self.plan_capacity(in_s, *slots)
+            }
             _ => self.modes.entries.push((in_s, entry.clone())),
         }
     }
@@ -228,8 +261,13 @@ impl Outlook {
                 _ => {}
             }
         }
-        let usable = self.usable.iter().rfind(|(in_s, _)| *in_s < middle_s);
-        let free = allocate(&self.regions, usable.map_or(0, |it| it.1), step, is_busy);
+        let hosts = Vec::from_iter(self.hosts.iter().map(|it| it.usable(middle_s)));
+        let free = allocate(
+            &self.regions,
+            (self.capacity.usable(middle_s), &hosts),
+            step,
+            is_busy,
+        );
         for ((region, chances), free) in self.regions.iter_mut().zip(chances).zip(free) {
             region.admit(&self.rules, step, chances, free);
         }

@@ -9,6 +9,7 @@ use crate::admission::arrivals::{ExpectedArrivals, RecentArrivals};
 use crate::admission::priority::{self, NO_USERS, Next, Priority, UsersByClass};
 use crate::admission::queue::{ClassQueue, NOTICED_S, TermsByClass};
 use crate::admission::sessions::{ClassLifetimes, WINDOW_S};
+use crate::budget::bound::Bound;
 use crate::budget::lending::Ownership;
 use crate::budget::mode::Modes;
 use crate::budget::pool::Pool;
@@ -38,6 +39,8 @@ pub(super) struct RegionOutlook {
     /// The ceiling, or the limit of its portal.
     pub ceiling: Option<u64>,
     pub weight: u32,
+    /// The position of its host.
+    pub host: Option<usize>,
     pub front_ends: u32,
     /// The bookings of its classes, in [`PARTS`].
     booked: RegionSettings,
@@ -110,7 +113,7 @@ impl RegionOutlook {
         let leases = &region.leases;
         let waiting: u64 = region.queue.classes.iter().map(|it| it.users).sum();
         let users = leases.plain_held + leases.in_use + waiting;
-        let at_hand = leases.own() + region.kept.slots() + pool.free();
+        let at_hand = leases.own() + region.kept.slots() + pool.least(region, Bound::free);
         let reports = region.queue.complete_before_s().is_some();
         let kept = if reports {
             leases.leased() - leases.queue_held
@@ -158,6 +161,7 @@ impl RegionOutlook {
             set_aside: leases.for_classes.min(region.burst().unwrap_or(u64::MAX)),
             ownership: region.ownership(),
             ceiling: region.usable(),
+            host: region.host,
             weight: region.weight,
             front_ends: u32::try_from(leases.with_queue).unwrap_or(u32::MAX).max(1),
             rate: region
@@ -391,9 +395,7 @@ pub(super) fn is_paced(pool: &Pool, region: &Region) -> bool {
         .usable()
         .unwrap_or(u64::MAX)
         .saturating_sub(region.leases.held);
-    let free = pool
-        .free()
-        .saturating_sub(pool.demand_beside(region).lacks.all)
+    let free = pool.least(region, |it| it.free().saturating_sub(it.others.lacks.all))
         + region.kept.slots();
     region.settings.new_users_per_minute.is_some()
         && region.queue.users_who_count() <= room.min(free)

@@ -1,5 +1,6 @@
 //! Resizes a block lease, whose holder reports no queue.
 
+use crate::budget::bound::Bound;
 use crate::index::LeaseIndex;
 use crate::leases::lease::{Granted, Lease, Phase};
 use crate::limits::SILENT_MS;
@@ -42,7 +43,9 @@ impl State {
         // The holder may have given these slots back for a script that pauses. Its next request
         // can have them, so they idle for one round at most.
         let left_for_others = returned.min(pool.lapsed.sum() - pool.lapsed.of(index));
-        let most = pool.unheld().saturating_sub(left_for_others);
+        let most = pool
+            .least(region, Bound::unheld)
+            .saturating_sub(left_for_others);
         if left_for_others > 0 && more > most {
             (more, target) = (most, kept + most);
         }

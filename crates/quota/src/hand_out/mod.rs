@@ -86,7 +86,8 @@ impl Accounts for Current {
     }
 
     fn settle(&self, pool: &mut Pool, now: ClusterTime) {
-        let is_overdrawn = self.0 >= 6 && pool.demand.kept > pool.unheld();
+        let is_overdrawn =
+            self.0 >= 6 && pool.demand.kept > pool.unheld() || pool.hosts.signs.overdrawn > 0;
         if is_overdrawn {
             pool.cut_kept_slots();
         }
@@ -97,7 +98,8 @@ impl Accounts for Current {
             pool.fill_all_class_slots();
         }
         // Sessions above a portal's limit can fill a pool that needs no rebalance.
-        let is_full = !pool.is_contended() && pool.demand.lacks.guaranteed > pool.free();
+        let is_full = !pool.is_contended() && pool.demand.lacks.guaranteed > pool.free()
+            || pool.hosts.signs.short > 0 && pool.hosts.signs.contended == 0;
         if pool.has_new_shares || is_full || is_overdrawn {
             pool.note_requests(now);
             pool.note_debts(now);

@@ -6,6 +6,7 @@
 use crate::admission::priority::UsersByClass;
 use crate::admission::queue::users_who_count;
 use crate::admission::walk_in::Supply;
+use crate::budget::bound::Bound;
 use crate::budget::parts::Parts;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
@@ -132,7 +133,8 @@ impl State {
             (known.in_use, known.spare, known.stock) = (queue.in_use, spare, wanted - users);
         });
         let (lease, pool) = self.lease_and_pool(index);
-        let round = pool.count_answers(lease.region, lease.id, queue.portal, pool.unheld(), now);
+        let unheld = pool.least(&pool.regions[lease.region], Bound::unheld);
+        let round = pool.count_answers(lease.region, lease.id, queue.portal, unheld, now);
         if let Some(round) = round {
             pool.change_region(lease.region, |region| {
                 let users = region.users();
@@ -159,7 +161,7 @@ impl State {
         let room = |idle| part.saturating_sub(held - idle).max(region.trickle.slots());
         let may_take = |idle| pool.may_take(region, idle).min(room(idle));
         let announced = match region.kept.is_fresh(now) {
-            true => region.announced().min(pool.unheld()),
+            true => region.announced().min(pool.least(region, Bound::unheld)),
             false => 0,
         };
         let allowed = pool.may_take(region, 0);
@@ -254,7 +256,14 @@ impl State {
     pub(crate) fn promise_reserve(&mut self, index: LeaseIndex, confirmed: u64) -> u64 {
         let (lease, pool) = self.lease_and_pool(index);
         let sharers = pool.regions[lease.region].leases.with_queue;
-        let room = pool.capacity.saturating_sub(pool.held + pool.promised);
+        let host = pool.host_of(&pool.regions[lease.region]);
+        let in_host = host.map_or(u64::MAX, |it| {
+            it.terms.capacity.saturating_sub(it.held + it.promised)
+        });
+        let room = pool
+            .capacity
+            .saturating_sub(pool.held + pool.promised)
+            .min(in_host);
         pool.change_reserves(lease.region, |reserves| {
             reserves.promise(&lease.holder, lease.epoch, confirmed, sharers, room)
         })

@@ -80,6 +80,19 @@ pub enum AuditEvent {
         /// Whether the budget has changed, but higher layers keep all these settings as they were.
         is_hidden: bool,
     },
+    /// A calendar entry has changed a host's capacity.
+    HostCapacity {
+        /// The pool's name.
+        pool: String,
+        /// The name of [the host's place](crate::Place::host).
+        place: String,
+        /// The entry's name.
+        entry: String,
+        /// The capacity before.
+        before: u64,
+        /// The new capacity.
+        after: u64,
+    },
 }
 
 /// The setting that a change concerns, without its values.
@@ -159,6 +172,11 @@ impl AuditRecord {
                 check::name("region", region)
             }
             AuditEvent::MembersChanged(change) => change.check(),
+            AuditEvent::HostCapacity {
+                pool, place, entry, ..
+            } => [pool, place, entry]
+                .into_iter()
+                .try_for_each(|it| check::name("name", it)),
             AuditEvent::Set { before, after, .. } => {
                 before
                     .iter()
@@ -195,7 +213,12 @@ impl AuditEvent {
                 Subject::of(after)
             }
             Self::LongChange(setting) => setting.clone(),
-            Self::HolderRemoved { pool, region, .. } => Subject::Region {
+            Self::HolderRemoved { pool, region, .. }
+            | Self::HostCapacity {
+                pool,
+                place: region,
+                ..
+            } => Subject::Region {
                 pool: pool.clone(),
                 region: region.clone(),
             },

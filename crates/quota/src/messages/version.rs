@@ -26,10 +26,11 @@
 //! | 7 | an emergency limit counts only below the usual value; calendar entries with an end |
 //! | | the audit trail has the end of an override |
 //! | | one change for all settings, which names its layer; an undo brings a signal back |
+//! | | hosts; lessons; an override outlasts a stricter one with an end |
 
 use crate::limits::{MAX_CALENDAR, MAX_CALENDAR_ENTRIES};
 use crate::messages::command::Command;
-use crate::messages::settings::calendar::{CalendarEntry, When};
+use crate::messages::settings::calendar::{Action, CalendarEntry, When};
 use crate::messages::settings::change::Change;
 use crate::messages::settings::edit::Edit;
 
@@ -78,9 +79,12 @@ impl Change {
         // No upgrade helps a calendar that is longer still.
         let long = MAX_CALENDAR + 1..=MAX_CALENDAR_ENTRIES;
         let is_dated = |entry: &CalendarEntry| matches!(entry.when, When::Dated { .. });
-        let has_end = |entry: &CalendarEntry| entry.when.is_period();
+        let is_new = |it: &CalendarEntry| {
+            it.when.is_period()
+                || matches!(it.action, Action::SetCapacity(_)) && it.place().host_name().is_some()
+        };
         match self {
-            Self::SetCalendar { entries, .. } if entries.iter().any(has_end) => 7,
+            Self::SetCalendar { entries, .. } if entries.iter().any(is_new) => 7,
             Self::SetOption { option, .. } => option.version(),
             Self::SetTerm { .. } => 2,
             Self::SetCalendar { entries, .. } if long.contains(&entries.len()) => 3,

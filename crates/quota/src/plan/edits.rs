@@ -8,6 +8,7 @@ use crate::messages::settings::budget::{Budget, PoolBudget, RegionBudget};
 use crate::messages::settings::calendar::{Action, CalendarEntry, When};
 use crate::messages::settings::change::Change;
 use crate::messages::settings::edit::Edit;
+use crate::messages::settings::host::HostBudget;
 use crate::messages::settings::layers::{EditPool, Place, PoolEdit};
 use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::settings::set::{Layer, Set};
@@ -54,9 +55,15 @@ impl Budget {
     /// Makes an edit of the budget's layer, without any check. It adds a missing pool or region.
     pub fn apply(&mut self, edit: &Edit) {
         match edit {
+            Edit::Set(set) if set.removes_host() => {
+                self.pool_mut(&set.pool)
+                    .hosts
+                    .retain(|it| Some(&*it.name) != set.place.host_name());
+            }
             Edit::Set(set) if set.layer == Layer::Budget => {
                 let pool = self.pool_mut(&set.pool);
                 let place: &mut dyn Settings = match &set.place.region {
+                    Some(_) if let Some(name) = set.place.host_name() => pool.host_mut(name),
                     Some(name) => pool.region_mut(name),
                     None => pool,
                 };
@@ -114,6 +121,19 @@ impl PoolBudget {
         for region in &self.regions {
             all.extend(region.edits(name, known.remove(&*region.name)));
         }
+        for host in &self.hosts {
+            let set = Set::new(name, Place::host(&host.name), Layer::Budget);
+            all.extend(differing(
+                set,
+                Setting::of_hosts(),
+                host,
+                from.host(&host.name),
+            ));
+        }
+        for host in from.hosts.iter().filter(|it| self.host(&it.name).is_none()) {
+            let set = Set::new(name, Place::host(&host.name), Layer::Budget);
+            all.push(set.without(Setting::HostCapacity).into());
+        }
         if (&self.calendar, self.by_hand) != (&from.calendar, from.by_hand) {
             all.push(Edit::Change(Change::SetCalendar {
                 pool: name.clone(),
@@ -147,6 +167,20 @@ impl PoolBudget {
             Some((it.name.clone(), since_s?))
         }));
         (!all.is_empty()).then(|| Edit::Pool(EditPool::new(&self.name, PoolEdit::Since(all))))
+    }
+
+    /// Returns the host of this name, and adds it if it is missing.
+    pub fn host_mut(&mut self, name: &str) -> &mut HostBudget {
+        match self.hosts.binary_search_by(|it| it.name.as_str().cmp(name)) {
+            Ok(at) => &mut self.hosts[at],
+            Err(at) => self.hosts.insert_mut(
+                at,
+                HostBudget {
+                    name: name.into(),
+                    ..HostBudget::default()
+                },
+            ),
+        }
     }
 
     fn region_mut(&mut self, name: &str) -> &mut RegionBudget {

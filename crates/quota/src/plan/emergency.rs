@@ -15,6 +15,14 @@ use crate::messages::settings::setting::Setting;
 use crate::messages::settings::value::{Stored as _, Value};
 use crate::plan::live::LivePool;
 
+/// Returns the setting that limits a host or region in an emergency. An operator of one region alone
+/// may set its portal, but not its ceiling.
+fn emergency_limit(place: &Place) -> Setting {
+    place
+        .host_name()
+        .map_or(Setting::PortalSlots, |_| Setting::HostCapacity)
+}
+
 impl LivePool {
     /// Returns the edits that set a mode, for good or until a time. There are none if the place has
     /// that mode, and keeps it as long.
@@ -35,9 +43,11 @@ impl LivePool {
         vec![self.change(place, layer).with(Setting::Mode, mode).into()]
     }
 
-    /// Whether the place's region and class exist.
+    /// Whether the place's region or host, and its class, exist.
     pub fn has(&self, place: &Place) -> bool {
-        let has_region = self.value(Setting::Weight, place) != Value::Unset;
+        let has_region = place
+            .settings()
+            .any(|it| self.value(it, place) != Value::Unset);
         (place.region.is_none() || has_region)
             && place.class.iter().all(|it| self.budget.rules.has_class(it))
     }
@@ -65,8 +75,7 @@ impl LivePool {
         let mut limits = self.change(place, Layer::Override { until_s });
         if let Some(slots) = slots {
             limits = match place.region {
-                // An operator of this region alone may set its portal, but not its ceiling.
-                Some(_) => limits.with(Setting::PortalSlots, Some(slots)),
+                Some(_) => limits.with(emergency_limit(place), Some(slots)),
                 None if self.version >= 7 && slots < MAX_SLOTS => {
                     limits.with(Setting::Capacity, Some(slots))
                 }
@@ -95,16 +104,17 @@ impl LivePool {
             && self.overridden(Setting::Mode, place).is_some()
     }
 
-    /// Returns the edits that keep a region below a number of slots until a reset. They open
+    /// Returns the edits that keep a region or host below a number of slots until a reset. They open
     /// nothing, and leave a lower emergency limit as it is.
     pub fn limit(&self, place: &Place, slots: u64) -> Vec<Edit> {
-        let now = self.value(Setting::PortalSlots, place).number();
+        let setting = emergency_limit(place);
+        let now = self.value(setting, place).number();
         let lower = self
-            .overridden(Setting::PortalSlots, place)
+            .overridden(setting, place)
             .filter(|it| now.is_some_and(|now| now <= slots && it.usual != Value::Number(now)));
         let set = |slots, until_s| {
             let set = self.change(place, Layer::Override { until_s });
-            set.with(Setting::PortalSlots, slots).into()
+            set.with(setting, slots).into()
         };
         match lower.map(|it| it.until_s) {
             None => vec![set(Some(slots), None)],
@@ -139,6 +149,12 @@ impl LivePool {
             set.values.retain(|it| !self.is_of_region(it.0, &place));
             all.push(set);
         }
+        for host in self.in_force.hosts.iter().map(|it| Place::host(&it.name)) {
+            let set = self
+                .change(&host, layer)
+                .with(Setting::HostCapacity, Some(MAX_SLOTS));
+            all.extend((!self.is_of_region(Setting::HostCapacity, &host)).then_some(set));
+        }
         // Places that the calendar could close later stay open too.
         let mut places = BTreeSet::from_iter(self.budget.calendar.iter().map(|it| it.place()));
         let shut = self.modes.iter().filter(|it| it.1.mode() != Mode::Open);
@@ -158,7 +174,7 @@ impl LivePool {
         let is_here = |place: &Place| region.is_none() || place.region.as_deref() == region;
         let mut edits = self.end_overrides(|setting, place| match region {
             // Only `everyone` lifts a ceiling, and the region's operator may not set one.
-            Some(_) => is_here(place) && setting.declared().is_regional,
+            Some(_) => is_here(place) && setting != Setting::Ceiling,
             None => all || !self.is_of_region(setting, place),
         });
         let by_hand = self.by_hand.keys().filter(|it| all && is_here(it));
@@ -197,7 +213,9 @@ impl LivePool {
             _ if place.region.is_none() => false,
             // A plain `open` sets no override.
             Setting::Mode => value.mode() != Mode::Open || !is_of_everyone && it.until_s.is_some(),
-            Setting::PortalSlots => !is_of_everyone || value != Value::Number(MAX_SLOTS),
+            Setting::PortalSlots | Setting::HostCapacity => {
+                !is_of_everyone || value != Value::Number(MAX_SLOTS)
+            }
             Setting::NewUsersPerMinute => value != Value::Unset,
             _ => false,
         }

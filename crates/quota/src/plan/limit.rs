@@ -32,14 +32,19 @@ impl LivePool {
     pub fn binding(&self, place: &Place, by: Option<LimitedBy>) -> Option<Limit> {
         let (pool, region) = (Place::default(), Place::new(place.region.clone(), None));
         let class = Place::new(None, place.class.clone());
+        let class_in_host = self.host_of(place).unwrap_or_default();
+        let host = Place::new(class_in_host.region.clone(), None);
         // Of equal limits, the nearest one is named.
         let all = [
             (LimitedBy::Mode, Setting::Mode, place),
             (LimitedBy::Mode, Setting::Mode, &region),
+            (LimitedBy::Mode, Setting::Mode, &class_in_host),
+            (LimitedBy::Mode, Setting::Mode, &host),
             (LimitedBy::Mode, Setting::Mode, &class),
             (LimitedBy::Mode, Setting::Mode, &pool),
             (LimitedBy::Portal, Setting::PortalSlots, &region),
             (LimitedBy::Ceiling, Setting::Ceiling, &region),
+            (LimitedBy::Host, Setting::HostCapacity, &host),
             (LimitedBy::Pool, Setting::Capacity, &pool),
             (LimitedBy::Rate, Setting::NewUsersPerMinute, &region),
         ];
@@ -70,10 +75,17 @@ impl LivePool {
             Setting::Mode => self.by_hand.get(place).map(|_| Layer::ByHand),
             Setting::Capacity if self.capacity_by_hand().is_some() => Some(Layer::ByHand),
             Setting::Capacity if self.calendar_capacity.is_some() => None,
+            Setting::HostCapacity if self.is_by_calendar(place) => None,
             Setting::PortalSlots if self.signals.contains_key(region) => Some(Layer::Signal),
             _ => Some(Layer::Budget),
         };
         self.limit_in(layer, setting, place)
+    }
+
+    /// Whether a host's usual capacity isn't its own.
+    fn is_by_calendar(&self, host: &Place) -> bool {
+        let own = host.host_name().and_then(|it| self.budget.host(it));
+        self.usual(Setting::HostCapacity, host) != own.map(|it| it.capacity).into()
     }
 
     /// Returns an overridden setting, and the way to end its override.
@@ -84,22 +96,30 @@ impl LivePool {
 
     fn limit_in(&self, layer: Option<Layer>, setting: Setting, place: &Place) -> Limit {
         let (value, pool) = (self.value(setting, place), self.name());
-        let region = place.region.as_deref().unwrap_or_default();
+        let (of, region) = match place.host_name() {
+            Some(host) => ("--host", host),
+            None => ("--region", place.region.as_deref().unwrap_or_default()),
+        };
         let flag = format!("--{}", setting.name().replace('_', "-"));
         let mut lift = match (layer, setting) {
             (Some(Layer::Override { .. }), _) if self.is_of_region(setting, place) => {
-                vec!["pool", "reset", pool, "--region", region]
+                vec!["pool", "reset", pool, of, region]
             }
             (Some(Layer::Override { .. }), _) => vec!["pool", "reset", pool],
             (_, Setting::Mode) => vec!["pool", "open", pool],
             (_, Setting::Capacity) => vec!["pool", "capacity", pool, "SLOTS"],
+            // Only the file can change the calendar.
+            (None, Setting::HostCapacity) => vec!["apply", "-f", "FILE"],
+            (_, Setting::HostCapacity) => vec!["host", "set", pool, region, "--capacity", "SLOTS"],
             (_, Setting::PortalSlots) => vec!["region", "set", pool, region, &flag, "auto"],
             (_, Setting::NewUsersPerMinute) => vec!["region", "set", pool, region, &flag, "N"],
             _ => vec!["region", "set", pool, region, &flag, "SLOTS"],
         };
         if lift[1] == "open" {
-            let names = [("--region", &place.region), ("--class", &place.class)];
-            let flags = names.map(|(flag, name)| name.as_deref().map(|it| [flag, it]));
+            let flags = [
+                place.region.as_ref().map(|_| [of, region]),
+                place.class.as_deref().map(|it| ["--class", it]),
+            ];
             lift.extend(flags.into_iter().flatten().flatten());
         }
         Limit {

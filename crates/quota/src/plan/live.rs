@@ -55,10 +55,21 @@ impl LivePool {
         let regions = &self.in_force.regions;
         match &place.region {
             None => self.in_force.get(setting),
+            Some(_) if let Some(name) = place.host_name() => self
+                .in_force
+                .host(name)
+                .map_or(Value::Unset, |it| it.get(setting)),
             Some(name) => regions
                 .binary_search_by(|it| it.name.cmp(name))
                 .map_or(Value::Unset, |at| regions[at].get(setting)),
         }
+    }
+
+    /// Returns the host of a region, or a host itself, with the place's class.
+    pub fn host_of(&self, place: &Place) -> Option<Place> {
+        let of_region = || Some(&*self.in_force.host_of(place.region.as_deref()?)?.name);
+        let host = place.host_name().or_else(of_region)?;
+        Some(Place::new(Some(Place::of_host(host)), place.class.clone()))
     }
 
     /// Returns the mode of a place itself, whatever those around it have.

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::limits::MAX_BOOKINGS;
 use crate::messages::settings::budget::{Budget, PoolBudget, RegionBudget};
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::region::{Booking, RegionSetting};
 
 impl Budget {
-    /// Adds the cluster's pools, regions and roles that this budget doesn't name. The regions keep
+    /// Adds the cluster's pools, hosts, regions and roles that this budget doesn't name. They keep
     /// their hours.
     pub fn keep_others(&mut self, cluster: &Self) {
         for known in &cluster.pools {
@@ -28,13 +29,17 @@ impl PoolBudget {
         for region in &self.regions {
             others.remove(&*region.name);
         }
+        let mut hosts = cluster.hosts.clone();
+        hosts.retain(|it| self.host(&it.name).is_none());
+        let is_other = |place: &str| {
+            others.contains_key(place)
+                || hosts
+                    .iter()
+                    .any(|it| Some(&*it.name) == Place::host_in(place))
+        };
         let mut names = BTreeSet::from_iter(self.calendar.iter().map(|it| it.name.clone()));
         for entry in &cluster.calendar {
-            let Some(region) = entry
-                .region
-                .as_ref()
-                .filter(|it| others.contains_key(&***it))
-            else {
+            let Some(region) = entry.region.as_ref().filter(|it| is_other(it)) else {
                 continue;
             };
             let mut entry = entry.clone();
@@ -46,6 +51,10 @@ impl PoolBudget {
         }
         self.calendar.sort_by(|a, b| a.name.cmp(&b.name));
         self.regions.extend(others.into_values().cloned());
+        for mut host in hosts {
+            host.regions.retain(|it| self.host_of(it).is_none());
+            *self.host_mut(&host.name) = host.clone();
+        }
     }
 
     /// Adds the bookings that operators have made, unless this pool uses their names for its own.

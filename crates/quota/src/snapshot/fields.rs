@@ -9,6 +9,7 @@ use crate::admission::rate::{BlockTokens, Rate};
 use crate::admission::recovery::Recovery;
 use crate::admission::sessions::Lifetimes;
 use crate::budget::allowances::Allowances;
+use crate::budget::host::HostTerms;
 use crate::budget::kept::Kept;
 use crate::budget::layers::{MAX_BENEATH, Overridden, Stack};
 use crate::budget::overrides::{Key, Override};
@@ -124,6 +125,11 @@ pub(super) enum Field {
         pool: String,
         key: Key,
         overrides: Vec<Overridden>,
+    },
+    /// By the names of their places. They are restored with their pool, whose queues need the modes.
+    Hosts {
+        pool: String,
+        hosts: BTreeMap<String, HostTerms>,
     },
 }
 
@@ -272,6 +278,16 @@ impl State {
                         })
                         .collect(),
                 }
+            }));
+            let hosts = BTreeMap::from_iter(
+                pool.hosts
+                    .all
+                    .iter()
+                    .map(|it| (it.place.clone(), it.terms.clone())),
+            );
+            fields.extend((!hosts.is_empty()).then(|| Field::Hosts {
+                pool: pool.name.to_string(),
+                hosts,
             }));
             let stacks = pool.layers.iter().flatten();
             fields.extend(
@@ -466,6 +482,13 @@ impl State {
                 let fits = stack.values().all(|it| draft.can_have(pool, key, it));
                 (fits && stack.overridden.is_some() && overrides.len() <= MAX_BENEATH)
                     .then_some(())?;
+            }
+            Field::Hosts { pool, .. } => {
+                drafted(self, pool)?
+                    .own(pool)
+                    .check_hosts()
+                    .ok()
+                    .filter(|()| self.version() >= 7)?;
             }
             Field::Signals(_) => {}
             Field::Values {

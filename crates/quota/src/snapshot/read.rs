@@ -2,10 +2,12 @@
 //! checked before it is added, because an impossible state could later stop every node.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use smol_str::SmolStr;
 
+use crate::budget::host::HostTerms;
 use crate::budget::passes;
 use crate::budget::pool::Pool;
 use crate::codec::DecodeError;
@@ -15,6 +17,7 @@ use crate::leases::lease::{AnswerKind, Granted, Lease, Phase};
 use crate::limits::{DRIFT_PPM, MAX_CLOSING_PER_HOLDER, MAX_REGIONS_PER_POOL, MAX_SLOTS, TTL_MS};
 use crate::messages::check;
 use crate::messages::settings::calendar::{CalendarEntry, check_entries};
+use crate::messages::settings::layers::Place;
 use crate::messages::time::ClusterTime;
 use crate::messages::version::{FIRST_VERSION, NEWEST_VERSION, Version};
 use crate::snapshot::fields::Field;
@@ -92,16 +95,16 @@ impl State {
             (_, &[0..=FIRST_VERSION, ..]) => return Err(damaged("its version is too low")),
             _ => whole::<(u8, StateV1<'_>, Vec<Field>)>(body)?,
         };
-        let signals = match fields.last() {
-            Some(Field::Signals(numbers)) => &numbers[..],
-            _ => &[],
-        };
-        let mut state = Self::from_v1(version, state, signals)?;
+        let mut state = Self::from_v1(version, state, &fields)?;
         state.restore_fields(&fields)?;
         Ok(state)
     }
 
-    fn from_v1(version: u8, from: StateV1<'_>, signals: &[u64]) -> Result<Self, DecodeError> {
+    fn from_v1(version: u8, from: StateV1<'_>, fields: &[Field]) -> Result<Self, DecodeError> {
+        let signals = match fields.last() {
+            Some(Field::Signals(numbers)) => &numbers[..],
+            _ => &[],
+        };
         let number = from.next_number;
         ensure((1..=MAX_LEASE_NUMBER + 1).contains(&number), || {
             format!("its next lease has number {number}")
@@ -129,13 +132,22 @@ impl State {
             "its parts of a backup are not valid".into()
         })?;
         state.leases.next_number = number;
+        let mut hosts = BTreeMap::from_iter(fields.iter().filter_map(|it| match it {
+            Field::Hosts { pool, hosts } => Some((&**pool, hosts.clone())),
+            _ => None,
+        }));
         for pool in from.pools {
-            state.restore_pool(pool)?;
+            let hosts = hosts.remove(&*pool.name).unwrap_or_default();
+            state.restore_pool(pool, hosts)?;
         }
         Ok(state)
     }
 
-    fn restore_pool(&mut self, from: PoolV1<'_>) -> Result<(), DecodeError> {
+    fn restore_pool(
+        &mut self,
+        from: PoolV1<'_>,
+        hosts: BTreeMap<String, HostTerms>,
+    ) -> Result<(), DecodeError> {
         let name = from.name;
         let invalid = || format!("pool {name:?} is not valid");
         let nominals_and_reserves = from.regions.iter().try_fold(0, |sum: u64, region| {
@@ -157,6 +169,11 @@ impl State {
                 && from.lifetimes.is_sound(self.now.second())
                 && check_entries(&entries, unnamed).is_ok()
                 && passes::are_sound(&from.passes)
+                && hosts.iter().all(|(place, it)| {
+                    Place::host_in(place).is_some_and(|it| check::name("", it).is_ok())
+                        && it.capacity.max(it.unseen) <= MAX_SLOTS
+                        && it.modes.is_sound(&from.rules, self.now.second())
+                })
                 && !self.pool_names.contains_key(&*name),
             invalid,
         )?;
@@ -187,6 +204,7 @@ impl State {
             restored.ok_or_else(|| damaged(invalid()))?;
         }
         pool.recount();
+        pool.set_hosts(hosts);
         pool.update_modes();
         let index = from.index;
         self.pool_names.insert(pool.name.clone(), index);

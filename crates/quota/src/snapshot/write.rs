@@ -46,6 +46,7 @@ impl State {
                     | Field::Overrides { .. }
                     | Field::Layers { .. }
                     | Field::Beneath { .. }
+                    | Field::Hosts { .. }
                     | Field::Signals(_)
                     | Field::Setting(_)
                     | Field::Values { .. }

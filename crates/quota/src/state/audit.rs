@@ -16,8 +16,10 @@ use crate::messages::audit::{AuditEvent, AuditRecord, Subject};
 use crate::messages::call::Origin;
 use crate::messages::command::MemberChange;
 use crate::messages::settings::change::Change;
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::option::RegionOption;
 use crate::messages::settings::region::{EditRegion, RegionSetting};
+use crate::messages::settings::set::Set;
 use crate::messages::time::ClusterTime;
 use crate::state::State;
 
@@ -65,8 +67,10 @@ impl Recorded {
 
     /// Whether the calendar has made the change.
     fn is_routine(&self) -> bool {
-        matches!(self.record.event, AuditEvent::CalendarEntryRun { .. })
-            || self.values.as_ref().is_some_and(|it| it[0].is_derived())
+        matches!(
+            self.record.event,
+            AuditEvent::CalendarEntryRun { .. } | AuditEvent::HostCapacity { .. }
+        ) || self.values.as_ref().is_some_and(|it| it[0].is_derived())
     }
 }
 
@@ -180,7 +184,20 @@ impl AuditTrail {
         if codec::size(&record) > MAX_AUDIT_RECORD_BYTES {
             record.event = match record.event {
                 AuditEvent::Changed { after, .. } => AuditEvent::LongChange(Subject::of(&after)),
-                // Only classes can be that long.
+                // Only classes, and the regions of a host, can be that long.
+                AuditEvent::Set {
+                    after:
+                        Set {
+                            pool,
+                            place:
+                                Place {
+                                    region: Some(region),
+                                    ..
+                                },
+                            ..
+                        },
+                    ..
+                } => AuditEvent::LongChange(Subject::Region { pool, region }),
                 AuditEvent::Set { after, .. } => AuditEvent::LongChange(Subject::Rules(after.pool)),
                 other => other,
             };

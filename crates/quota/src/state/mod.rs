@@ -14,7 +14,9 @@ use std::collections::BTreeMap;
 use smol_str::SmolStr;
 
 use crate::budget::pool::Pool;
+use crate::index::CallerId;
 use crate::index::{LeaseIndex, PoolIndex, Slab};
+use crate::leases::LOST_CLUSTER;
 use crate::leases::deadlines::Deadlines;
 use crate::leases::lease::{Lease, Phase};
 use crate::leases::table::LeaseTable;
@@ -120,6 +122,14 @@ impl State {
         let (lease, pool) = self.lease_and_pool(index);
         pool.change_region(lease.region, |region| region.lose_slots(lease.slots));
         pool.has_expiry = true;
+        // All leases of a lost cluster expire together.
+        if lease.holder.owner == CallerId::CLUSTER
+            && lease.holder.name == LOST_CLUSTER
+            && !pool.hosts.all.is_empty()
+        {
+            pool.hosts.all.iter_mut().for_each(|it| it.terms.unseen = 0);
+            pool.sum_hosts();
+        }
         self.end_lease(index);
     }
 

@@ -54,6 +54,8 @@ impl State {
             let meant = Vec::from_iter(Setting::of_regions().filter(is_meant));
             all.extend((!meant.is_empty()).then(|| draft.own_values(pool, place, &meant)));
         }
+        let hosts = draft.hosts.keys().map(|it| Place::region(it));
+        all.extend(hosts.map(|it| draft.own_values(pool, it, &[Setting::HostCapacity])));
         all.into_iter()
             .map(Edit::Set)
             .chain(draft.dates(pool))

@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod audit;
 mod gates;
 pub(crate) mod health;
+pub(crate) mod hosts;
 pub(crate) mod layers;
 pub(crate) mod leases;
 pub(crate) mod overrides;

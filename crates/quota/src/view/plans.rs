@@ -86,7 +86,16 @@ impl State {
                 ..ownership
             }
             .unlent(guarantee);
-            let out_of_reach = pool.usable().saturating_sub(ceilings - most(region));
+            let in_host = pool.host_of(region).map_or(u64::MAX, |host| {
+                let others = pool
+                    .regions_by_name()
+                    .filter(|it| it.host == region.host && it.name != region.name);
+                host.usable().saturating_sub(others.map(most).sum())
+            });
+            let out_of_reach = pool
+                .usable()
+                .saturating_sub(ceilings - most(region))
+                .min(in_host);
             unlent.max(out_of_reach.min(guarantee))
         }))
     }
@@ -111,6 +120,8 @@ impl Pool {
             let need = need.min(region.ceiling.unwrap_or(u64::MAX));
             need.max(region.unlent(self.guarantee(region)))
         });
-        self.shares(claims).into_iter().map(|it| it.slots)
+        self.shares(claims, &mut self.hosting())
+            .into_iter()
+            .map(|it| it.slots)
     }
 }

@@ -1,6 +1,7 @@
 //! Views of queues, for operators and nodes.
 
 use crate::admission::queue::UserTotals;
+use crate::budget::mode::last_closed;
 use crate::budget::pool::Pool;
 use crate::budget::region::Region;
 use crate::forecast::Forecast;
@@ -116,7 +117,7 @@ impl State {
         });
         let classes: Vec<ClassView> = classes.collect();
         let waiting = classes.iter().filter(|class| !class.is_shut);
-        let last = pool.modes.all.last_closed(&region.modes.all);
+        let last = last_closed(pool.modes_in(region));
         QueueView {
             region: region.name.to_string(),
             mode: pool.status_in(region).mode,

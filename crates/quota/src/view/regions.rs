@@ -6,6 +6,7 @@ use crate::budget::region::Region;
 use crate::budget::shortage::Shortage;
 use crate::draft::{PoolDraft, drafted};
 use crate::limits::SILENT_MS;
+use crate::messages::settings::calendar::Action;
 use crate::messages::settings::region::RegionSettings;
 use crate::state::State;
 use crate::view::layers::ModeLayers;
@@ -63,6 +64,9 @@ pub struct Timetable {
     pub modes: Vec<ModeLayers>,
     /// Longest time that a session takes to free its slot while users wait.
     pub session_s: u32,
+    /// Each host as a pool of its own, under the name of its place. It has its regions, and the
+    /// entries for its capacity.
+    pub hosts: Vec<Self>,
 }
 
 /// A region in a [`Timetable`].
@@ -164,9 +168,32 @@ fn timetable(name: String, mut pool: PoolDraft) -> Timetable {
         it.entry
             .region
             .iter()
-            .all(|it| pool.regions.contains_key(it))
+            .all(|it| pool.regions.contains_key(it) || pool.hosts.contains_key(it))
             && it.entry.class.iter().all(|it| pool.rules.has_class(it))
     });
+    let is_of_host = |it: &mut Scheduled| {
+        it.entry.region.is_some() && matches!(it.entry.action, Action::SetCapacity(_))
+    };
+    let of_hosts = Vec::from_iter(pool.calendar.extract_if(.., is_of_host));
+    let mut hosts = Vec::from_iter(pool.hosts.iter().map(|(place, host)| {
+        let stack = pool.stack(&Key::HostCapacity(place.clone()));
+        let regions = host.regions.iter().filter_map(|it| pool.regions.get(it));
+        let own = of_hosts
+            .iter()
+            .filter(|it| it.entry.region.as_ref() == Some(place));
+        let mut calendar = Vec::from_iter(own.cloned());
+        calendar.iter_mut().for_each(|it| it.entry.region = None);
+        Timetable {
+            pool: place.clone(),
+            return_s: u32::try_from(return_s).unwrap_or(u32::MAX),
+            capacity: stack.as_ref().and_then(|it| it.own.limit()),
+            reserved: regions.map(|it| it.reserves.configured()).sum(),
+            calendar,
+            calendar_capacity: stack.and_then(|it| it.calendar?.limit()),
+            session_s,
+            ..Timetable::default()
+        }
+    }));
     let layers = pool.layers.as_ref();
     let regions = pool.regions.into_iter().map(|(name, it)| RegionTimetable {
         ceiling: match layers.and_then(|it| it.get(&Key::Ceiling(name.clone()))) {
@@ -178,11 +205,23 @@ fn timetable(name: String, mut pool: PoolDraft) -> Timetable {
         nominal: it.nominal,
         settings: it.settings,
     });
+    let regions = Vec::from_iter(regions);
+    for (host, terms) in hosts.iter_mut().zip(pool.hosts.values()) {
+        let at = |name| regions.binary_search_by(|it| it.name.cmp(name)).ok();
+        host.regions.extend(
+            terms
+                .regions
+                .iter()
+                .filter_map(at)
+                .map(|at| regions[at].clone()),
+        );
+    }
     Timetable {
+        hosts,
         pool: name,
         unowned,
         return_s: u32::try_from(return_s).unwrap_or(u32::MAX),
-        regions: regions.collect(),
+        regions,
         capacity,
         reserved,
         calendar: pool.calendar,

@@ -78,7 +78,10 @@ impl State {
 /// A lease's part of half the slots that no region needs. With the whole, holders that all take
 /// their parts would swing between many spare slots and none.
 fn spare(pool: &Pool, region: &Region) -> u64 {
-    let free = pool.free().saturating_sub(pool.demand.lacks.all);
+    let free = pool.least(region, |it| {
+        it.free()
+            .saturating_sub(it.others.lacks.all + region.counted.lacks.all)
+    });
     let room = region
         .usable()
         .unwrap_or(u64::MAX)

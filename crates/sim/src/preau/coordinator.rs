@@ -6,8 +6,8 @@ use calendar::bookings;
 use front_end::fake_network::{Host, Links};
 use quota::{
     Action, BookedClass, Booking, CalendarEntry, Change, Class, Command, Edit, EditBudget,
-    EditRegion, Forecast, LogEntry, Mode, Outcome, PastDays, Proposal, RegionSetting, Reply, Rules,
-    SetPool, SetRegion, State, When,
+    EditRegion, Forecast, Layer, LogEntry, Mode, Outcome, PastDays, Place, Proposal, RegionSetting,
+    Reply, Rules, Set, SetPool, SetRegion, Setting, State, Value, When,
 };
 
 use crate::clock::TimeOfDay;
@@ -63,6 +63,9 @@ impl Coordinator {
             bytes: 0,
         };
         coordinator.configure(0, changes(scenario));
+        for host in hosts(scenario) {
+            coordinator.edit(0, vec![host.into()]);
+        }
         coordinator
     }
 
@@ -355,6 +358,22 @@ fn changes(scenario: &Scenario) -> Vec<Change> {
         }
     }
     changes
+}
+
+/// Returns the changes that create the hosts. Each carries what its regions' portals do.
+fn hosts(scenario: &Scenario) -> impl Iterator<Item = Set> {
+    scenario.hosts.iter().enumerate().map(|(at, names)| {
+        let regions = scenario.region.iter().filter(|it| names.contains(&it.name));
+        Set::new(POOL, Place::host(&at.to_string()), Layer::Budget)
+            .with(
+                Setting::HostCapacity,
+                Value::Number(regions.map(|it| it.portal).sum()),
+            )
+            .with(
+                Setting::HostRegions,
+                Value::Regions(names.iter().cloned().collect()),
+            )
+    })
 }
 
 /// Estimated size of an answer in bytes. Most numbers are small: two bytes each, plus one for the tag.

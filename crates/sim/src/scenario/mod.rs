@@ -68,6 +68,9 @@ pub struct Scenario {
     /// The servers of every policy. Without it, `portal` binds only the policies that share
     /// nothing, and `ceiling` only the policy `preau`.
     pub servers: Option<Servers>,
+    /// Groups of regions that put their own servers together, with the policy `preau`.
+    #[serde(default)]
+    pub hosts: Vec<Vec<String>>,
     /// The regions' lending with the policy `preau`.
     #[serde(default)]
     pub lending: Lending,

@@ -90,6 +90,15 @@ impl Scenario {
     pub(super) fn fitted(mut self) -> Result<Self, String> {
         let classes = Vec::from_iter(self.classes().into_iter().map(|it| it.name));
         self.lending.check(&classes)?;
+        let mut hosted = std::collections::BTreeSet::new();
+        for name in self.hosts.iter().flatten() {
+            let is_known = self.region.iter().any(|it| it.name == *name);
+            if !(is_known && hosted.insert(name) && self.servers == Some(Servers::Own)) {
+                return Err(format!(
+                    "hosts: {name:?} given, expected each region of the scenario at most once, and servers = \"own\""
+                ));
+            }
+        }
         let shares = self.by_population(self.capacity);
         for (region, share) in self.region.iter_mut().zip(shares) {
             match self.servers {
@@ -99,7 +108,9 @@ impl Scenario {
                 }
                 Some(Servers::Own) => {
                     region.portal = region.portal.min(region.ceiling.unwrap_or(u64::MAX)).max(1);
-                    region.ceiling = Some(region.portal);
+                    if !hosted.contains(&region.name) {
+                        region.ceiling = Some(region.portal);
+                    }
                     region.nominal = region.nominal.min(region.portal);
                 }
             }

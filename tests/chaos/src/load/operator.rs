@@ -98,7 +98,10 @@ impl Operator {
             pool: live::POOL.into(),
             capacity: SHARED_CAPACITY,
         });
-        for change in live::budget(SHARED_CAPACITY).into_iter().chain([role]) {
+        for change in live::budget(SHARED_CAPACITY)
+            .into_iter()
+            .chain([role.into()])
+        {
             let recorded = first.take().unwrap_or(Change::Other("shared pool".into()));
             self.must_configure(change, recorded).await?;
         }
@@ -107,7 +110,7 @@ impl Operator {
 
     async fn must_configure(
         &mut self,
-        change: v1::change::Change,
+        change: impl Into<v1::Edit>,
         recorded: Change,
     ) -> Result<(), String> {
         match self.configure(change, recorded).await {
@@ -150,7 +153,7 @@ impl Operator {
         }
     }
 
-    async fn configure(&mut self, change: v1::change::Change, recorded: Change) -> Answer {
+    async fn configure(&mut self, change: impl Into<v1::Edit>, recorded: Change) -> Answer {
         let request_id = self.request_id();
         let mut message = v1::EditBudgetRequest::default();
         (message.changes, message.request_id) = (vec![change.into()], request_id.clone());

@@ -22,6 +22,26 @@ pub struct Census {
     pub round_ms: u64,
     /// Its regions, always in the same order.
     pub regions: Vec<RegionCount>,
+    /// Its hosts, which must not change.
+    #[serde(default)]
+    pub hosts: Vec<Host>,
+}
+
+/// Regions that share servers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Host {
+    /// Most sessions of its regions together.
+    pub capacity: u64,
+    /// The positions of its regions.
+    pub regions: Vec<usize>,
+}
+
+impl Census {
+    /// Returns the host of the region at a position.
+    pub fn host_of(&self, region: usize) -> Option<&Host> {
+        self.hosts.iter().find(|it| it.regions.contains(&region))
+    }
 }
 
 /// The users of one region.

@@ -3,6 +3,9 @@
 //! The checkers know nothing of targets or weights, and share no code with the allocator. They
 //! judge every [`Census`], and report the first violation of each promise in each region.
 //!
+//! Each promise holds inside a host as it does in the pool, and no host has more sessions than its
+//! capacity. A region whose host is full needs no slot of a region outside it.
+//!
 //! # Tolerance
 //!
 //! A census has only what the portals count each second: sessions, waiting users, arrivals and
@@ -41,7 +44,7 @@ mod timeline;
 
 use std::collections::BTreeMap;
 
-use crate::history::{Census, Record};
+use crate::history::{Census, Host, Record};
 use crate::judged::{Judged, Subject};
 use crate::verdict::{Rule, Violation, violation};
 use timeline::{MS, Standing, Timeline};
@@ -73,6 +76,7 @@ pub fn check(history: &[Record], judged: &mut Judged) -> Vec<Violation> {
         let pool = Pool { time, standings };
         for region in 0..regions {
             let findings = [
+                (Rule::Budget, pool.within_host(region)),
                 (Rule::GuaranteesFirst, pool.guarantees_first(region, judged)),
                 (Rule::Isolation, pool.isolation(region, judged)),
                 (Rule::BoundedReturn, pool.bounded_return(region, judged)),
@@ -102,6 +106,42 @@ impl Pool<'_> {
         all.filter(move |&(other, _)| other != region)
     }
 
+    /// A region and the others of its host have no more sessions than that carries.
+    fn within_host(&self, region: usize) -> Finding {
+        self.time
+            .counts
+            .iter()
+            .enumerate()
+            .find_map(|(at, census)| {
+                let host = census.host_of(region)?;
+                let sessions: u64 = host
+                    .regions
+                    .iter()
+                    .map(|it| census.regions[*it].sessions)
+                    .sum();
+                let what = || {
+                    format!(
+                        "is on a host of {} slots, which has {sessions} sessions",
+                        host.capacity
+                    )
+                };
+                (sessions > host.capacity).then(|| (at, what()))
+            })
+    }
+
+    /// Returns the slots of a region's host that have neither a session nor a reason to idle.
+    fn idle_in_host(&self, region: usize, at: usize) -> u64 {
+        self.time.counts[at]
+            .host_of(region)
+            .map_or(u64::MAX, |host| {
+                let own = host
+                    .regions
+                    .iter()
+                    .map(|it| self.standings[at][*it].explained());
+                host.capacity.saturating_sub(own.sum())
+            })
+    }
+
     /// A region above its nominal admits no user while an owner lacks slots. Reclaimed slots
     /// count as given back: otherwise the region would pay for them again from its own guarantee.
     fn guarantees_first(&self, region: usize, judged: &mut Judged) -> Finding {
@@ -113,8 +153,17 @@ impl Pool<'_> {
             }
             // Admissions that were announced before the owner asked have finished by now.
             let start = self.time.before(at - 1, self.time.lag_ns)?;
-            let lacks =
-                |owner: usize| (start..=at).all(|at| self.standings[at][owner].lacks_guarantee());
+            let is_beside = |owner| {
+                self.time.counts[at]
+                    .host_of(owner)
+                    .is_some_and(|it| it.regions.contains(&region))
+            };
+            let lacks = |owner: usize| {
+                (start..=at).all(|at| {
+                    self.standings[at][owner].lacks_guarantee()
+                        && (is_beside(owner) || self.idle_in_host(owner, at) > 0)
+                })
+            };
             let (owner, it) = self.others(region, at).find(|&(owner, _)| lacks(owner))?;
             judged.add(Subject::Borrowers, true);
             let what = format!(
@@ -201,10 +250,26 @@ impl Pool<'_> {
     fn debt_size(&self, region: usize, judged: &mut Judged) -> Finding {
         let count = |at| self.time.of(region, at);
         let may_keep = |at: usize| {
-            let asked = self
-                .others(region, at)
-                .map(|(_, it)| it.unlent.max(it.most_users + it.idle() + it.spare));
-            let left = self.time.counts[at].capacity.saturating_sub(asked.sum());
+            let asked_by = |is_meant: &dyn Fn(usize) -> bool| -> u64 {
+                let others = self.others(region, at).filter(|it| is_meant(it.0));
+                others
+                    .map(|(_, it)| it.unlent.max(it.most_users + it.idle() + it.spare))
+                    .sum()
+            };
+            let census = self.time.counts[at];
+            let of_host = |host: &Host| asked_by(&|it| host.regions.contains(&it));
+            let hosted: u64 = census
+                .hosts
+                .iter()
+                .map(|it| of_host(it).min(it.capacity))
+                .sum();
+            let in_pool = census
+                .capacity
+                .saturating_sub(hosted + asked_by(&|it| census.host_of(it).is_none()));
+            let in_host = census
+                .host_of(region)
+                .map(|it| it.capacity.saturating_sub(of_host(it)));
+            let left = in_pool.min(in_host.unwrap_or(in_pool));
             left.max(count(at).nominal)
                 .saturating_sub(self.standings[at][region].idle())
         };
@@ -249,11 +314,10 @@ impl Pool<'_> {
             let census = self.time.counts[at];
             let is_judged = all[region].is_short() && !all.iter().any(|it| it.is_cut_off);
             judged.add(Subject::Shortages, is_judged);
-            let spare = |it: &Standing| if it.is_short() { 0 } else { it.spare };
-            let explained = all
-                .iter()
-                .map(|it| it.unlent.max(it.served + it.idle() + spare(it)));
-            let idle = census.capacity.saturating_sub(explained.sum());
+            let idle = census
+                .capacity
+                .saturating_sub(all.iter().map(Standing::explained).sum());
+            let idle = idle.min(self.idle_in_host(region, at));
             since_ns = (is_judged && idle > 0).then(|| since_ns.unwrap_or(census.at_ns));
             let waiting = self.time.of(region, at).waiting;
             (census.at_ns > since_ns? + WISH_NS).then(|| {

@@ -149,6 +149,12 @@ impl Standing {
         self.withheld + self.kept_for_rate
     }
 
+    /// Slots that have a session, or a reason to idle.
+    pub fn explained(&self) -> u64 {
+        let spare = if self.is_short() { 0 } else { self.spare };
+        self.unlent.max(self.served + self.idle() + spare)
+    }
+
     pub fn lacks_guarantee(&self) -> bool {
         self.served < self.due
     }

@@ -213,6 +213,14 @@ pub const ALL: &[Bug] = &[
         "slots that are booked or not lent go to a borrower",
     ),
     bug(
+        "host-for-each",
+        "each region of a host can have all of its capacity",
+    ),
+    bug(
+        "host-misses-region",
+        "a host doesn't count the first of its regions",
+    ),
+    bug(
         "guarantee-up-for-grabs",
         "one owner takes the guaranteed slot that another has just freed",
     ),

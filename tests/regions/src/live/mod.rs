@@ -2,13 +2,13 @@
 //!
 //! Each region has two front-ends with a queue and a block holder. Corse uses its guarantee all
 //! along. Bretagne borrows the rest, its block holder's users never leave, and its waiting users
-//! keep changing their class. Then Normandie comes and goes.
+//! keep changing their class. Then Normandie comes and goes. Corse and Bretagne share a host.
 
 mod front_ends;
 
 use std::time::Duration;
 
-use api::v1::{self, change::Change};
+use api::v1::{self, change::Change, setting_value::Value};
 use check::history::{Census, Record, RegionCount};
 use client::{ConnectError, Holder, Nodes};
 
@@ -19,6 +19,8 @@ use front_ends::{Block, Queue};
 pub const POOL: &str = "shared";
 /// The regions, and their guarantees in tenths of the capacity.
 pub const REGIONS: [(&str, u64); 3] = [("corse", 3), ("bretagne", 1), ("normandie", 6)];
+/// The capacity of the first two regions' host, in tenths of the pool's.
+const HOST_TENTHS: u64 = 8;
 const CLASSES: [&str; 2] = ["everyone", "exams"];
 /// As with the defaults, only a session that never ends outlasts the reclaim time.
 const STAY_MS: std::ops::Range<u64> = 10_000..30_000;
@@ -30,7 +32,7 @@ const VISIT_S: std::ops::Range<u64> = 8..90;
 const PERIOD_S: u64 = 130;
 
 /// Returns the changes that create the pool. The first one sets its capacity.
-pub fn budget(capacity: u64) -> Vec<Change> {
+pub fn budget(capacity: u64) -> Vec<v1::Edit> {
     let pool = Change::SetPool(v1::SetPool {
         name: POOL.into(),
         capacity,
@@ -57,7 +59,25 @@ pub fn budget(capacity: u64) -> Vec<Change> {
             ..Default::default()
         })
     });
-    [pool, rules].into_iter().chain(regions).collect()
+    let names = REGIONS[..2].iter().map(|it| it.0.into()).collect();
+    let values = [
+        ("host.capacity", Value::Number(capacity * HOST_TENTHS / 10)),
+        ("host.regions", Value::Regions(v1::RegionNames { names })),
+    ];
+    let host = v1::edit::Edit::Set(v1::Set {
+        pool: POOL.into(),
+        region: "host:west".into(),
+        layer: v1::Layer::Budget.into(),
+        values: values
+            .map(|(setting, it)| v1::SettingValue {
+                setting: setting.into(),
+                value: Some(it),
+            })
+            .into(),
+        ..Default::default()
+    });
+    let changes = [pool, rules].into_iter().chain(regions).map(Into::into);
+    changes.chain([host.into()]).collect()
 }
 
 /// The front-ends of all regions, and their users.
@@ -162,6 +182,10 @@ impl Country {
             ttl_ms: TTL_MS,
             shortens: false,
             round_ms: front_ends::ROUND_MS,
+            hosts: vec![check::history::Host {
+                capacity: self.capacity * HOST_TENTHS / 10,
+                regions: vec![0, 1],
+            }],
             regions: regions.collect(),
         }
     }

@@ -6,6 +6,7 @@ mod classes;
 mod cluster;
 mod estimates;
 mod foreign;
+mod hosts;
 mod lending;
 mod lowered;
 mod rate;

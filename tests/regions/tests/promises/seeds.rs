@@ -14,8 +14,11 @@ use crate::cluster::POOL;
 use crate::foreign::Vice;
 use crate::world::{BRETAGNE, Kind, World};
 
-/// In the pools of this seed and all higher ones, classes book slots too.
+/// From this seed on, classes book slots too. With hosts, they do in every fourth pool.
 const WITH_CLASSES: u64 = 1 << 40;
+
+/// The pools of this seed and all higher ones have hosts.
+const WITH_HOSTS: u64 = 1 << 50;
 
 fn pick<T: Copy>(random: &mut Rng, of: &[T]) -> T {
     of[random.usize(..of.len())]
@@ -62,6 +65,23 @@ fn set_up(seed: u64, random: &mut Rng) -> World {
         }
     }
     world.add(BRETAGNE, pick(random, &kinds[..2]), capacity);
+    if seed >= WITH_HOSTS {
+        let hosts = Vec::from_iter(
+            world
+                .pool
+                .regions
+                .iter()
+                .map(|_| pick(random, &[0, 0, 0, 1, 1, 2])),
+        );
+        for host in 0..2 {
+            let regions = Vec::from_iter((0..hosts.len()).filter(|it| hosts[*it] == host));
+            let nominals: u64 = regions
+                .iter()
+                .map(|it| world.pool.regions[*it].nominal)
+                .sum();
+            world.add_host(regions, nominals + capacity * pick(random, &[0, 1, 3]) / 10);
+        }
+    }
     world
 }
 
@@ -126,6 +146,9 @@ fn change_lending(world: &mut World, random: &mut Rng) {
     let (all, capacity) = (&world.pool.regions, world.pool.capacity);
     let region = random.usize(..all.len());
     let unowned = capacity - all.iter().map(|it| it.nominal).sum::<u64>();
+    let unowned = world.pool.host_of(region).map_or(unowned, |host| {
+        unowned.min(host.capacity - host.regions.iter().map(|it| all[*it].nominal).sum::<u64>())
+    });
     let most = (all[region].nominal + unowned / all.len() as u64)
         .min(all[region].ceiling.unwrap_or(capacity));
     let slots = random.u64(..=most);
@@ -167,7 +190,8 @@ fn run(seed: u64, is_verbose: bool) -> World {
     world.is_verbose = is_verbose;
     let return_s = (world.pool.reclaim_ms + world.pool.ttl_ms) / 1_000;
     let mut lending = (seed / 6 % 2 == 1).then(|| Rng::with_seed(!seed));
-    let mut classes = (seed >= WITH_CLASSES).then(|| Rng::with_seed(seed / 2));
+    let mut classes = (seed >= WITH_CLASSES && (seed < WITH_HOSTS || seed.is_multiple_of(4)))
+        .then(|| Rng::with_seed(seed / 2));
     for _ in 0..20 {
         if let Some(random) = &mut lending {
             change_lending(&mut world, random);
@@ -221,6 +245,12 @@ fn promises_hold_for_many_seeds() {
 #[ignore = "long: many seeds"]
 fn promises_hold_while_classes_book_slots() {
     assert!(check(WITH_CLASSES..WITH_CLASSES + 36).of(Subject::Shortages) > 0);
+}
+
+#[test]
+#[ignore = "long: many seeds"]
+fn promises_hold_inside_hosts_and_between_them() {
+    assert!(check(WITH_HOSTS..WITH_HOSTS + 48).of(Subject::Borrowers) > 0);
 }
 
 #[test]

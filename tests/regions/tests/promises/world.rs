@@ -12,8 +12,8 @@ use front_end::lease::{self, Keeper};
 use front_end::queue::{self, Arrival, Event, Queue, UserState};
 use quota::limits::{DEFAULT_RECLAIM_AFTER_S, DEFAULT_TTL_MS};
 use quota::{
-    Change, Class, ClassPriority, Edit, EditRegion, Mode, Reclaim, RegionSetting, RegionSettings,
-    Rules, SetPool, SetRegion, State,
+    Change, Class, ClassPriority, Edit, EditRegion, Layer, Mode, Place, Reclaim, RegionSetting,
+    RegionSettings, Rules, Set, SetPool, SetRegion, Setting, State, Value,
 };
 use regions::Portal;
 
@@ -154,6 +154,23 @@ impl World {
             ceiling,
             weight,
         }));
+    }
+
+    /// Puts regions on a host that the judge knows.
+    pub fn add_host(&mut self, regions: Vec<usize>, capacity: u64) {
+        let names = Value::Regions(regions.iter().map(|it| NAMES[*it].into()).collect());
+        let set = Set::new(
+            POOL,
+            Place::host(&self.pool.hosts.len().to_string()),
+            Layer::Budget,
+        );
+        let set = set
+            .with(Setting::HostCapacity, Some(capacity))
+            .with(Setting::HostRegions, names);
+        self.net.links.edit(self.now_ms, set.into());
+        self.pool
+            .hosts
+            .push(check::history::Host { capacity, regions });
     }
 
     pub fn set_mode(&mut self, region: usize, class: Option<&str>, mode: Mode) {

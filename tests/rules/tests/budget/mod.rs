@@ -5,6 +5,7 @@ mod calendar;
 mod evasion;
 mod gates;
 mod hoarding;
+mod hosts;
 mod invariants;
 mod layers;
 mod model;

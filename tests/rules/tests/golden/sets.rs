@@ -32,6 +32,14 @@ pub fn story() -> Vec<LogEntry> {
         .with(Setting::Nominal, Some(10))
         .with(Setting::LendingLimit, Some(5))
         .with(Setting::Zone, Value::Text("Europe/Paris".into()));
+    let host = Set::new("ent", Place::host("sud"), Layer::Budget)
+        .with(Setting::HostCapacity, Some(50))
+        .with(
+            Setting::HostRegions,
+            Value::Regions(["corse".into()].into()),
+        );
+    let host_limit =
+        Set::new("ent", Place::host("sud"), Layer::OVERRIDE).with(Setting::HostCapacity, Some(7));
     let until_s = Some(9_000);
     let emergency = pool(Layer::Override { until_s })
         .with(Setting::Mode, Value::Mode(Mode::Paused, "panne".into()))
@@ -40,7 +48,7 @@ pub fn story() -> Vec<LogEntry> {
     vec![
         LogEntry::of(0, [Command::RaiseVersion(6), first]),
         LogEntry::of(1_000, [Command::RaiseVersion(7)]),
-        request(2_000, [rules, region]),
+        request(2_000, [rules, region, host]),
         request(
             3_000,
             [corse(Layer::Signal).with(Setting::PortalSlots, Some(8))],
@@ -53,7 +61,7 @@ pub fn story() -> Vec<LogEntry> {
             5_000,
             [pool(Layer::ByHand).with(Setting::Capacity, Some(9))],
         ),
-        request(6_000, [emergency]),
+        request(6_000, [emergency, host_limit]),
     ]
 }
 

@@ -111,7 +111,7 @@ impl Region {
         let judge = Arc::new(Mutex::new(Judge::new(plan.clone(), trace.clone())));
         let (balancer, set_up) = (
             Balancer::new(&plan, &links),
-            cluster.set_up(plan::budget(&plan)),
+            cluster.set_up(plan::budget(&plan).into_iter().map(Into::into).collect()),
         );
         let people = people::come(plan.clone(), balancer, Arc::clone(&judge));
         let mut outside = SimulatedMachine::new(0);

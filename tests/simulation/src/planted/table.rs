@@ -132,6 +132,23 @@ pub const FINDERS: &[(&str, Finder)] = &[
         ),
     ),
     (
+        "host-for-each",
+        Finder::Seed {
+            options: &["--regions"],
+            first: 0,
+            step: 1,
+            text: "found Budget",
+        },
+    ),
+    (
+        "host-misses-region",
+        Finder::Test {
+            program: "--workspace --test short_runs",
+            name: "cluster_keeps_its_guarantees_through_a_kill_and_a_freeze",
+            text: "host",
+        },
+    ),
+    (
         "guarantee-up-for-grabs",
         story(
             "stories::owner_that_comes_back_takes_no_slot_from_one_that_lent_nothing",

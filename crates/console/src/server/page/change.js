@@ -21,7 +21,7 @@ export function openChange(kind, pool, region, done) {
   const isCapacity = kind === 'capacity';
   const overrides = pool.overrides.filter((it) => it.region === (region?.name ?? null) && it.setting !== 'mode');
   // The field sets the usual value, so it must not offer that of an emergency.
-  const usual = overrides.find((it) => it.setting === (region ? 'ceiling' : 'capacity'))?.usual;
+  const usual = overrides.find((it) => it.setting === (region && !region.regions ? 'ceiling' : 'capacity'))?.usual;
   const limit = usual ? Number(usual.replaceAll(',', '')) || null : region ? region.ceiling : pool.capacity;
   const hints = [region ? t.capacityHint(region.nominal) : '', overrides.length ? t.limitStays : ''];
   const { held } = region ?? pool;
@@ -142,7 +142,7 @@ function field(label, value, hint = '') {
 function showEffects(effects, kind, { regions, over_by: overBy, mode, kept }, region, pool) {
   const [list, table] = effects.children;
   // A change of one region gives slots to others, or takes them.
-  const meant = region ? regions.filter(({ name }) => name === region.name) : regions;
+  const meant = region ? regions.filter(({ name }) => (region.regions ?? [region.name]).includes(name)) : regions;
   const sum = (value) => meant.reduce((sum, effect) => sum + value(effect), 0);
   const [inUse, people] = [sum((effect) => effect.in_use), sum((effect) => effect.waiting)];
   let lines;

@@ -2,6 +2,7 @@
 import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
 import { DEMO_PORTAL, problemsOf, showGates, showNodes, showProblems } from './headline.js';
+import { hostPlace, showHosts } from './hosts.js';
 import { showLines } from './lines.js';
 import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from './map.js';
 import { showPortal } from './portal.js';
@@ -95,6 +96,7 @@ function show() {
   const short = picture.limits.filter((it) => it.pool === pool.name && it.shortage);
   showMap(pool, short, region?.name ?? null, (name) => select(pool.name, name));
   showPlace(pool, region, poolClock);
+  showHosts(pool, (kind, host) => act(kind, hostPlace(shownPool(), host)));
   showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
 }
 
@@ -202,10 +204,10 @@ function actedOn({ regions, overrides }) {
   return regions.find(isOnePortal ? isSet : ({ name }) => name === shown.region);
 }
 
-function act(kind) {
+function act(kind, host) {
   const pool = shownPool();
   const region = isOnePortal && kind === 'capacity' ? undefined : actedOn(pool);
-  openChange(kind, pool, region, (text) => {
+  openChange(kind, pool, host ?? region, (text) => {
     say(get('news'), text);
     poll();
   });

@@ -35,7 +35,12 @@ export function setRegionNames(names) {
   realNames = new Map(Object.entries(names));
 }
 
-export const named = (region) => t.portalName ?? realNames.get(region) ?? region;
+// Begins a host's name where that of a region is expected.
+export const HOST = 'host:';
+
+export const named = (region) => (region.startsWith(HOST)
+  ? t.hostName(region.slice(HOST.length))
+  : t.portalName ?? realNames.get(region) ?? region);
 
 // Users of a class that is not open don't count as waiting.
 export const openQueues = (region) => region.queues.filter((queue) => !queue.shut);
@@ -46,10 +51,11 @@ export const waiting = (region) =>
 export const longestWait = (region) =>
   Math.max(0, ...openQueues(region).filter((queue) => queue.waiting > 0).map((queue) => queue.longest_wait_s));
 
-// The stricter mode of a region and its pool.
+// The strictest mode of a region, its host and its pool.
 export function modeOf(pool, region) {
   const strict = ['draining', 'closed', 'paused', 'frozen', 'open'];
-  return strict.find((mode) => mode === pool.mode || mode === region.mode);
+  const host = pool.hosts.find(({ regions }) => regions.includes(region.name));
+  return strict.find((mode) => [pool.mode, host?.mode, region.mode].includes(mode));
 }
 
 // A place, with the class of users if only one is meant.

@@ -5,7 +5,7 @@ import { named } from './map.js';
 import { isOnePortal, language, t } from './texts/index.js';
 
 /**
- * @typedef {{ time: string, action: string, class: ?string, capacity: ?number }} Change
+ * @typedef {{ time: string, action: string, class: ?string, capacity: ?number, host?: string }} Change
  * @typedef {{ date: string, changes: Change[] }} Day
  * @typedef {{ regions: string[], zone: string, days: Day[] }} Week
  */
@@ -43,9 +43,10 @@ function showDay({ cells }, { date, changes }) {
 }
 
 /** @type {(change: Change) => string} */
-function changeText({ time, action, class: group, capacity }) {
+function changeText({ time, action, class: group, capacity, host }) {
   const what = [time, t.weekActions[action]];
   if (capacity !== null) what.push(t.f.number(capacity));
   if (group) what.push(`(${t.className(group)})`);
+  if (host) what.push(`(${t.hostName(host)})`);
   return what.join(' ');
 }

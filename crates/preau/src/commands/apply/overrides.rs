@@ -1,7 +1,7 @@
 //! The overrides beside a change of the budget. They stay, unless the operator asks to end them.
 
 use admin::output::binding::Binding;
-use admin::output::modes::text_of;
+use admin::output::modes::{part_text, text_of};
 use admin::output::overrides::Override;
 use admin::output::{note, warn};
 use quota::{LivePool, Place, Setting};
@@ -47,7 +47,7 @@ impl Overridden {
             .place
             .region
             .iter()
-            .map(|it| format!(" in region {it:?}"));
+            .map(|it| format!(" in {}", part_text(it)));
         format!(
             "override of {}{}",
             self.it.setting,

@@ -4,6 +4,7 @@ use admin::cluster::{self, Live};
 use admin::failure::Failure;
 use admin::output::binding::Binding;
 use admin::output::layers::Layers;
+use admin::output::modes::part_flag;
 use admin::output::modes::text_of;
 use admin::output::{Output, counted, note};
 use admin::zone::now_s;
@@ -15,7 +16,7 @@ use quota::{LivePool, Place, Setting};
 use crate::commands::apply::overrides::Overridden;
 use crate::commands::booking::warn_of_misfit;
 
-/// Change how many slots a pool or one of its regions may hold at once.
+/// Change how many slots a pool, a host or a region may hold at once.
 ///
 /// Slots above the new capacity come back as sessions end. No session is cut before the pool's
 /// reclaim time. The nominal of a lone region falls with it. To go back: preau budget undo
@@ -25,7 +26,7 @@ use crate::commands::booking::warn_of_misfit;
 /// the capacity. That lasts until the next change of the capacity, or `preau pool reset --all`.
 ///
 /// For a region, this sets the ceiling. If its nominal or its bookings need more, the number is an
-/// emergency limit instead, which lasts until `preau pool reset --region`.
+/// emergency limit instead, which lasts until `preau pool reset --region`. A host is like that too.
 ///
 /// For an emergency, `preau pool open` has --slots and --everyone, which `preau pool reset` undoes.
 #[derive(Debug, Clone, clap::Args)]
@@ -40,9 +41,8 @@ pub struct Args {
     /// New capacity, 0 to 1,000,000,000,000, or no-limit.
     #[arg(value_parser = parse_slots)]
     slots: Slots,
-    /// Change this region only.
-    #[arg(long, value_name = "NAME")]
-    region: Option<String>,
+    #[command(flatten)]
+    part: super::part::Part,
     #[command(flatten)]
     cluster: cluster::Args,
 }
@@ -68,7 +68,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let names = cluster.names(false).await?;
     let name = names.pool(&args.name);
-    let place = Place::new(args.region.as_ref().map(|it| names.region(&name, it)), None);
+    let place = Place::new(args.part.find(&names, &name), None);
     let (slots, mut before) = (args.slots.0, LivePool::default());
     let decide = |live: &Live| {
         before.clone_from(live.place(&name, &place)?);
@@ -77,24 +77,28 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let changed = cluster.edit_live(&name, decide).await?;
     let live = cluster.live(&name).await.unwrap_or_default();
     let (after, item) = (live.pool(&name).unwrap_or(&before), text_of(&name, &place));
-    let setting = if place.region.is_some() {
-        Setting::Ceiling
-    } else {
-        Setting::Capacity
+    let (setting, emergency) = match (place.host_name(), &place.region) {
+        (Some(_), _) => (Setting::HostCapacity, Setting::HostCapacity),
+        (None, Some(_)) => (Setting::Ceiling, Setting::PortalSlots),
+        (None, None) => (Setting::Capacity, Setting::Capacity),
     };
     let usual = |pool: &LivePool| pool.usual(setting, &place).number();
     if let Some(slots) = slots.filter(|_| place.region.is_some() && usual(after) != slots) {
-        let limit = Binding::new(&name, after.override_of(Setting::PortalSlots, &place));
+        let limit = Binding::new(&name, after.override_of(emergency, &place));
         let now = limit.most.unwrap_or(slots);
         let mut text = changed.text(&format!("{item} has at most {}", counted(now, "slot")));
+        let why = match place.host_name() {
+            Some(_) => "its regions need more, or the calendar decides its capacity",
+            None => "its nominal or its bookings need more",
+        };
         text += &format!(
-            "\nits nominal or its bookings need more, so it is an emergency limit; to end it: {}",
+            "\n{why}, so it is an emergency limit; to end it: {}",
             limit.lift
         );
         if now < slots {
             text += &format!(
-                "\nthe lower limit of {now} stays; to raise it: preau pool open {name} --region {} --slots {slots}",
-                limit.region.unwrap_or_default()
+                "\nthe lower limit of {now} stays; to raise it: preau pool open {name}{} --slots {slots}",
+                part_flag(place.region.as_deref())
             );
         }
         return output.show(&changed, |_| text.clone());

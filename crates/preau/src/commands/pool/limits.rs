@@ -8,8 +8,8 @@ use quota::{LivePool, Place, Setting};
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Limits {
-    /// Most users at once: the pool's capacity, or a region's portal limit. While the usual one is
-    /// lower, that counts.
+    /// Most users at once: the capacity of the pool or a host, or a region's portal limit. While the
+    /// usual one is lower, that counts.
     /// For a region, `all` ignores a slow portal.
     #[arg(long, value_name = "SLOTS", value_parser = parse_slots, conflicts_with = "class")]
     pub slots: Option<u64>,
@@ -19,7 +19,7 @@ pub struct Limits {
     pub new_users_per_minute: Option<u64>,
     /// Let everyone in: no capacity, ceiling, portal limit, rate, closure or longest session. A
     /// region's own pause and emergency limits stay.
-    #[arg(long, conflicts_with_all = ["slots", "new_users_per_minute", "region", "class"])]
+    #[arg(long, conflicts_with_all = ["slots", "new_users_per_minute", "region", "host", "class"])]
     pub everyone: bool,
 }
 
@@ -48,9 +48,18 @@ impl Limits {
 
     /// Returns the end of the sentence that says that the pool is open.
     pub fn text(&self, pool: &LivePool, place: &Place) -> String {
-        let most = pool.usual_capacity();
+        let most = match place.host_name() {
+            Some(_) => pool
+                .usual(Setting::HostCapacity, place)
+                .number()
+                .unwrap_or(0),
+            None => pool.usual_capacity(),
+        };
         let slots = match self.slots {
-            Some(slots) if place.region.is_none() && slots >= most => {
+            Some(slots)
+                if (place.region.is_none() || place.host_name().is_some() && slots < MAX_SLOTS)
+                    && slots >= most =>
+            {
                 let later = match pool.version >= 7 && slots < MAX_SLOTS && slots > most {
                     true => format!(", and never more than {}", thousands(slots)),
                     false => String::new(),

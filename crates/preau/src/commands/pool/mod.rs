@@ -4,6 +4,7 @@ mod capacity;
 mod limits;
 mod mode;
 
+mod part;
 mod reset;
 mod set;
 
@@ -43,6 +44,7 @@ Examples:
   preau pool open ent
   preau pool open ent --region normandie
   preau pool open ent --region normandie --slots 1000    # step by step, after a pause
+  preau pool open ent --host datacentre-nord --slots 50000
   preau pool open ent --everyone --until 30m")]
     Open(Open),
     Reset(reset::Args),

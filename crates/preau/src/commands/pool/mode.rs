@@ -6,6 +6,7 @@ use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end};
 use admin::output::binding::Binding;
 use admin::output::layers::Layers;
+use admin::output::modes::part_flag;
 use admin::output::modes::{mode_name, text_of};
 use admin::output::time::text_in;
 use admin::output::{Output, note, warn};
@@ -19,9 +20,8 @@ use super::reset::remaining_text;
 pub struct Args {
     /// Name of the pool.
     name: String,
-    /// Change this region only.
-    #[arg(long, value_name = "NAME")]
-    region: Option<String>,
+    #[command(flatten)]
+    part: super::part::Part,
     /// Change this class of users only. A class can be closed, paused and opened.
     #[arg(long, value_name = "NAME")]
     class: Option<String>,
@@ -48,7 +48,7 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
     let names = cluster.names(false).await?;
     let name = names.pool(&args.name);
     let place = Place::new(
-        args.region.as_ref().map(|it| names.region(&name, it)),
+        args.part.find(&names, &name),
         args.class.as_ref().map(|it| names.class(&name, it)),
     );
     let region = place.region.as_deref().unwrap_or_default();
@@ -57,7 +57,10 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
     let until_s = until.as_ref().map(TypedTime::unix_s);
     let mut pool = LivePool::default();
     let decide = |live: &Live| {
-        pool.clone_from(live.pool(&name)?);
+        pool.clone_from(match place.host_name() {
+            Some(_) => live.place(&name, &place)?,
+            None => live.pool(&name)?,
+        });
         Ok(match limits.everyone {
             true => pool.everyone(until_s),
             false if limits.is_step() => {
@@ -123,7 +126,7 @@ pub async fn run(args: &Args, mode: Mode, limits: &Limits, output: Output) -> Re
             text += &still_limited;
         }
         if limits.is_any() {
-            let flag = String::from_iter(place.region.iter().map(|it| format!(" --region {it}")));
+            let flag = part_flag(place.region.as_deref());
             // An opening outside the hours is by hand.
             let opens = limits.is_step() && until_s.is_none() && pool.mode(&place) == Mode::Closed;
             text += &format!("\nto put everything back: preau pool reset {name}{flag}");
@@ -167,8 +170,14 @@ impl Args {
 /// that applies to a user counts.
 fn still_limited(pool: &LivePool, place: &Place) -> String {
     let overlaps = |a: &Option<String>, b: &Option<String>| a.is_none() || b.is_none() || a == b;
+    let hosts = |it: &Place, other: &Place| {
+        pool.host_of(other)
+            .is_some_and(|host| host.region == it.region)
+    };
     let others = pool.modes.keys().filter(|it| {
-        *it != place && overlaps(&it.region, &place.region) && overlaps(&it.class, &place.class)
+        *it != place
+            && (overlaps(&it.region, &place.region) || hosts(it, place) || hosts(place, it))
+            && overlaps(&it.class, &place.class)
     });
     let shut = others.filter(|it| pool.mode(it) != Mode::Open);
     let limits = shut.map(|it| Binding::new(pool.name(), pool.limit_of(Setting::Mode, it)));

@@ -5,14 +5,15 @@ use admin::failure::Failure;
 use admin::output::Output;
 use admin::output::binding::Binding;
 use admin::output::layers::Layers;
+use admin::output::modes::part_flag;
 use admin::output::modes::text_of;
 use quota::limits::MAX_SLOTS;
 use quota::{LivePool, Place, Setting};
 
 /// Put back what pause, drain, freeze, --until and the limits of `pool open` have changed.
 ///
-/// Modes and the capacity become what the calendar has made of them in the meantime. A region's
-/// own pause or limit stays, unless you name that region or pass --all. A plain `open` or `close`,
+/// Modes and the capacity become what the calendar has made of them in the meantime. The own
+/// pause or limit of a region or host stays, unless you name it or pass --all. A plain `open` or `close`,
 /// and a capacity by hand, last until their next entry, unless you pass --all. With --region, --all ends only those
 /// of that region.
 #[derive(Debug, clap::Args)]
@@ -23,9 +24,8 @@ Examples:
 pub struct Args {
     /// Name of the pool.
     name: String,
-    /// Change this region only.
-    #[arg(long, value_name = "NAME")]
-    region: Option<String>,
+    #[command(flatten)]
+    part: super::part::Part,
     /// Also end the pauses and limits of single regions, each plain `open` and `close`, and a
     /// capacity by hand.
     #[arg(long)]
@@ -38,7 +38,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let names = cluster.names(false).await?;
     let name = names.pool(&args.name);
-    let region = args.region.as_ref().map(|it| names.region(&name, it));
+    let region = args.part.find(&names, &name);
     let (place, mut said) = (Place::new(region.clone(), None), String::new());
     let decide = |live: &Live| {
         let (pool, region) = (live.place(&name, &place)?, region.as_deref());
@@ -71,8 +71,7 @@ fn by_hand_text(pool: &LivePool, region: Option<&str>, ends: bool) -> String {
         true => format!("\nended too: {}", it.text(name)),
         false => {
             // Alone, `--all` would also end the emergencies of other regions.
-            let region = it.region.as_ref().map(|it| format!(" --region {it}"));
-            let (state, region) = (it.text(name), region.unwrap_or_default());
+            let (state, region) = (it.text(name), part_flag(it.region.as_deref()));
             format!("\n{state}; to end that: preau pool reset {name}{region} --all")
         }
     });

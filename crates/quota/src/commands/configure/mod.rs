@@ -148,6 +148,9 @@ impl State {
                 to.check_sums(self, name)?;
                 self.check_classes(name, to)?;
                 to.check_booked_classes()?;
+                if !to.hosts.is_empty() {
+                    to.own(name).check_hosts()?;
+                }
             }
             self.check_unused(name, to.as_ref())?;
         }
@@ -231,6 +234,7 @@ impl State {
         for (region, terms) in to.regions {
             pool.set_region(&region, terms);
         }
+        pool.set_hosts(to.hosts);
         self.update_modes(index);
         if to.recovers {
             self.add_lost_leases(index);
@@ -270,7 +274,10 @@ impl State {
             pool.set_class_slots(index, 0);
             if let Some(region) = pool.regions.remove(index) {
                 pool.region_names.remove(&region.name);
-                pool.demand = pool.demand_beside(&region);
+                // The sums of hosts are made anew afterwards.
+                if region.host.is_none() {
+                    pool.demand = pool.demand_beside(&region);
+                }
                 pool.nominals -= region.nominal;
                 pool.extras -= region.extra();
                 pool.reserved -= region.reserves.reserved();

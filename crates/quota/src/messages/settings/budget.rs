@@ -7,6 +7,8 @@ use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::AccessEntry;
 use crate::messages::settings::calendar::{Action, CalendarEntry, SET_BY_HAND, When};
+use crate::messages::settings::host::HostBudget;
+use crate::messages::settings::layers::Place;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::region::RegionSettings;
 use crate::messages::settings::rules::Rules;
@@ -35,6 +37,8 @@ pub struct PoolBudget {
     pub rules: Rules,
     /// Its regions.
     pub regions: Vec<RegionBudget>,
+    /// Its hosts, by name.
+    pub hosts: Vec<HostBudget>,
     /// By name.
     pub calendar: Vec<CalendarEntry>,
     /// When a cluster got the entries that have a last date, by name. Up to release 0.6.0, an entry
@@ -108,6 +112,7 @@ impl PoolBudget {
             drift_ppm: DEFAULT_DRIFT_PPM,
             rules: Rules::default(),
             regions: Vec::new(),
+            hosts: Vec::new(),
             calendar: Vec::new(),
             since_s: BTreeMap::new(),
             by_hand: None,
@@ -144,7 +149,7 @@ impl PoolBudget {
         self.rules.check(str::to_owned)
     }
 
-    /// Refuses nominals and reserves that exceed the capacity.
+    /// Refuses nominals and reserves that exceed the pool's capacity.
     ///
     /// # Errors
     /// Has their sums.
@@ -178,10 +183,10 @@ impl PoolBudget {
         all
     }
 
-    /// Returns the entries that set the capacity.
+    /// Returns the entries that set the pool's capacity.
     pub fn capacities(&self) -> impl Iterator<Item = &CalendarEntry> {
         let all = self.calendar.iter();
-        all.filter(|it| matches!(it.action, Action::SetCapacity(_)))
+        all.filter(|it| it.region.is_none() && matches!(it.action, Action::SetCapacity(_)))
     }
 
     /// Leaves out what a cluster keeps, but no file can say: entries of removed regions and
@@ -190,8 +195,10 @@ impl PoolBudget {
         let mut calendar = std::mem::take(&mut self.calendar);
         let regions = self.regions_by_name();
         calendar.retain(|it| {
-            it.region.iter().all(|it| regions.contains_key(&**it))
-                && it.class.iter().all(|it| self.rules.has_class(it))
+            it.region.iter().all(|it| {
+                regions.contains_key(&**it)
+                    || Place::host_in(it).is_some_and(|it| self.host(it).is_some())
+            }) && it.class.iter().all(|it| self.rules.has_class(it))
         });
         (self.calendar, self.rules.session.min_s) = (calendar, 0);
         for it in &mut self.regions {

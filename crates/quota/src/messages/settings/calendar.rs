@@ -22,7 +22,7 @@ pub const NEVER: i64 = i64::MAX;
 pub struct CalendarEntry {
     /// Unique in its calendar.
     pub name: String,
-    /// The region it is for; the whole pool if `None`.
+    /// The region or [host](Place::host) that it is for; the whole pool if `None`.
     pub region: Option<String>,
     /// The class it is for; all users if `None`.
     pub class: Option<String>,
@@ -174,7 +174,7 @@ impl When {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
-    /// Sets the pool's capacity; not for a region or class.
+    /// Sets the capacity of the pool or of a host; not for a region or class.
     SetCapacity(u64),
     /// Opens what is closed, and leaves other modes.
     Open,
@@ -230,9 +230,13 @@ impl CalendarEntry {
         self.when.check(&field)?;
         match &self.action {
             Action::SetCapacity(slots) => {
-                for (name, place) in [("region", &self.region), ("class", &self.class)] {
+                let region = self
+                    .region
+                    .as_ref()
+                    .filter(|it| Place::host_in(it).is_none());
+                for (name, place) in [("region", region), ("class", self.class.as_ref())] {
                     if let Some(place) = place {
-                        let expected = "none: a capacity is the pool's";
+                        let expected = "none: a capacity is the pool's, or a host's";
                         return Err(invalid(&field(name), format!("{place:?}"), expected));
                     }
                 }

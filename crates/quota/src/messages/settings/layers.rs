@@ -8,7 +8,7 @@ use crate::messages::refusal::Refusal;
 use crate::messages::settings::class_booking::ClassSlots;
 use crate::messages::settings::region::RegionSetting;
 use crate::messages::settings::rules::Mode;
-use crate::messages::settings::setting::Setting;
+use crate::messages::settings::setting::{Scope, Setting};
 
 /// A setting that an operator can override.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -25,12 +25,17 @@ pub enum Overridable {
     Sessions,
     /// The new users per minute of this region.
     Rate(String),
+    /// The capacity of this host, by [the name of its place](Place::host).
+    HostCapacity(String),
 }
 
-/// A pool, a region, or a class in one of them: whatever has a mode.
+/// Begins the name of a host's place. The log and the protocol have one field for it and a region.
+const HOST: &str = "host:";
+
+/// A pool, a host, a region, or a class in one of them: whatever has a mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
-    /// The whole pool if `None`.
+    /// A region or [a host](Self::host); the whole pool if `None`.
     pub region: Option<String>,
     /// All users if `None`.
     pub class: Option<String>,
@@ -46,6 +51,40 @@ impl Place {
     pub fn region(name: &str) -> Self {
         Self::new(Some(name.into()), None)
     }
+
+    /// Returns the place of all users of a host's regions.
+    pub fn host(name: &str) -> Self {
+        Self::region(&Self::of_host(name))
+    }
+
+    /// Returns the name that stands for a host where a region is expected.
+    pub fn of_host(name: &str) -> String {
+        format!("{HOST}{name}")
+    }
+
+    /// Returns the host for which a name stands, unless it is that of a region.
+    pub fn host_in(name: &str) -> Option<&str> {
+        name.strip_prefix(HOST)
+    }
+
+    /// Returns the name of its host, if it is one.
+    pub fn host_name(&self) -> Option<&str> {
+        Self::host_in(self.region.as_deref()?)
+    }
+
+    /// Returns the settings that a budget has for it.
+    pub fn settings(&self) -> impl Iterator<Item = Setting> + use<> {
+        let scope = self.scope();
+        Setting::all().filter(move |it| it.scope() == Some(scope))
+    }
+
+    pub(crate) fn scope(&self) -> Scope {
+        match (self.host_name(), &self.region) {
+            (Some(_), _) => Scope::Host,
+            (None, Some(_)) => Scope::Region,
+            (None, None) => Scope::Pool,
+        }
+    }
 }
 
 impl Setting {
@@ -56,6 +95,7 @@ impl Setting {
             Self::Mode => Overridable::Mode(place.clone()),
             Self::Capacity => Overridable::Capacity,
             Self::MaxS | Self::WhenWaitingS | Self::Reclaim => Overridable::Sessions,
+            Self::HostCapacity => Overridable::HostCapacity(region()?),
             Self::Ceiling => Overridable::Ceiling(region()?),
             Self::PortalSlots => Overridable::PortalSlots(region()?),
             Self::NewUsersPerMinute => Overridable::Rate(region()?),
@@ -139,6 +179,8 @@ pub enum Effect {
     RestorePlain(Place, String),
     /// In this region, this booking for a class claims these slots, or none any more.
     ClassSlots(String, String, Option<ClassSlots>),
+    /// The host of this place has this capacity because of this entry; its own if `None`.
+    HostCapacity(String, Option<u64>, String),
 }
 
 impl FollowCalendar {
@@ -158,6 +200,7 @@ impl FollowCalendar {
         self.effects.iter().try_for_each(|effect| match effect {
             Effect::Mode(.., entry)
             | Effect::Capacity(_, entry)
+            | Effect::HostCapacity(.., entry)
             | Effect::EndPlain(.., entry)
             | Effect::RestorePlain(_, entry)
             | Effect::EndPause(_, entry) => check::name("entry", entry),

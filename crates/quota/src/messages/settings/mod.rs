@@ -7,6 +7,7 @@ pub(crate) mod change;
 pub(crate) mod class_booking;
 pub(crate) mod dates;
 pub(crate) mod edit;
+pub(crate) mod host;
 pub(crate) mod layers;
 pub(crate) mod option;
 pub(crate) mod pass;

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::MAX_ZONE_BYTES;
+use crate::limits::{MAX_REGIONS_PER_POOL, MAX_ZONE_BYTES};
 use crate::messages::check::{self, invalid};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::layers::Place;
 use crate::messages::settings::rules::{Mode, check_class_mode, check_classes, check_reason};
-use crate::messages::settings::setting::{Kind, Setting};
+use crate::messages::settings::setting::{Kind, Scope, Setting};
 use crate::messages::settings::value::Value;
 
 /// Sets or clears settings of one place, in one layer. It needs cluster version 7.
@@ -89,9 +89,16 @@ impl Set {
         self
     }
 
-    /// Whether it creates its pool or region, if that is missing.
+    /// Whether it removes a host, by clearing its capacity in the budget.
+    pub(crate) fn removes_host(&self) -> bool {
+        self.layer == Layer::Budget && self.values.contains(&(Setting::HostCapacity, None))
+    }
+
+    /// Whether it creates its place, if that is missing.
     pub(crate) fn creates(&self) -> bool {
-        self.layer == Layer::Budget && self.values.iter().any(|it| it.0.declared().is_required)
+        !self.removes_host()
+            && self.layer == Layer::Budget
+            && self.values.iter().any(|it| it.0.declared().is_required)
     }
 
     /// Whether an undo takes it back.
@@ -113,15 +120,24 @@ impl Set {
             name.iter()
                 .try_for_each(|it| check::name(&field(path), it))?;
         }
+        self.place
+            .host_name()
+            .map_or(Ok(()), |it| check::name(&field("host"), it))?;
         let most = Setting::all().count();
         check::number(&field("values"), self.values.len(), &(0..=most))?;
         for (setting, value) in &self.values {
             let (it, path) = (setting.declared(), field(setting.name()));
             let is_mode = it.kind == Kind::Mode;
-            if !is_mode && (class.is_some() || setting.is_of_region() != region.is_some()) {
-                let expected = match setting.is_of_region() {
-                    true => "a region without a class",
-                    false => "a whole pool",
+            if let Some(scope) = setting
+                .scope()
+                .filter(|it| class.is_some() || *it != self.place.scope())
+            {
+                let expected = match scope {
+                    Scope::Region => {
+                        "a region without a class, whose name doesn't begin with `host:`"
+                    }
+                    Scope::Host => "a host without a class, as `host:NAME`",
+                    Scope::Pool => "a whole pool",
                 };
                 return Err(invalid(&path, "another place", expected));
             }
@@ -164,6 +180,10 @@ impl Setting {
             (Kind::Flag, Value::Number(it)) => check::number(field, *it, &(0..=1)),
             (Kind::Zone, Value::Text(it)) => check::text(field, it, MAX_ZONE_BYTES),
             (Kind::Classes, Value::Classes(all)) => check_classes(field, all),
+            (Kind::Regions, Value::Regions(all)) => {
+                check::number(field, all.len(), &(0..=MAX_REGIONS_PER_POOL))?;
+                all.iter().try_for_each(|it| check::name(field, it))
+            }
             (Kind::Number(..) | Kind::Zone, Value::Unset)
                 if self.default_value() == Value::Unset =>
             {

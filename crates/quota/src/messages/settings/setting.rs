@@ -1,4 +1,4 @@
-//! The settings of pools and regions, each declared once.
+//! The settings of pools, hosts and regions, each declared once.
 //!
 //! The budget file, the flags, `export`, the checks, the permissions, the audit trail, the console
 //! and the book's reference all follow [`DECLARATIONS`].
@@ -12,6 +12,7 @@ use crate::limits::{
     RECLAIM_AFTER_S, SESSION_S, SLOW_MS, TTL_MS,
 };
 use crate::messages::settings::budget::{PoolBudget, RegionBudget};
+use crate::messages::settings::host::HostBudget;
 use crate::messages::settings::region::RegionSettings;
 use crate::messages::settings::value::{Stored, Value};
 
@@ -43,6 +44,16 @@ pub enum Setting {
     MinGates,
     PortalSlowMs,
     PortalSlots,
+    HostCapacity,
+    HostRegions,
+}
+
+/// The kinds of places that have settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Pool,
+    Host,
+    Region,
 }
 
 /// A text in French and in English.
@@ -94,6 +105,8 @@ pub enum Kind {
     Classes,
     /// A mode and its reason.
     Mode,
+    /// The names of regions.
+    Regions,
 }
 
 /// What a number counts.
@@ -119,6 +132,7 @@ pub(crate) enum Field {
     /// No budget has it.
     None,
     Pool(Access<PoolBudget>),
+    Host(Access<HostBudget>),
     Region(Access<RegionBudget>),
     /// Snapshots and listings have it by its tag, so it needs no format of its own.
     Tagged(Access<RegionSettings>),
@@ -404,6 +418,26 @@ static DECLARATIONS: &[Declaration] = &[
         field: field!(Region: portal.slots),
         ..PLAIN
     },
+    Declaration {
+        setting: Setting::HostCapacity,
+        name: "host.capacity",
+        is_required: true,
+        has_override: true,
+        label: ("capacité de l’hébergement", "host’s capacity"),
+        meaning: "Most sessions of its regions together. At least the sum of their nominals and \
+                  reserves.",
+        field: field!(Host: capacity),
+        ..PLAIN
+    },
+    Declaration {
+        setting: Setting::HostRegions,
+        name: "host.regions",
+        kind: Kind::Regions,
+        label: ("régions hébergées", "hosted regions"),
+        meaning: "The regions that share its servers. A region has at most one host.",
+        field: field!(Host: regions),
+        ..PLAIN
+    },
 ];
 
 impl Setting {
@@ -415,6 +449,11 @@ impl Setting {
     /// Returns the settings that a budget has for each pool.
     pub fn of_pools() -> impl Iterator<Item = Self> + Clone {
         Self::all().filter(|it| matches!(it.declared().field, Field::Pool(_)))
+    }
+
+    /// Returns the settings that a budget has for each host.
+    pub fn of_hosts() -> impl Iterator<Item = Self> + Clone {
+        Self::all().filter(|it| it.scope() == Some(Scope::Host))
     }
 
     /// Returns the settings that a budget has for each region.
@@ -444,19 +483,30 @@ impl Setting {
 
     /// Whether each region has it, and the pool doesn't.
     pub fn is_of_region(self) -> bool {
-        matches!(self.declared().field, Field::Region(_) | Field::Tagged(_))
+        self.scope() == Some(Scope::Region)
+    }
+
+    /// Returns `None` for the mode, which every place has.
+    pub(crate) fn scope(self) -> Option<Scope> {
+        match self.declared().field {
+            Field::None => None,
+            Field::Pool(_) => Some(Scope::Pool),
+            Field::Host(_) => Some(Scope::Host),
+            Field::Region(_) | Field::Tagged(_) => Some(Scope::Region),
+        }
     }
 
     /// Returns the value that it has if a budget doesn't give it.
     pub fn default_value(self) -> Value {
-        match self.is_of_region() {
-            true => RegionBudget::default().get(self),
-            false => PoolBudget::default().get(self),
+        match self.scope() {
+            Some(Scope::Region) => RegionBudget::default().get(self),
+            Some(Scope::Host) => HostBudget::default().get(self),
+            _ => PoolBudget::default().get(self),
         }
     }
 }
 
-/// A pool or region, read and written by its settings. Other settings have no value.
+/// A pool, host or region, read and written by its settings. Other settings have no value.
 pub trait Settings {
     /// Returns the value of a setting.
     fn get(&self, setting: Setting) -> Value;
@@ -475,6 +525,21 @@ impl Settings for PoolBudget {
 
     fn set(&mut self, setting: Setting, value: Value) {
         if let Field::Pool((_, write)) = setting.declared().field {
+            write(self).assign(value);
+        }
+    }
+}
+
+impl Settings for HostBudget {
+    fn get(&self, setting: Setting) -> Value {
+        match setting.declared().field {
+            Field::Host((read, _)) => read(self).value(),
+            _ => Value::Unset,
+        }
+    }
+
+    fn set(&mut self, setting: Setting, value: Value) {
+        if let Field::Host((_, write)) = setting.declared().field {
             write(self).assign(value);
         }
     }
@@ -521,7 +586,7 @@ mod tests {
             assert_eq!(it.setting as usize, at, "{}", it.name);
             assert_eq!(Setting::named(it.name), Some(it.setting));
         }
-        for it in Setting::of_pools().chain(Setting::of_regions()) {
+        for it in Setting::all().filter(|it| it.scope().is_some()) {
             assert_eq!(it.check(it.name(), &it.default_value()), Ok(()));
         }
     }

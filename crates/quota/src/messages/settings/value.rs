@@ -1,5 +1,7 @@
 //! The values of settings.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::messages::settings::rules::{Class, Mode, Reclaim};
@@ -18,6 +20,8 @@ pub enum Value {
     Mode(Mode, String),
     /// Priority classes.
     Classes(Vec<Class>),
+    /// Names of regions.
+    Regions(BTreeSet<String>),
 }
 
 impl Value {
@@ -130,6 +134,18 @@ impl Stored for Vec<Class> {
     fn assign(&mut self, value: Value) {
         if let Value::Classes(classes) = value {
             *self = classes;
+        }
+    }
+}
+
+impl Stored for BTreeSet<String> {
+    fn value(&self) -> Value {
+        Value::Regions(self.clone())
+    }
+
+    fn assign(&mut self, value: Value) {
+        if let Value::Regions(names) = value {
+            *self = names;
         }
     }
 }

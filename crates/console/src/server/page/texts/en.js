@@ -27,6 +27,7 @@ export const texts = (f) => {
     portal: 'The portal’s limit is reached.',
     rate: 'The limit of new users per minute is reached.',
     pool: 'The pool is full.',
+    host: 'Its host is full.',
   };
   const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
     ? `${named(by)} has to give slots back${f.deadline(until, ', at the latest by ')}.`
@@ -38,6 +39,9 @@ export const texts = (f) => {
     wholePool: (pool) => `All of ${pool}`,
     regions: 'Regions',
     pools: 'Pools',
+    hosts: 'Hosts',
+    hostName: (name) => `host ${name}`,
+    hostText: (used, regions) => `Slots held: ${used}. For ${regions}.`,
     servers: 'Nodes',
     demo: (speed, scale) => `Demo: the morning of 6 April 2021, ${speed} times as fast, with ${f.number(scale)} times fewer pupils`,
     noSecret: [

@@ -36,6 +36,7 @@ export const texts = (f) => {
     portal: 'La limite du portail est atteinte.',
     rate: 'La limite d’entrées par minute est atteinte.',
     pool: 'Le pool est complet.',
+    host: 'Son hébergement est plein.',
   };
   const why = ({ reason, owed_by: by, owed_until_unix_s: until }, named) => (by
     ? `${named(by)} doit rendre des places${f.deadline(until, ', au plus tard à ')}.`
@@ -47,6 +48,9 @@ export const texts = (f) => {
     wholePool: (pool) => `Tout le pool ${pool}`,
     regions: 'Régions',
     pools: 'Pools',
+    hosts: 'Hébergements',
+    hostName: (name) => `hébergement ${name}`,
+    hostText: (used, regions) => `Places prises : ${used}. Pour ${regions}.`,
     servers: 'Nœuds',
     demo: (speed, scale) => `Démonstration : la matinée du 6 avril 2021, ${speed} fois plus vite, avec ${f.number(scale)} fois moins d’élèves`,
     noSecret: [
