@@ -8,7 +8,7 @@ use prost_build::{Config, Method, Service, ServiceGenerator};
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("../../proto");
     let files = [
-        "lease", "gate", "restart", "changes", "audit", "history", "admin", "peer",
+        "lease", "gate", "lesson", "restart", "changes", "audit", "history", "admin", "peer",
     ]
     .map(|name| root.join(format!("preau/v1/{name}.proto")));
     println!("cargo:rerun-if-changed={}", root.display());

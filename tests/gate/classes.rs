@@ -54,7 +54,7 @@ async fn pupils_with_a_booked_pass_pass_a_long_queue_and_leave_no_slot_idle() {
     cluster
         .operate(&format!("booking set {POOL} {REGION} {booking}"))
         .await;
-    let add = format!("pass add latin --class lessons --until 1h --most {PUPILS} --portal /");
+    let add = format!("pass add pupils --class lessons --until 1h --most {PUPILS} --portal /");
     let link = cluster.json(&Vec::from_iter(add.split(' ')))["link"].take();
     sleep(begins.duration_since(Timestamp::now()).try_into().unwrap()).await;
 

@@ -26,6 +26,7 @@ mod grace;
 mod half_failures;
 mod hours;
 mod journey;
+mod lessons;
 mod like_nginx;
 mod lone_gate;
 mod mistakes;

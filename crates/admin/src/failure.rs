@@ -6,6 +6,8 @@ use api::status::{NO_QUORUM, Reason, Row, TABLE};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
+const UNKNOWN_CALL: &str = "UNIMPLEMENTED";
+
 /// Why a command failed.
 #[derive(Debug)]
 pub struct Failure {
@@ -65,6 +67,17 @@ impl Failure {
         self
     }
 
+    /// Adds a list of any length, one line for each item.
+    #[must_use]
+    pub fn with_lines(mut self, lines: &[String]) -> Self {
+        self.message.extend(
+            lines
+                .iter()
+                .map(|it| format!("\n{}", input::echo::message(it))),
+        );
+        self
+    }
+
     /// Returns the error, and what to do about it if it says so.
     pub fn problem_and_hint(&self) -> (&str, Option<&str>) {
         match self.message.split_once("\nhint: ") {
@@ -76,6 +89,11 @@ impl Failure {
     /// Whether a node refused the call for this reason.
     pub fn is(&self, reason: Reason) -> bool {
         self.reason.as_deref() == Some(reason.row().name)
+    }
+
+    /// Whether the node is of a release that lacks the call.
+    pub fn is_unknown_call(&self) -> bool {
+        self.reason.as_deref() == Some(UNKNOWN_CALL)
     }
 
     /// Whether a flag, a file or a value is wrong.
@@ -138,7 +156,7 @@ impl From<Status> for Failure {
                      use TLS.",
                 )
             }
-            None if status.code() == Code::Unimplemented => Self::operation(message)
+            None if status.code() == Code::Unimplemented => Self { reason: Some(UNKNOWN_CALL.into()), ..Self::operation(message) }
                 .hint("The node does not know this call. If its release is older than 0.6.0, use the `preau` of \
                  0.6.0 until all nodes run that release."),
             None => Self::operation(message),

@@ -13,6 +13,7 @@ pub mod diagnosis;
 
 pub mod failure;
 pub mod flag_values;
+pub mod lessons;
 pub mod output;
 mod terminal;
 pub mod toml_file;

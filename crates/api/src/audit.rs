@@ -60,6 +60,18 @@ impl From<AuditEvent> for Event {
                     ..Default::default()
                 })
             }
+            AuditEvent::Lessons {
+                pool,
+                region,
+                changes: it,
+            } => Self::LessonsChanged(v1::LessonsChanged {
+                pool,
+                region,
+                added: it.added,
+                changed: it.changed,
+                removed: it.removed,
+                names: it.names.into_iter().map(Into::into).collect(),
+            }),
             AuditEvent::LongChange(setting) => Self::LongChange(v1::LongChange {
                 setting: Some(setting.into()),
             }),

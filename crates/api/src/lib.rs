@@ -16,6 +16,7 @@ pub mod history;
 mod hold;
 mod host;
 mod layers;
+mod lesson;
 pub mod listen;
 mod live;
 mod names;

@@ -99,7 +99,8 @@ fn in_force(pool: &v1::Pool, details: &Details<'_>) -> PoolBudget {
         })),
         rules: (status.rules.clone())
             .and_then(|it| rules("rules", it).ok())
-            .unwrap_or_default(),
+            .unwrap_or_default()
+            .without_twins(),
         ..PoolBudget::new(&status.name)
     }
 }

@@ -61,7 +61,7 @@ impl v1::RegionSetting {
 }
 
 impl v1::Booking {
-    fn known(self) -> Option<Booking> {
+    pub(crate) fn known(self) -> Option<Booking> {
         let when = match self.when? {
             booking::When::AtUnixS(at) => calendar_entry::When::AtUnixS(at),
             booking::When::Weekly(it) => calendar_entry::When::Weekly(it),
@@ -76,20 +76,26 @@ impl v1::Booking {
     }
 }
 
-fn booking_setting(it: Booking) -> Setting {
-    let booking = v1::Booking {
-        name: it.name,
-        when: match it.when.into() {
-            calendar_entry::When::AtUnixS(at) => Some(booking::When::AtUnixS(at)),
-            calendar_entry::When::Weekly(it) => Some(booking::When::Weekly(it)),
-            calendar_entry::When::Dated(it) => Some(booking::When::Dated(it)),
-            // The rules refuse such a booking.
-            calendar_entry::When::Period(_) | calendar_entry::When::WeeklyPeriod(_) => None,
-        },
-        duration_s: it.duration_s,
-        slots: it.slots,
-    };
-    match it.class {
+impl From<Booking> for v1::Booking {
+    fn from(it: Booking) -> Self {
+        Self {
+            name: it.name,
+            when: match it.when.into() {
+                calendar_entry::When::AtUnixS(at) => Some(booking::When::AtUnixS(at)),
+                calendar_entry::When::Weekly(it) => Some(booking::When::Weekly(it)),
+                calendar_entry::When::Dated(it) => Some(booking::When::Dated(it)),
+                // The rules refuse such a booking.
+                calendar_entry::When::Period(_) | calendar_entry::When::WeeklyPeriod(_) => None,
+            },
+            duration_s: it.duration_s,
+            slots: it.slots,
+        }
+    }
+}
+
+fn booking_setting(mut it: Booking) -> Setting {
+    let (class, booking) = (it.class.take(), it.into());
+    match class {
         None => Setting::Booking(booking),
         Some(class) => Setting::ClassBooking(v1::ClassBooking {
             booking: Some(booking),

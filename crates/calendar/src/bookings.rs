@@ -127,7 +127,7 @@ pub fn due(timetable: &Timetable, now_s: i64) -> Vec<EditRegion> {
             .settings
             .class_slots
             .keys()
-            .filter(|it| !names.contains(it));
+            .filter(|it| !names.contains(it) && quota::twin_of(it).is_none());
         let claimed = of_classes.iter().map(|it| (&it.booking, it.at(now_s)));
         let differing = gone
             .map(|it| (it, None))

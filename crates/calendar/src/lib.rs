@@ -9,6 +9,7 @@ pub mod days;
 mod difference;
 mod effect;
 mod fit;
+pub mod lessons;
 pub mod plan;
 mod recurrence;
 mod upcoming;

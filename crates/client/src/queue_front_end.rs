@@ -29,7 +29,7 @@ pub struct QueueStatus {
     pub second: u32,
     /// How well the predicted waits matched the real ones.
     pub accuracy: Accuracy,
-    /// Whether the pool has passes for users of this region.
+    /// Whether the pool has passes for users of this region, or has had lessons.
     pub has_passes: bool,
 }
 

@@ -113,22 +113,38 @@ pub enum PassForm {
     Field,
     /// The code that the user typed gives no class.
     Wrong,
+    /// It is that of a lesson, and works from this time on, in seconds since 1970.
+    Early(i64),
+    /// Its lesson has ended.
+    Over,
+    /// Other users have all seats of its lesson.
+    Full,
+    /// The gate can't ask the cluster about it.
+    Unchecked,
 }
 
 impl PassForm {
     /// Returns the form that the waiting page's address asks for, by its parameter `code`.
     pub(crate) fn from_name(name: &str) -> Self {
-        match name {
-            "wrong" => Self::Wrong,
-            _ => Self::Field,
-        }
+        let early = name
+            .strip_prefix("early")
+            .and_then(|it| it.parse().ok())
+            .map(Self::Early);
+        let mut all = [Self::Wrong, Self::Over, Self::Full, Self::Unchecked]
+            .into_iter()
+            .chain(early);
+        all.find(|it| it.name() == name).unwrap_or(Self::Field)
     }
 
     /// Value of the parameter `code` for this form.
-    pub(crate) const fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> String {
         match self {
-            Self::Wrong => "wrong",
-            Self::Link | Self::Field => "",
+            Self::Link | Self::Field => String::new(),
+            Self::Wrong => "wrong".into(),
+            Self::Early(unix_s) => format!("early{unix_s}"),
+            Self::Over => "over".into(),
+            Self::Full => "full".into(),
+            Self::Unchecked => "unchecked".into(),
         }
     }
 }

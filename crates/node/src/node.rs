@@ -217,7 +217,11 @@ impl Node {
         background.spawn(stop.vital("the health check", report_health));
         background.spawn(stop.vital("the watchdog", watch_progress(replica.clone())));
         background.spawn(stop.vital("the exchange of news", gossip.run()));
-        let calendars = apply_calendars(replica.clone(), context.calendars.clone());
+        let calendars = apply_calendars(
+            replica.clone(),
+            context.calendars.clone(),
+            context.lessons.clone(),
+        );
         background.spawn(stop.vital("the calendar", calendars));
         background.spawn(stop.vital("the audit of leaders", record_leadership(replica.clone())));
         // Forecasts and history aren't worth a node: the same input would stop the others too.

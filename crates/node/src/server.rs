@@ -12,6 +12,7 @@ use api::v1::gate_service_server::GateServiceServer;
 use api::v1::gossip_service_server::GossipServiceServer;
 use api::v1::history_copy_service_server::HistoryCopyServiceServer;
 use api::v1::lease_service_server::LeaseServiceServer;
+use api::v1::lesson_service_server::LessonServiceServer;
 use api::v1::maintenance_service_server::MaintenanceServiceServer;
 use api::v1::restart_service_server::RestartServiceServer;
 use tokio::sync::watch;
@@ -28,13 +29,15 @@ use crate::config::Limits;
 use crate::connections::{Incoming, Places, Recognition, accept, follow_revocations};
 use crate::health::Health;
 use crate::services::{
-    Budget, Cluster, Context, CountedCall, Gates, HistoryCopies, Leases, Maintenance, Restarts,
-    refuse_removed,
+    Budget, Cluster, Context, CountedCall, Gates, HistoryCopies, Leases, Lessons, Maintenance,
+    Restarts, refuse_removed,
 };
 
 /// Most bytes of a request to `LeaseService`. The largest valid one takes an eighth of it.
 const LEASE_MESSAGE_BYTES: usize = 64 << 10;
 
+/// Most bytes of a request to `LessonService`: a timetable takes effect whole, or not at all.
+const LESSON_MESSAGE_BYTES: usize = 32 << 20;
 /// Most bytes of a call's metadata. One caller could make the node keep 64 MiB with HTTP/2's default.
 const MAX_HEADER_BYTES: u32 = 16 << 10;
 /// Most calls that a caller may cancel before this node has looked at them. With the default of 20, a node that was
@@ -115,12 +118,16 @@ async fn run(
     let restarts = RestartServiceServer::new(Restarts(context.clone()))
         .max_decoding_message_size(LEASE_MESSAGE_BYTES.min(message_bytes));
     let budget = BudgetServiceServer::new(Budget(context.clone()));
+    let lessons = LessonServiceServer::new(Lessons(context.clone()))
+        .max_decoding_message_size(LESSON_MESSAGE_BYTES);
     let gossip = GossipServiceServer::new(context.gossip.clone());
     let copies = HistoryCopyServiceServer::new(HistoryCopies(context.clone()));
     let maintenance = MaintenanceServiceServer::new(Maintenance(context.clone(), places.clone()));
     let cluster = ClusterServiceServer::new(Cluster(context.clone()));
     let others = Routes::default()
         .add_service(restarts)
+        // Only a caller with a role can make the node read that much.
+        .add_service(InterceptedService::new(lessons, readers.clone()))
         .add_service(budget.max_decoding_message_size(message_bytes))
         .add_service(cluster.max_decoding_message_size(message_bytes))
         .add_service(maintenance.max_decoding_message_size(message_bytes))

@@ -33,7 +33,7 @@ ends = "9:00"
 "#;
 
 /// Runs a command. An underscore stands for a space within a word.
-fn run(cluster: &Cluster, caller: &str, line: &str) -> Ran {
+pub fn run(cluster: &Cluster, caller: &str, line: &str) -> Ran {
     let words = Vec::from_iter(line.split(' ').map(|it| it.replace('_', " ")));
     let words = Vec::from_iter(words.iter().map(String::as_str));
     match caller {
@@ -43,7 +43,7 @@ fn run(cluster: &Cluster, caller: &str, line: &str) -> Ran {
 }
 
 /// Each region has an operator of its name.
-async fn with_operators() -> Cluster {
+pub async fn with_operators() -> Cluster {
     let cluster = Cluster::start_secure(1).await;
     for name in ["bretagne", "corse"] {
         cluster.new_cert(&[name]);

@@ -20,6 +20,7 @@ mod emergencies;
 mod export;
 mod history;
 mod hosts;
+mod lessons;
 mod migrate;
 mod nodes;
 mod periods;

@@ -273,7 +273,7 @@ async fn modes_apply_to_a_pool_or_a_region() {
         lifted.contains("has no limit (before: a capacity of 350 slots);"),
         "{lifted}"
     );
-    capacity("350", &[]);
+    capacity("800", &[]);
 
     let revision = cluster.json(&["pool", "list"])["revision"].clone();
     let refused: [(&[&str], i32, &str); 14] = [

@@ -33,6 +33,36 @@ pub(crate) fn checksum(request: &impl Serialize) -> u32 {
     crc32c::crc32c(&append(Vec::new(), request))
 }
 
+/// A large value that seldom changes. A snapshot only copies its bytes.
+#[derive(Clone, PartialEq, Eq, Deserialize)]
+pub(crate) struct Encoded(std::sync::Arc<[u8]>);
+
+impl Encoded {
+    pub fn new(value: &impl Serialize) -> Self {
+        Self(append(Vec::new(), value).into())
+    }
+
+    pub fn value<'a, T: Deserialize<'a>>(&'a self) -> Result<T, String> {
+        Ok(take(&self.0)?.0)
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+}
+
+impl Serialize for Encoded {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&self.0)
+    }
+}
+
+impl std::fmt::Debug for Encoded {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} bytes", self.len())
+    }
+}
+
 /// Why bytes can't be read as a batch or snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {

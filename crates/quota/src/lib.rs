@@ -39,6 +39,7 @@
 //! | `plan` | the operator's side: the edits for a file or a command, and the limit that binds |
 //! | `state` | the whole state with the access list and the audit trail, and what happens as time passes |
 //! | `budget` | pools and regions, sharing, reserves, modes, calendars, passes |
+//! | `lessons` | a region's lessons, and who has come to them |
 //! | `leases`, `admission` | leases and their holders; queues, class priority, walk-in, token claims |
 //! | `messages` | commands, replies, settings and schedules, with the checks of their fields |
 //!
@@ -63,6 +64,7 @@ mod forecast;
 mod hand_out;
 mod index;
 mod leases;
+mod lessons;
 pub mod limits;
 mod messages;
 mod plan;
@@ -77,9 +79,10 @@ pub use budget::calendar::Scheduled;
 pub use budget::sharing::{RegionRequest, share};
 pub use budget::shortage::{LimitedBy, Shortage};
 pub use codec::DecodeError;
-pub use forecast::{Forecast, Outlook, PastDays};
+pub use forecast::{Forecast, Outlook, PastDays, Turnover};
 pub use index::{CallerId, LeaseId};
 pub use leases::LOST_CLUSTER;
+pub use lessons::table::Lessons;
 pub use messages::audit::{AuditEvent, AuditRecord, Subject};
 pub use messages::batch::{EncodeError, LogEntry};
 pub use messages::call::{Origin, Proposal};
@@ -90,6 +93,10 @@ pub use messages::command::{
 pub use messages::fence::{Fence, ListedFence, RenewFenced};
 pub use messages::forecast::{ClassForecast, ExpectedEntry, RegionForecast, Wait};
 pub use messages::gate::{Directory, GateReport, ListedGate};
+pub use messages::lessons::{
+    Attend, Attendance, FollowLessons, Lesson, LessonChanges, LessonCode, LessonEdit, SetLessons,
+    Turnout,
+};
 pub use messages::queue_report::{
     Bucket, ClassCount, KEPT_BY_CLAIMER, PassCount, PortalAnswers, QueueReport, TokenClaim, issuer,
 };
@@ -115,6 +122,7 @@ pub use messages::settings::pass::{Pass, PassStatus};
 pub use messages::settings::portal::PortalSettings;
 pub use messages::settings::region::{Booking, EditRegion, RegionSetting, RegionSettings};
 pub use messages::settings::rules::{Class, ClassPriority, Mode, Reclaim, Rules, SessionRules};
+pub use messages::settings::seated::{seated_class, twin_of};
 pub use messages::settings::set::{Layer, Set};
 pub use messages::settings::setting::{Declaration, Kind, Setting, Settings, Unit, Words};
 pub use messages::settings::value::Value;
@@ -128,6 +136,7 @@ pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::hosts::HostView;
 pub use view::layers::ModeLayers;
 pub use view::leases::{LeasePhase, LeaseView};
+pub use view::lessons::{RegionLessons, Turnouts};
 pub use view::overrides::{OverrideView, RateOverride};
 pub use view::plans::RegionUsers;
 pub use view::pools::{EntryView, PoolView, PortalView, RegionView, ReserveView};

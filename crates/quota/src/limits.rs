@@ -172,3 +172,19 @@ pub const NEW_USERS_PER_MINUTE: RangeInclusive<u64> = 1..=100_000_000;
 
 /// Most hosts of one pool.
 pub const MAX_HOSTS: usize = 256;
+
+/// Most lessons of a region's own operators. The operators of all regions have as many there.
+pub const MAX_LESSONS: usize = 25_000;
+/// In a pool with few regions, each gets its part of this many instead.
+pub const POOL_LESSONS: usize = 250_000;
+/// Most edits in one [`SetLessons`](crate::SetLessons).
+pub const MAX_LESSON_EDITS: usize = 1_024;
+/// How long the cluster keeps the turnout of a lesson, in seconds.
+pub const KEEP_TURNOUTS_S: i64 = 30 * 24 * 60 * 60;
+/// Most bytes of a region's turnouts. The oldest make room for new ones.
+pub const MAX_TURNOUT_BYTES: usize = 4 << 20;
+
+/// Returns the most lessons of each region, in a pool with this many.
+pub fn lesson_room(regions: usize) -> usize {
+    MAX_LESSONS.max(POOL_LESSONS / regions.max(1))
+}

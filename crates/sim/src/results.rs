@@ -269,7 +269,16 @@ impl Results {
     ) -> Self {
         let meter = &run.meter;
         let all = sum_waits(&meter.waits);
-        let by_class = scenario.class.iter().zip(&meter.waits);
+        let pupils = scenario
+            .lessons
+            .as_ref()
+            .and_then(|_| scenario.classes().pop().zip(meter.waits.last()));
+        let by_class = scenario
+            .class
+            .iter()
+            .cloned()
+            .zip(&meter.waits)
+            .chain(pupils);
         let users: Vec<u64> = users_by_region(run);
         let mean_wait_s: Vec<f64> = (meter.waited.iter().zip(&users))
             .map(|(&tenths, &users)| tenths as f64 / 10.0 / users.max(1) as f64)
@@ -288,7 +297,7 @@ impl Results {
             wait_p90_s: percentile(&all, 0.9),
             wait_p99_s: percentile(&all, 0.99),
             wait_p90_s_by_class: by_class
-                .map(|(class, waits)| (class.name.clone(), percentile(waits, 0.9)))
+                .map(|(class, waits)| (class.name, percentile(waits, 0.9)))
                 .collect(),
             inversions_per_million: ratio(
                 meter.inversions as f64 * 1e6,

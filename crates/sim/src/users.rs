@@ -180,6 +180,13 @@ fn arrival(
             drawn < 0.0
         })
         .unwrap_or(0);
+    if let Some(lessons) = scenario
+        .lessons
+        .as_ref()
+        .filter(|_| class + 1 == classes.len())
+    {
+        return (lessons.arrival_s(scenario, rng), class);
+    }
     let arrivals = &scenario.arrivals;
     if rng.f64() < arrivals.strays {
         let length = scenario.to.seconds - scenario.from.seconds;

@@ -149,3 +149,21 @@ fn file_with_regions_of_its_own_inherits_no_lending() {
     assert_eq!(load("slow-portals.toml", 1.0).lending, Lending::default());
     assert_eq!(load("capacity-cut.toml", 1.0).lending.booked.len(), 2);
 }
+
+#[test]
+#[ignore = "long: replays a whole day"]
+fn lessons_get_in_within_a_minute_and_leave_few_slots_idle() {
+    let run = replay(&load("school-day.toml", 1.0), 1, PolicyKind::Preau);
+    let pupils_s = run.wait_p90_s_by_class["everyone (with code)"];
+    assert!(
+        pupils_s < 60.0 && run.wait_p90_s > 600.0,
+        "{pupils_s}, {}",
+        run.wait_p90_s
+    );
+    assert!(
+        run.utilisation_while_waiting >= 0.95,
+        "{}",
+        run.utilisation_while_waiting
+    );
+    assert_eq!((run.lost, run.max_over_budget), (0, 0));
+}

@@ -7,6 +7,7 @@
 
 mod classes;
 mod layers;
+mod lessons;
 mod sets;
 
 use std::collections::HashSet;
@@ -16,7 +17,8 @@ use std::path::PathBuf;
 
 use quota::{CallerId, Command, Edit, LeaseId, LogEntry, State};
 
-const NAMES: [&str; 14] = [
+const NAMES: [&str; 15] = [
+    "lessons",
     "access",
     "allocator",
     "allowances",
@@ -119,6 +121,7 @@ fn stories_of_the_newest_version_are_recorded() {
     let stories = [
         ("classes", classes::story(), classes::tail()),
         ("layers", layers::story(), layers::tail()),
+        ("lessons", lessons::story(), lessons::tail()),
         ("sets", sets::story(), sets::tail()),
     ];
     for (name, story, tail) in stories {
@@ -145,7 +148,7 @@ fn golden_logs_have_every_command_and_change() {
     let commands = Vec::from_iter(proposals.map(|it| it.command));
     assert_eq!(
         HashSet::<_>::from_iter(commands.iter().map(discriminant)).len(),
-        15
+        18
     );
     let edits = commands.iter().filter_map(|command| match command {
         Command::EditBudget(request) => Some(&request.changes),

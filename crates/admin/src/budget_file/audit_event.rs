@@ -119,6 +119,7 @@ impl Event {
                 }
                 event
             }
+            Some(Recorded::LessonsChanged(it)) => Self::lessons(&it),
             Some(Recorded::LongChange(change)) => Self::long_change(change.setting),
             Some(Recorded::CalendarEntryRun(run)) => {
                 let mut event = Self::changed(run.before, run.after);
@@ -207,6 +208,44 @@ impl Event {
             ..event
         }
         .until(after.layer.until_s())
+    }
+
+    fn lessons(it: &v1::LessonsChanged) -> Self {
+        let counts = [
+            ("added", it.added),
+            ("changed", it.changed),
+            ("removed", it.removed),
+        ];
+        let counts = Vec::from_iter(
+            counts
+                .into_iter()
+                .filter(|it| it.1 > 0)
+                .map(|it| (it.0, u64::from(it.1))),
+        );
+        let more = if counts.iter().map(|it| it.1).sum::<u64>() > it.names.len() as u64 {
+            ", …"
+        } else {
+            ""
+        };
+        let words =
+            Vec::from_iter(counts.iter().map(|(what, count)| {
+                format!("{} {what}", crate::output::counted(*count, "lesson"))
+            }));
+        let names = Vec::from_iter(
+            it.names
+                .iter()
+                .map(|it| format!("\"{}\"", input::echo::value(it))),
+        );
+        let what = format!("{} ({}{more})", words.join(", "), names.join(", "));
+        let fields = differences(
+            Values::new(),
+            counts.iter().map(|it| number(it.0, it.1)).collect(),
+        );
+        Self {
+            fields,
+            ..Self::about(&it.pool, &it.region, &what)
+        }
+        .titled(("cours modifiés", "lessons changed"))
     }
 
     /// Adds the end of an override.

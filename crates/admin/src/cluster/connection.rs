@@ -89,6 +89,14 @@ impl Cluster {
         Self { timeout, ..self }
     }
 
+    /// Returns the same connection for a call that takes long on any link.
+    pub(crate) fn with_longest_timeout(self) -> Self {
+        Self {
+            timeout: self.longest,
+            ..self
+        }
+    }
+
     /// Makes a call on a node that can answer it. `f` makes one attempt, and may run several times.
     pub(crate) async fn call<T, F, Fut>(&self, f: F) -> Result<T, Failure>
     where

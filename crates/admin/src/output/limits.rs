@@ -28,7 +28,9 @@ pub struct RegionLimits {
     pub shortage: Option<Shortage>,
     /// The bookings for classes that claim slots now.
     pub class_bookings: Vec<ClassBooking>,
-    /// Slots that are set aside for them.
+    /// Slots that lessons need now.
+    pub for_lessons: u64,
+    /// Slots that are set aside for both.
     pub for_classes: u64,
     /// The limit that its users wait for, or else its lowest one.
     pub binding: Option<Binding>,
@@ -63,6 +65,19 @@ impl From<(String, quota::ClassSlots)> for ClassBooking {
 impl RegionLimits {
     /// Says which slots its other users can't have, because classes have booked them.
     pub(crate) fn class_slots_text(&self) -> Option<String> {
+        let lessons = (self.for_lessons > 0).then(|| {
+            format!(
+                "its lessons keep {} for their pupils",
+                counted(self.for_lessons, "slot")
+            )
+        });
+        self.bookings_text()
+            .into_iter()
+            .chain(lessons)
+            .reduce(|all, it| format!("{all}; {it}"))
+    }
+
+    fn bookings_text(&self) -> Option<String> {
         let unused = self.class_bookings.iter().filter(|it| it.used < it.slots);
         let until = zoned_text(unused.clone().map(|it| it.ends_unix_s).max()?);
         let begins_s = unused.clone().map(|it| it.begins_unix_s).min()?;
@@ -142,7 +157,18 @@ impl From<v1::RegionDetails> for RegionLimits {
             desired: it.desired,
             bookings: settings.bookings,
             shortage: it.shortage.map(Into::into),
-            class_bookings: settings.class_slots.into_iter().map(Into::into).collect(),
+            for_lessons: settings
+                .class_slots
+                .values()
+                .filter(|it| quota::twin_of(&it.class).is_some())
+                .map(|it| it.unused())
+                .sum(),
+            class_bookings: settings
+                .class_slots
+                .into_iter()
+                .filter(|it| quota::twin_of(&it.0).is_none())
+                .map(Into::into)
+                .collect(),
             for_classes: it.for_classes,
             binding: None,
         }

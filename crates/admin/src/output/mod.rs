@@ -1,6 +1,7 @@
 //! Everything that commands print: tables for people, JSON for programs.
 
 pub mod binding;
+pub mod cell;
 pub mod hosts;
 pub mod layers;
 pub mod limits;

@@ -370,6 +370,7 @@ impl From<v1::Rules> for Rules {
             classes: rules
                 .classes
                 .into_iter()
+                .filter(|it| quota::twin_of(&it.name).is_none())
                 .filter_map(v1::Class::known)
                 .map(Class)
                 .collect(),

@@ -43,7 +43,7 @@ impl SharedQueue {
     pub(crate) fn has_passes(&self, unix_s: i64) -> bool {
         let inner = self.lock();
         let mut passes = inner.rules.passes.iter();
-        passes.any(|known| unix_s < known.pass.until_s)
+        passes.any(|known| unix_s < known.pass.until_s) || inner.rules.has_lessons()
     }
 
     fn read_pass(&self, proof: &str) -> Option<u64> {

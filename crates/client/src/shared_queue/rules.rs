@@ -27,6 +27,13 @@ impl KnownRules {
         u8::try_from(at).ok()
     }
 
+    /// Whether the pool has had lessons. Only the leader knows their codes.
+    pub fn has_lessons(&self) -> bool {
+        self.classes
+            .iter()
+            .any(|it| quota::twin_of(&it.0).is_some())
+    }
+
     /// Returns the pass whose code has this hash.
     pub(crate) fn pass(&mut self, code_hash: u64) -> Option<&mut PassStatus> {
         let mut passes = self.passes.iter_mut();

@@ -29,7 +29,7 @@ impl PassCode {
 
     /// Reads a code that a user typed: in capitals or not, with any separators, and with O for 0, and I or L for 1. Returns
     /// `None` if it can't be a code.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let typed = text.chars().filter(|char| char.is_alphanumeric());
         let read = |char: char| {
             let char = match char.to_ascii_uppercase() {

@@ -34,9 +34,9 @@ pub fn add_class_bookings(
         let all = region.known_settings().class_slots.into_iter();
         all.map(|it| (region.name.clone(), ClassBooking::from(it)))
     });
-    let in_period = ended
-        .chain(running)
-        .filter(|(_, it)| it.has_begun && it.begins_unix_s < until_s);
+    let in_period = ended.chain(running).filter(|(_, it)| {
+        it.has_begun && it.begins_unix_s < until_s && quota::twin_of(&it.booking).is_none()
+    });
     // If an operator has changed a booking while it lasted, its last figures count.
     let key = |region, it: &ClassBooking| (it.begins_unix_s, it.booking.clone(), region);
     let latest = BTreeMap::from_iter(in_period.map(|(region, it)| (key(region, &it), it)));

@@ -1,5 +1,6 @@
 //! The report as an HTML page.
 
+use admin::lessons::Occurrence;
 use askama::Template;
 use jiff::Timestamp;
 
@@ -20,6 +21,7 @@ struct Page<'a> {
     charts: Charts,
     /// Each with its chart.
     sharing: Vec<(&'a Shared, Option<String>)>,
+    lessons: &'a [Occurrence],
     /// `None` if the caller may not see them.
     events: Option<&'a [Event]>,
 }
@@ -32,6 +34,17 @@ impl Page<'_> {
 
     fn number(&self, number: &u64) -> String {
         self.language.number(*number)
+    }
+
+    fn count(&self, count: &u32) -> String {
+        self.language.number((*count).into())
+    }
+
+    /// Formats a wait that may be missing.
+    fn seconds(&self, seconds: &Option<u64>) -> String {
+        seconds.map_or("–".into(), |it| {
+            format!("{}\u{a0}s", self.language.number(it))
+        })
     }
 
     fn minutes(&self, seconds: &u64) -> String {
@@ -175,7 +188,7 @@ impl Page<'_> {
 /// Returns the page. The error says why a chart or the page can't be made.
 pub fn html(
     figures: &Figures,
-    sharing: &[Shared],
+    (sharing, lessons): (&[Shared], &[Occurrence]),
     events: Option<&[Event]>,
     language: Language,
 ) -> Result<String, String> {
@@ -191,6 +204,7 @@ pub fn html(
         figures,
         charts: charts.map_err(|e| failed(&e))?,
         sharing: sharing.collect::<Result<_, _>>().map_err(|e| failed(&e))?,
+        lessons,
         events,
     };
     let html = page.render().map_err(|e| failed(&e))?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
+use admin::output::cell::as_text;
 use admin::output::thousands;
 use api::v1;
 use jiff::Timestamp;
@@ -28,8 +29,6 @@ const HEADINGS: [(&str, &str); 13] = [
     ("fuseau horaire", "time_zone"),
     ("heure UTC", "utc_time"),
 ];
-/// Beginnings of the months' names.
-const MONTHS: &str = "jan fev feb mar avr apr mai may jui jun jul aou aug sep oct nov dec";
 
 /// Rows of a sheet in Excel and LibreOffice Calc. Both drop all further rows.
 const SHEET_ROWS: u64 = 1 << 20;
@@ -155,32 +154,6 @@ impl<W: Write> Spreadsheet<W> {
         self.write_open()?;
         self.file.flush()
     }
-}
-
-/// Puts an apostrophe before a name that a spreadsheet would take for a formula, number or date.
-fn as_text(name: &str) -> String {
-    let has_digit = name.contains(|it: char| it.is_ascii_digit());
-    let is_date = |plain: String| MONTHS.split(' ').any(|it| plain.starts_with(it));
-    let is_value = name.starts_with(|it: char| !it.is_alphabetic())
-        || ["true", "false", "vrai", "faux"]
-            .iter()
-            .any(|it| name.eq_ignore_ascii_case(it))
-        || has_digit
-            .then(|| input::name::plain(name))
-            .is_some_and(is_date);
-    let mut text = String::from(if is_value { "'" } else { "" });
-    // A spreadsheet of the other language begins a new cell after its own separator.
-    for (nth, part) in name.split_inclusive([',', ';']).enumerate() {
-        if nth > 0
-            && part
-                .trim_start_matches([' ', '"'])
-                .starts_with(['=', '+', '-', '@'])
-        {
-            text.push('\'');
-        }
-        text += part;
-    }
-    text
 }
 
 #[cfg(test)]

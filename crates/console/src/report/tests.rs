@@ -116,14 +116,14 @@ fn the_page_escapes_what_people_wrote_and_speaks_both_languages() {
         let of_others = events(&trail, ("exam", false), language);
         assert_eq!(of_others, []);
         let events = events(&trail, ("ent", false), language);
-        let html = page::html(&figures, &[], Some(&events), language).expect("a page");
+        let html = page::html(&figures, (&[], &[]), Some(&events), language).expect("a page");
         assert!(html.contains(expected), "{html}");
         assert!(!html.contains("normandie"), "{html}");
         assert!(
             !html.contains("<script>") && !html.contains("<b>panne"),
             "{html}"
         );
-        assert!(page::html(&figures, &[], None, language).is_ok());
+        assert!(page::html(&figures, (&[], &[]), None, language).is_ok());
     }
 }
 
@@ -209,7 +209,7 @@ fn pause(region: &str, reason: &str) -> Change {
 fn page_of(recorded: &[v1::PoolMinute], language: Language) -> String {
     let html = page::html(
         &Figures::new("ent", (0, 180), recorded),
-        &[],
+        (&[], &[]),
         Some(&[]),
         language,
     );
@@ -384,7 +384,7 @@ fn no_comment_changes_the_direction_of_the_text() {
         ..record(0, None, pause("", &format!("pan{marks}ne")))
     }];
     let events = events(&trail, ("ent", false), Language::Fr);
-    let html = page::html(&Figures::default(), &[], Some(&events), Language::Fr).unwrap();
+    let html = page::html(&Figures::default(), (&[], &[]), Some(&events), Language::Fr).unwrap();
     for word in ["marie", "urgent", "panne"] {
         assert!(html.contains(word), "{word}: {html}");
     }
@@ -393,7 +393,7 @@ fn no_comment_changes_the_direction_of_the_text() {
 #[test]
 fn the_title_names_the_first_and_the_last_day() {
     let figures = Figures::new("ent", (15 * 86_400, 45 * 86_400), &[]);
-    let html = page::html(&figures, &[], None, Language::En).unwrap();
+    let html = page::html(&figures, (&[], &[]), None, Language::En).unwrap();
     let title = html.lines().find(|line| line.starts_with("<h1>")).unwrap();
     assert!(
         title.contains("January") && title.contains("February"),

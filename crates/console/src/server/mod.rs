@@ -9,6 +9,7 @@ mod access;
 mod change;
 mod demo;
 mod feed;
+mod lessons;
 mod marks;
 mod routes;
 #[cfg(test)]

@@ -17,6 +17,7 @@ use tokio::task::spawn_blocking;
 use super::access::{Access, guard};
 use super::change::{Forecast, Order};
 use super::feed::Feed;
+use super::lessons::{Coming, Filter};
 use super::timeline::Lines;
 
 /// Largest request, in bytes. A change is far smaller.
@@ -35,6 +36,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("lines.js", JS, include_str!("page/lines.js")),
     ("portal.js", JS, include_str!("page/portal.js")),
     ("hosts.js", JS, include_str!("page/hosts.js")),
+    ("lessons.js", JS, include_str!("page/lessons.js")),
     ("week.js", JS, include_str!("page/week.js")),
     ("scale.js", JS, include_str!("page/scale.js")),
     ("change.js", JS, include_str!("page/change.js")),
@@ -73,6 +75,7 @@ pub fn router(access: Access, feed: Arc<Feed>, restriction: Restriction) -> Rout
         )
         .route("/api/picture", get(picture))
         .route("/api/lines", get(lines))
+        .route("/api/lessons", get(lessons))
         .route("/api/forecast", post(forecast))
         .route("/api/change", post(change).layer(Extension(restriction)))
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES))
@@ -98,6 +101,13 @@ async fn picture(State(feed): State<Arc<Feed>>) -> Result<Response, Failed> {
 
 async fn lines(State(feed): State<Arc<Feed>>, Query(shown): Query<Shown>) -> Json<Lines> {
     Json(feed.lines(&shown.pool, shown.region.as_deref()).await)
+}
+
+async fn lessons(
+    State(feed): State<Arc<Feed>>,
+    Query(filter): Query<Filter>,
+) -> Result<Json<Coming>, Failed> {
+    Ok(Json(filter.read(&feed.cluster).await?))
 }
 
 async fn forecast(

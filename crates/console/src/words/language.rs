@@ -55,6 +55,7 @@ impl Language {
             "teachers" => "enseignants",
             "pupils" => "élèves",
             "lessons" => "cours",
+            "lessons (with code)" => "cours (avec code)",
             "exam" | "exams" => "candidats aux examens",
             "candidates" => "candidats",
             "ecoles" => "écoles",

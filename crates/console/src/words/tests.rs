@@ -193,6 +193,13 @@ fn samples() -> Vec<Event> {
         Members::LeadershipOffered(1),
         Members::NewLeader(1),
     ];
+    events.push(Event::LessonsChanged(v1::LessonsChanged {
+        pool: "ent".into(),
+        region: "corse".into(),
+        added: 2,
+        names: vec!["latin".into()],
+        ..Default::default()
+    }));
     events.extend(members.map(|change| {
         Event::MembersChanged(v1::MembersChanged {
             change: Some(change),

@@ -83,6 +83,13 @@ pub fn statuses() -> Vec<(&'static str, UserStatus)> {
         ("waiting-pass", with_pass(PassForm::Link)),
         ("waiting-code", with_pass(PassForm::Field)),
         ("waiting-wrong-code", with_pass(PassForm::Wrong)),
+        (
+            "waiting-early-code",
+            with_pass(PassForm::Early(1_804_579_080)),
+        ),
+        ("waiting-ended-code", with_pass(PassForm::Over)),
+        ("waiting-full-lesson", with_pass(PassForm::Full)),
+        ("waiting-unchecked-code", with_pass(PassForm::Unchecked)),
         ("checking", polls(State::Checking, 1)),
         (
             "working",

@@ -93,6 +93,7 @@ pub struct Admission {
     unseen: UnseenPlaces,
     hints: Hints,
     devices: deciding::devices::Devices,
+    pub lessons: deciding::lessons::Lessons,
     lender: Lender,
     grace: Grace,
     /// Set if the gate blocks nothing.
@@ -188,6 +189,7 @@ impl Admission {
             unseen: UnseenPlaces::default(),
             hints: Hints::default(),
             devices: deciding::devices::Devices::default(),
+            lessons: Default::default(),
             lender: Lender::default(),
             grace: Grace { page_s, work_s },
             observer: config.observe.then(|| Observer::new(config.trial)),

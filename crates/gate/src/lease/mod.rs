@@ -38,6 +38,7 @@ pub async fn keep(
     lease_file: Option<LeaseFile>,
     stop: CancellationToken,
 ) {
+    room.admission.lessons.connect(&config, nodes.clone());
     let address = room
         .region
         .is_shared()

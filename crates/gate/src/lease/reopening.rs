@@ -75,7 +75,7 @@ fn openings(pool: &v1::Pool, region: &str, modes: &Modes) -> Openings {
         .and_then(|status| status.rules.as_ref());
     let name = |class: u8| {
         let class = rules?.classes.get(usize::from(class))?;
-        Some(class.name.as_str())
+        Some(quota::twin_of(&class.name).unwrap_or(&class.name))
     };
     let classes = modes.classes.iter().map(|own| own.class);
     Openings {

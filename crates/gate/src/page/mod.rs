@@ -27,6 +27,7 @@ use crate::user_status::{PassForm, State, UserStatus};
 use assets::{Assets, minified};
 use logo::read_logo;
 use messages::KeptTexts;
+pub(crate) use pass::RefusedCode;
 use status_text::Translator;
 use text_files::TextsError;
 use texts::{Language, Texts};
@@ -299,7 +300,7 @@ impl Page {
             }),
             reload_in_s: status.ask_in_s.map(|ask| match status.pass_form {
                 // A reload would delete what the user is typing.
-                Some(PassForm::Field | PassForm::Wrong) => self.kept_s(),
+                Some(form) if form != PassForm::Link => self.kept_s(),
                 _ => ask.max(self.min_reload_s()),
             }),
             address: here(state, to, &[("lang", &lang)]),
@@ -323,10 +324,7 @@ impl Page {
                 field: (form != PassForm::Link).then(|| PassField {
                     label: text("pass-code"),
                     button: text("pass-use"),
-                    error: match form {
-                        PassForm::Wrong => text("pass-wrong"),
-                        PassForm::Link | PassForm::Field => String::new(),
-                    },
+                    error: self.translator(language).code_problem(form),
                 }),
             }),
             leave: leave(state).map(|ids| LeaveButton {

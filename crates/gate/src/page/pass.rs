@@ -4,6 +4,9 @@ use askama::Template;
 
 use super::Page;
 use super::texts::Language;
+use crate::responses::ENTER_PATH;
+use crate::return_path::address;
+use crate::user_status::PassForm;
 
 #[derive(Template)]
 #[template(path = "pass.html")]
@@ -17,13 +20,39 @@ struct PassTemplate<'a> {
     title: String,
     label: String,
     button: String,
+    code: &'a str,
+    to: &'a str,
+    error: String,
+    /// Address and text of the link that goes on without a code.
+    without: (String, String),
+}
+
+/// A lesson's code that gives no seat now.
+#[derive(Debug, Clone, Copy)]
+pub struct RefusedCode<'a> {
+    pub why: PassForm,
+    pub code: &'a str,
+    /// The path that the user wants.
+    pub to: &'a str,
 }
 
 impl Page {
     /// Returns the page that posts the code in its address. Without scripts, the user types it.
-    pub(crate) fn pass(&self, language: &Language) -> String {
+    pub(crate) fn pass(&self, language: &Language, refused: Option<RefusedCode<'_>>) -> String {
         let text = |id| self.translator(language).text(id, &[]);
+        let RefusedCode { why, code, to } = refused.unwrap_or(RefusedCode {
+            why: PassForm::Field,
+            code: "",
+            to: "/",
+        });
         let template = PassTemplate {
+            code,
+            to,
+            error: self.translator(language).code_problem(why),
+            without: (
+                address(&format!("{ENTER_PATH}?"), to, &[]),
+                text("pass-without"),
+            ),
             lang: language.tag(),
             rtl: language.is_rtl(),
             css: &self.assets.css,

@@ -7,7 +7,7 @@ use quota::Wait;
 use serde::Serialize;
 
 use super::texts::{Language, Texts};
-use crate::user_status::{State, UserStatus};
+use crate::user_status::{PassForm, State, UserStatus};
 
 /// Longest wait that a page shows, in minutes. Beyond that, it says "more than".
 const MAX_WAIT_MIN: u32 = 24 * 60;
@@ -95,8 +95,8 @@ impl Translator<'_> {
                 .map_or_else(String::new, |args| self.text("place", args)),
             wait: match state {
                 State::Waiting => self.wait(status.wait),
-                State::Before | State::NoEntry => self.opens("opens", status),
-                State::Paused => self.opens("resumes", status),
+                State::Before | State::NoEntry => self.at("opens", status.opens_unix_s),
+                State::Paused => self.at("resumes", status.opens_unix_s),
                 _ => String::new(),
             },
             left: match status.left_s {
@@ -161,10 +161,18 @@ impl Translator<'_> {
         }
     }
 
-    /// Returns when the region opens by the calendar, with the day if it isn't today.
-    fn opens(&self, id: &str, status: &UserStatus) -> String {
-        let opens = status.opens_unix_s;
-        let opens = opens.and_then(|at| Timestamp::from_second(at).ok());
+    /// Says why a code gives nothing; empty if the user has typed none.
+    pub fn code_problem(&self, form: PassForm) -> String {
+        match form {
+            PassForm::Link | PassForm::Field => String::new(),
+            PassForm::Early(unix_s) => self.at("pass-early", Some(unix_s)),
+            _ => self.text(&format!("pass-{}", form.name()), &[]),
+        }
+    }
+
+    /// Returns a text with a time, and with its day if that isn't today.
+    fn at(&self, id: &str, unix_s: Option<i64>) -> String {
+        let opens = unix_s.and_then(|at| Timestamp::from_second(at).ok());
         let Some(opens) = opens.map(|opens| self.zone.to_datetime(opens)) else {
             return String::new();
         };

@@ -153,6 +153,15 @@ fn every_built_in_text_is_used() {
     for (_, status) in statuses::statuses() {
         local.html(Some(Reference::of(1)), None, &status, language, TO);
     }
+    let why = crate::PassForm::Early(0);
+    page.pass(
+        language,
+        Some(RefusedCode {
+            why,
+            code: "",
+            to: TO,
+        }),
+    );
     let mut used = texts::USED.with_borrow(Clone::clone);
     used.insert("language-name".to_owned());
     let there: BTreeSet<String> = ids(include_str!("../../texts/fr.ftl"))

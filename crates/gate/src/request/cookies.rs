@@ -15,6 +15,8 @@ const MAX_TOKENS: usize = 3;
 
 /// The cookie with the proof of a pass has the name of the token's cookie, followed by this.
 const PASS_SUFFIX: &str = "-pass";
+/// The proof of a lesson's seat has the name of its class.
+const MAX_PROOF_CHARS: usize = 512;
 
 /// Reads and writes the cookies that keep a user's token, and the proof of a pass.
 ///
@@ -82,8 +84,8 @@ impl Cookies {
 
     /// Returns the proof of a pass in a request's cookies.
     pub(crate) fn pass(&self, headers: &HeaderMap, secure: bool) -> Option<String> {
-        values(headers, &self.pass_names[usize::from(secure)])
-            .next()
+        cookie_values(headers, &self.pass_names[usize::from(secure)])
+            .find(|it| it.len() <= MAX_PROOF_CHARS)
             .map(str::to_owned)
     }
 

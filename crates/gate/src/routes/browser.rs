@@ -10,7 +10,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use client::tokens::unverified_id;
+use client::tokens::{Kind, unverified_id};
 use front_end::queue::Step;
 use serde::Serialize;
 
@@ -18,7 +18,7 @@ use super::link;
 use super::parameters::Parameters;
 use crate::admission::{Activity, Answer, Question, Reply};
 use crate::metrics::EntryPoint;
-use crate::page::{Banner, SESSION_JS, StatusText};
+use crate::page::{Banner, RefusedCode, SESSION_JS, StatusText};
 use crate::request::{User, accepted_languages, host, is_cross_origin, is_office, is_speculation};
 use crate::responses::{
     ENTER_PATH, enter_queue, no_store, open_in_browser, refuse_speculation, repeat_request,
@@ -316,7 +316,7 @@ async fn take_pass(
 ) -> Response {
     let parameters = Parameters::read(&parts, &form);
     if parameters.code.is_none() && parts.method == Method::GET {
-        return room.pass_page(&parts.headers);
+        return room.pass_page(&parts.headers, None, None);
     }
     let user = room.user(&parts);
     let code = parameters.code.as_deref().unwrap_or_default();
@@ -337,7 +337,7 @@ async fn take_pass(
         return response;
     }
     match room.admission.take_pass(code, &user).await {
-        Some((proof, max_age_s)) => {
+        Ok((proof, max_age_s)) => {
             let mut response = parameters.see_other(ENTER_PATH, None);
             let cookies = &room.requests.load().cookies;
             let cookie = cookies.set_pass(&proof, max_age_s, user.over_https);
@@ -346,7 +346,21 @@ async fn take_pass(
             }
             response
         }
-        None => parameters.see_other(ENTER_PATH, Some(("code", PassForm::Wrong.name()))),
+        // The waiting page would send a user on without a word if the portal has room. One who has a
+        // ticket must go on polling there.
+        Err(why) if why != PassForm::Wrong && Kind::of(&user.tokens[0]) != Some(Kind::Ticket) => {
+            let language = parameters.lang.as_deref();
+            room.pass_page(
+                &parts.headers,
+                language,
+                Some(RefusedCode {
+                    why,
+                    code,
+                    to: parameters.to(),
+                }),
+            )
+        }
+        Err(why) => parameters.see_other(ENTER_PATH, Some(("code", &why.name()))),
     }
 }
 

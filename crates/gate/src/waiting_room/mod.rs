@@ -428,10 +428,15 @@ impl WaitingRoom {
     }
 
     /// Returns the page to which the link of a pass leads.
-    pub fn pass_page(&self, headers: &HeaderMap) -> Response {
+    pub fn pass_page(
+        &self,
+        headers: &HeaderMap,
+        language: Option<&str>,
+        refused: Option<crate::page::RefusedCode<'_>>,
+    ) -> Response {
         let page = self.page.load();
-        let language = page.language(None, accepted_languages(headers));
-        self.page_response(StatusCode::OK, None, page.pass(language))
+        let language = page.language(language, accepted_languages(headers));
+        self.page_response(StatusCode::OK, None, page.pass(language, refused))
     }
 
     fn page_response(&self, code: StatusCode, ask_in_s: Option<u32>, html: String) -> Response {

@@ -7,7 +7,7 @@ use tonic::codegen::http;
 use super::identity::Identity;
 
 /// The calls of `preau status`, `doctor` and `export`. Any other one is for admins, also a new one.
-const READS: [&str; 12] = [
+const READS: [&str; 13] = [
     "/grpc.health.v1.Health/Check",
     "/grpc.health.v1.Health/Watch",
     "/preau.v1.BudgetService/ListAccess",
@@ -16,6 +16,7 @@ const READS: [&str; 12] = [
     "/preau.v1.BudgetService/ListRevisions",
     "/preau.v1.BudgetService/ListPools",
     "/preau.v1.ClusterService/Status",
+    "/preau.v1.LessonService/ListLessons",
     "/preau.v1.MaintenanceService/CheckCertificates",
     "/preau.v1.MaintenanceService/DescribeHistory",
     "/preau.v1.MaintenanceService/Diagnose",

@@ -26,12 +26,13 @@ const MAX_ROUNDS: usize = 8;
 pub(crate) struct Keeper(Arc<Mutex<Option<Waiting>>>);
 
 /// Follows the calendars while this node leads. Runs until the node stops.
-pub(crate) async fn apply_calendars(replica: Replica, keeper: Keeper) {
+pub(crate) async fn apply_calendars(replica: Replica, keeper: Keeper, lessons: super::Planner) {
     let mut look = interval(LOOK_EVERY);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         look.tick().await;
         keeper.look(&replica).await;
+        lessons.tick(&replica).await;
     }
 }
 

@@ -46,6 +46,7 @@ pub(crate) fn check_fit(
     now_s: i64,
 ) -> Result<(), Refusal> {
     check_new(request, after, now_s)?;
+    check_hours(request, after, now_s)?;
     for pool in before {
         let after = after.timetable(&pool.pool);
         // Release 0.6.0 may have stored one that doesn't fit.
@@ -87,6 +88,54 @@ fn check_new(request: &EditBudget, after: &State, now_s: i64) -> Result<(), Refu
         }
     }
     Ok(())
+}
+
+/// Refuses an operator's booking for a class that the calendar keeps out at its time.
+fn check_hours(request: &EditBudget, after: &State, now_s: i64) -> Result<(), Refusal> {
+    // A request with more is an undo or an old export, which must not depend on today's hours.
+    let [
+        Edit::Region(EditRegion {
+            pool,
+            region,
+            setting: RegionSetting::Booking(it),
+        }),
+    ] = &request.changes[..]
+    else {
+        return Ok(());
+    };
+    let (Some(class), Some(timetable)) = (
+        it.class.as_ref().filter(|_| it.stays()),
+        after.timetable(pool),
+    ) else {
+        return Ok(());
+    };
+    let mut regions = after.lessons(pool).into_iter().zip(&timetable.regions);
+    let refusal = regions
+        .find(|it| it.1.name == *region)
+        .and_then(|(now, own)| {
+            let calendar = calendar::Calendar::of(&timetable);
+            let hours = calendar::lessons::Hours::new(
+                (&timetable, &calendar),
+                region,
+                now.is_closed,
+                now_s,
+            );
+            hours.refusal(
+                (
+                    &calendar::Rule::of(&it.when, own.zone.as_deref())?,
+                    it.duration_s,
+                ),
+                &class.name,
+                now_s,
+            )
+        });
+    refusal.map_or(Ok(()), |why| {
+        Err(invalid(
+            &format!("booking {:?}", it.name),
+            "closed hours",
+            format!("open ones: {why}"),
+        ))
+    })
 }
 
 /// Describes the bookings that won't get their slots.

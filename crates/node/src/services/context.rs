@@ -45,6 +45,8 @@ pub(crate) struct Shared {
     pub relay: Relay,
     pub lost_cluster: LostCluster,
     pub calendars: Keeper,
+    pub lessons: crate::calendar::Planner,
+    pub lesson_changes: Mutex<()>,
     pub diagnosis: Arc<Diagnosis>,
     /// `None`: this node does not use TLS.
     pub tls: Option<api::tls::Client>,
@@ -86,6 +88,8 @@ impl Context {
             relay: Relay::default(),
             lost_cluster: LostCluster::default(),
             calendars: Keeper::default(),
+            lessons: Default::default(),
+            lesson_changes: Mutex::default(),
             tls: connector.tls.clone(),
             forwarder: Forwarder::new(connector.clone()),
             heavy_forwarder: Forwarder::new(connector),

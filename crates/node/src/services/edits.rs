@@ -133,7 +133,7 @@ fn preview(after: &State, now_s: i64) -> v1::PreviewEditsResponse {
 }
 
 /// Works on another thread, so that no renewal waits.
-async fn aside<T: Send + 'static>(
+pub(super) async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Refusal> + Send + 'static,
 ) -> Result<T, Status> {
     let done = blocking(move || Ok(work())).await;

@@ -46,6 +46,13 @@ impl GateService for Gates {
             .with_pace(answer, |it| it.renewal.as_ref()?.renew.as_ref()))
     }
 
+    async fn attend_lesson(
+        &self,
+        request: Request<v1::AttendLessonRequest>,
+    ) -> Result<Response<v1::AttendLessonResponse>, Status> {
+        self.0.at_leader(request, super::lessons::attend).await
+    }
+
     async fn report_health(
         &self,
         request: Request<v1::ReportHealthRequest>,

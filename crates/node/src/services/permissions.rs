@@ -214,6 +214,7 @@ impl Context {
                 | Command::RemoveHolder(_)
                 | Command::RecordMembers(_)
                 | Command::Restore(_)
+                | Command::SetLessons(_)
         );
         let origin = is_operators.then(|| {
             let address = caller.address.map(|address| address.to_string());

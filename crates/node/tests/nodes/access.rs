@@ -16,6 +16,7 @@ use api::v1::gossip_service_client::GossipServiceClient as Gossip;
 use api::v1::history_copy_service_client::HistoryCopyServiceClient as Copies;
 use api::v1::hold_request::Request as Held;
 use api::v1::lease_service_client::LeaseServiceClient as Leases;
+use api::v1::lesson_service_client::LessonServiceClient as Lessons;
 use api::v1::maintenance_service_client::MaintenanceServiceClient as Repair;
 use api::v1::peer_service_client::PeerServiceClient as Peers;
 use api::v1::restart_service_client::RestartServiceClient as Restarts;
@@ -99,6 +100,7 @@ fn rows(lease_id: u64) -> Vec<Row> {
     let gate = v1::RenewGateRequest { address: "http://gate:80".into(), ..gate };
     let fenced = v1::RenewFencedRequest { renewal: Some(gate.clone()), fence: None };
     let health = |region: &str| v1::ReportHealthRequest { pool: "ent".into(), region: region.into(), holder: "h".into(), ..Default::default() };
+    let attend = |region: &str| v1::AttendLessonRequest { pool: "ent".into(), region: region.into(), ..Default::default() };
     let seen = v1::CheckCertificatesRequest::default();
     let history = v1::DescribeHistoryRequest::default();
     let (days, frames) = (v1::ListDaysRequest::default(), v1::ReadFramesRequest::default());
@@ -136,6 +138,10 @@ fn rows(lease_id: u64) -> Vec<Row> {
         row!(Gates.renew_fenced(fenced), "GateService/RenewFenced", "--x----"),
         row!(Gates.report_health(health("normandie")), "GateService/ReportHealth", "--x----"),
         row!(Gates.report_health(health("bretagne")), "GateService/ReportHealth", "-------"),
+        row!(Gates.attend_lesson(attend("normandie")), "GateService/AttendLesson", "--x----"),
+        row!(Gates.attend_lesson(attend("bretagne")), "GateService/AttendLesson", "-------"),
+        row!(Lessons.set_lessons(v1::SetLessonsRequest::default()), "LessonService/SetLessons", "---xxx-"),
+        row!(Lessons.list_lessons(v1::ListLessonsRequest::default()), "LessonService/ListLessons", "-xxxxx-"),
         row!(Leases.get_terms(terms), "LeaseService/GetTerms", "-xxxxx-"),
         row!(Leases.inspect(inspect), "LeaseService/Inspect", "-xxxxx-"),
         row!(Leases.inspect(stale), "LeaseService/Inspect", "-xxxxx-"),

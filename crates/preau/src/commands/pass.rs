@@ -3,8 +3,10 @@
 use admin::cluster::{self, Cluster, Live, Names};
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_end, whole};
+use admin::lessons;
 use admin::output::calendar::local_time;
-use admin::output::{Output, table, thousands};
+use admin::output::{Output, note, table, thousands};
+use admin::zone::now_s;
 use api::status::Reason;
 use api::v1;
 use api::v1::change::Change;
@@ -13,6 +15,8 @@ use client::tokens::PassCode;
 use quota::limits::MAX_PASS_USERS;
 use quota::{EditPool, PoolEdit};
 use serde::Serialize;
+
+use super::booking::lesson::{self, code_text};
 
 /// Give a group of users a class without a login.
 ///
@@ -33,7 +37,10 @@ enum Command {
 
 /// Create a pass, and print its code and its link.
 ///
-/// Save the code: the cluster keeps only a hash of it. Operators of some regions can add passes for one of these regions, with
+/// If the region has a booking of that name for the class, both become a lesson, as with `preau
+/// booking set --pass`. Otherwise, save the code: the cluster keeps only a hash of it.
+///
+/// Operators of some regions can add passes for one of these regions, with
 /// --region.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -105,7 +112,7 @@ struct Remove {
 }
 
 #[derive(Debug, clap::Args)]
-struct PoolArg {
+pub struct PoolArg {
     /// Name of the pool [default: the only one].
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
@@ -144,7 +151,19 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let pool = args.pool.as_deref().unwrap_or_default();
             let pool = cluster.pool_name(pool, false).await?;
             let pools = cluster.pools(&pool, false).await?.pools;
-            let passes = pools.into_iter().flat_map(passes).collect();
+            let mut passes = Vec::new();
+            for pool in pools {
+                let name = pool
+                    .status
+                    .as_ref()
+                    .map(|it| it.name.clone())
+                    .unwrap_or_default();
+                passes.extend(
+                    plain_passes(pool)
+                        .into_iter()
+                        .chain(codes_of_lessons(&cluster, &name).await?),
+                );
+            }
             output.show(&Listed { passes }, Listed::text)
         }
         Command::Remove(args) => {
@@ -154,6 +173,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             let name = names.pass(&pool, &args.name);
             let done = format!("pass {name:?} removed");
             let region = args.region.as_deref().map(|it| names.region(&pool, it));
+            if let Some(changed) = remove_code(&cluster, (&pool, region.as_deref()), &name).await? {
+                return output.show(&changed, |_| format!("{done}; its lesson stays, and `preau booking set --pass` gives it a new code"));
+            }
             let of_region = region.map(|it| EditPool::new(&pool, PoolEdit::PassesOf(Some(it))));
             let change = Change::RemovePass(v1::RemovePass { pool, name });
             let edits = of_region
@@ -180,6 +202,14 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
         false => admin::zone::in_region(zone),
     };
     let until = args.until.end_in(&zone)?;
+    if let Some(made) = complete_lesson(&cluster, args, (&pool, &region, &class)).await? {
+        return output.show(&made, |it| {
+            code_text(
+                it.code.as_deref().unwrap_or_default(),
+                it.link.as_deref().unwrap_or_default(),
+            )
+        });
+    }
     let pass = v1::Pass {
         name: args.name.clone(),
         code_hash: code.hash(),
@@ -213,20 +243,138 @@ async fn add(args: &Add, output: Output) -> Result<(), Failure> {
         },
     )?;
     until.print_reading("--until");
-    let portal = args.portal.trim_end_matches('/');
     let added = Added {
-        // Browsers don't send a fragment, so no proxy can log the code.
-        link: format!("{portal}/preau/pass#code={code}"),
+        link: lessons::link(&args.portal, &code.to_string()),
         code: code.to_string(),
         until_unix_s: pass.until_unix_s,
     };
-    output.show(&added, |added| {
-        let before = match portal {
-            "" => "the portal's address, followed by ",
-            _ => "",
-        };
-        format!("code: {}\nlink: {before}{}", added.code, added.link)
-    })
+    output.show(&added, |it| code_text(&it.code, &it.link))
+}
+
+/// Gives a code to the region's lesson or coming booking of the pass's name, if it has one.
+async fn complete_lesson(
+    cluster: &Cluster,
+    args: &Add,
+    (pool, region, class): (&str, &str, &str),
+) -> Result<Option<lesson::Made>, Failure> {
+    let live = cluster
+        .pools(pool, false)
+        .await?
+        .live()
+        .pop()
+        .unwrap_or_default();
+    let own = match &live.in_force.regions[..] {
+        [only] if region.is_empty() => Some(only),
+        _ => live.in_force.region(region),
+    };
+    let Some(own) = own.filter(|_| live.version >= 7) else {
+        return Ok(None);
+    };
+    let known = cluster
+        .lessons_named(pool, vec![own.name.clone()], &args.name)
+        .await?
+        .pop();
+    let names = own.settings.bookings.iter().map(|it| &*it.name);
+    let plain = input::name::find(&args.name, names).and_then(|it| own.settings.booking(it));
+    let booking = known
+        .map(|it| lessons::as_booking(&it.1))
+        .or(plain.cloned());
+    let booking = booking.filter(|it| {
+        it.is_regional()
+            && it.class.as_ref().is_some_and(|it| it.name == class)
+            && calendar::plan::begins(own, it, now_s()).is_some()
+    });
+    let Some(booking) = booking else {
+        return Ok(None);
+    };
+    let it = lessons::of_booking(booking, class, Some(lessons::new_code()?));
+    let made = lesson::make(cluster, (pool, own), &it, &args.portal).await?;
+    if made.code.is_none() {
+        return Err(exists(&v1::Pass {
+            name: it.name.into(),
+            region: own.name.clone(),
+            ..Default::default()
+        }));
+    }
+    note(&format!(
+        "{}; its code follows these times and slots, and not --until or --most",
+        made.done
+    ));
+    Ok(Some(made))
+}
+
+/// Takes the code from the lesson of this name, unless a pass has that name.
+async fn remove_code(
+    cluster: &Cluster,
+    (pool, region): (&str, Option<&str>),
+    name: &str,
+) -> Result<Option<cluster::Changed>, Failure> {
+    let read = cluster.pools(pool, false).await?;
+    let mut passes = read
+        .pools
+        .iter()
+        .flat_map(|it| &it.passes)
+        .filter_map(|it| it.pass.as_ref());
+    if passes.any(|it| it.name == name && region.is_none_or(|region| region == it.region)) {
+        return Ok(None);
+    }
+    let mut all = cluster
+        .lessons_named(pool, Vec::from_iter(region.map(Into::into)), name)
+        .await?;
+    all.retain(|it| it.1.code.is_some());
+    let edits =
+        Vec::from_iter(all.into_iter().map(|(region, it)| {
+            lessons::setting(&region, &quota::Lesson { code: None, ..it }, false)
+        }));
+    // Of several, the operator means the one that she may change.
+    let results = match edits.len() {
+        0 | 1 => Vec::new(),
+        _ => cluster.set_lessons(pool, edits.clone(), true).await?,
+    };
+    let is_allowed = |nth: usize| results.get(nth).is_none_or(|it| it.problem.is_empty());
+    match &Vec::from_iter(edits.into_iter().enumerate().filter(|it| is_allowed(it.0)))[..] {
+        [] => Ok(None),
+        [(_, edit)] => {
+            cluster.set_lesson(pool, edit.clone()).await?;
+            Ok(Some(cluster::Changed {
+                changed: true,
+                revision: read.revision,
+                over_capacity: Vec::new(),
+            }))
+        }
+        _ => Err(Failure::usage(format!(
+            "--region: nothing given, expected one, because several have a lesson {name:?}"
+        ))),
+    }
+}
+
+/// Returns the codes of a pool's coming lessons, as passes for their present or next time.
+async fn codes_of_lessons(cluster: &Cluster, pool: &str) -> Result<Vec<Pass>, Failure> {
+    let filter = v1::ListLessonsRequest {
+        pool: pool.into(),
+        from_unix_s: Some(now_s()),
+        ..Default::default()
+    };
+    let mut passes = Vec::new();
+    for own in cluster.lessons(&filter).await? {
+        let taken = std::collections::BTreeMap::from_iter(
+            own.turnouts.iter().map(|it| (&*it.name, it.taken)),
+        );
+        passes.extend(own.lessons.iter().filter(|it| it.code.is_some()).map(|it| {
+            Pass {
+                pool: pool.into(),
+                name: it.name.to_string(),
+                class: it.class.to_string(),
+                region: Some(own.region.clone()),
+                users: taken.get(&*it.name).copied().unwrap_or(0).into(),
+                max_users: it.seats,
+                until_unix_s: calendar::lessons::next(it, own.zone(), now_s())
+                    .unwrap_or_default()
+                    .1,
+            }
+        }));
+    }
+    Ok(passes)
 }
 
 /// Whether a region has a booking for a class.
@@ -259,7 +407,7 @@ fn exists(pass: &v1::Pass) -> Failure {
 
 impl PoolArg {
     /// Returns the pool that the operator means.
-    fn name(&self, names: &Names) -> Result<String, Failure> {
+    pub fn name(&self, names: &Names) -> Result<String, Failure> {
         if let Some(name) = &self.pool {
             return Ok(names.pool(name));
         }
@@ -273,7 +421,7 @@ impl PoolArg {
 }
 
 /// Returns the passes of a pool.
-fn passes(pool: v1::Pool) -> Vec<Pass> {
+fn plain_passes(pool: v1::Pool) -> Vec<Pass> {
     let name = pool.status.unwrap_or_default().name;
     let pass = |status: v1::PassStatus| {
         let pass = status.pass.unwrap_or_default();

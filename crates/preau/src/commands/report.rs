@@ -10,6 +10,7 @@ use admin::cluster::{self, Cluster, Minutes};
 use admin::diagnosis::history_losses;
 use admin::failure::Failure;
 use admin::flag_values::{TypedTime, parse_time};
+use admin::lessons::Occurrence;
 use admin::output::time::zoned_text;
 use admin::output::{Output, counted, stdout, warn};
 use api::v1;
@@ -84,6 +85,7 @@ struct Report {
     #[serde(flatten)]
     figures: Figures,
     sharing: Vec<Shared>,
+    lessons: Vec<Occurrence>,
 }
 
 /// The failure of a period without a recorded minute.
@@ -237,12 +239,40 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let regions = cluster.pools(&pool, true).await.unwrap_or_default().regions;
     let ended = whole_trail.unwrap_or_default();
     add_class_bookings(&mut sharing, (&pool, period.0, period.1), &ended, &regions);
+    let filter = v1::ListLessonsRequest {
+        pool,
+        regions: Vec::from_iter(region),
+        from_unix_s: Some(period.0),
+        until_unix_s: Some(period.1),
+        ..Default::default()
+    };
+    let lessons = cluster
+        .lessons(&filter)
+        .await
+        .inspect_err(|why| warn(&format!("the report lacks the lessons: {why}")));
+    let lessons = Occurrence::all(
+        lessons.unwrap_or_default(),
+        (period.0, period.1.min(Timestamp::now().as_second())),
+    );
     if let Some(path) = &args.file {
-        let page = html(&figures, &sharing, events.as_deref(), args.language);
+        let page = html(
+            &figures,
+            (&sharing, &lessons),
+            events.as_deref(),
+            args.language,
+        );
         std::fs::write(path, page.map_err(Failure::operation)?)
             .map_err(|why| unwritable(path, &why))?;
     }
-    show(args, &Report { figures, sharing }, output)
+    show(
+        args,
+        &Report {
+            figures,
+            sharing,
+            lessons,
+        },
+        output,
+    )
 }
 
 fn show(args: &Args, report: &Report, output: Output) -> Result<(), Failure> {
@@ -257,7 +287,13 @@ fn show(args: &Args, report: &Report, output: Output) -> Result<(), Failure> {
         return Ok(());
     }
     output.show(report, |it| {
-        format!("{}\n\n{}", it.figures.table(), Shared::tables(&it.sharing))
+        let lessons = (!it.lessons.is_empty()).then(|| Occurrence::table(&it.lessons));
+        Vec::from_iter(
+            [it.figures.table(), Shared::tables(&it.sharing)]
+                .into_iter()
+                .chain(lessons),
+        )
+        .join("\n\n")
     })
 }
 

@@ -8,7 +8,8 @@ use crate::markdown::{table, with_separators};
 use crate::pages::page;
 
 /// Constants that no operator or front-end can reach.
-const INTERNAL: [&str; 14] = [
+const INTERNAL: [&str; 15] = [
+    "MAX_LESSON_EDITS",
     "MAX_CALENDAR",
     "MAX_CHANGES",
     "MAX_EFFECTS",
@@ -45,14 +46,18 @@ pub fn table_of_limits() -> String {
         "Regions of a pool" MAX_REGIONS_PER_POOL;
         "Hosts of a pool" MAX_HOSTS;
         "Slots of a pool, region or lease" MAX_SLOTS;
-        "Classes of a pool" MAX_CLASSES;
+        "Classes of a pool; one that has had lessons counts twice" MAX_CLASSES;
         "Entries of a pool's calendar; `for_each_region` makes one for each region"
             MAX_CALENDAR_ENTRIES;
         "Bookings of a region" MAX_BOOKINGS;
         "Length of a booking, in seconds" BOOKING_S;
         "Periods off of one calendar entry, holidays included" MAX_EXCEPTIONS;
         "Passes of one region, and passes for a whole pool, including ended ones" MAX_PASSES;
-        "Users of one pass" MAX_PASS_USERS;
+        "Users of one pass, and seats of one lesson" MAX_PASS_USERS;
+        "Coming lessons of a region's operators, and as many of the operators of all regions" MAX_LESSONS;
+        "The same in a pool of fewer than ten regions, which share these" POOL_LESSONS;
+        "How long the report knows who came to a lesson, in seconds" KEEP_TURNOUTS_S;
+        "The same for one region, in bytes: about 90,000 lessons" MAX_TURNOUT_BYTES;
         "Front-ends of a region with a reserve of their own" MAX_RESERVES;
         "Changes in one request of an operator, which has at most 2 MiB" MAX_EDITS;
         "Requests of operators that the cluster remembers, so that a retry has no second effect" REMEMBERED_REQUESTS;

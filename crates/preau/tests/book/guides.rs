@@ -29,6 +29,8 @@ const GUIDES: &[&str] = &[
     "how-to/logins",
     "how-to/connect",
     "how-to/passes",
+    "how-to/lessons",
+    "fr/cours",
     "how-to/console",
     "how-to/emergency",
     "fr/urgence",

@@ -69,7 +69,11 @@ pub(crate) fn class_statuses<'a>(
     class: &str,
     modes: Around<'a>,
 ) -> impl Iterator<Item = &'a ModeStatus> + Clone + use<'a> {
-    modes.map(|it| it.classes.get(class)).into_iter().flatten()
+    let twin_of = crate::messages::settings::seated::twin_of(class);
+    modes
+        .map(|it| it.classes.get(class).or_else(|| it.classes.get(twin_of?)))
+        .into_iter()
+        .flatten()
 }
 
 /// The mode for all users that says when they were last closed and opened.

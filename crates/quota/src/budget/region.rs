@@ -24,6 +24,8 @@ use crate::budget::trickle::Trickle;
 use crate::index::{LeaseId, LeaseIndex};
 use crate::leases::demand_index::DemandIndex;
 use crate::leases::totals::LeaseTotals;
+use crate::lessons::register::Register;
+use crate::lessons::table::Lessons;
 use crate::messages::settings::option::RegionOptions;
 use crate::messages::settings::portal::PortalSettings;
 use crate::messages::settings::region::RegionSettings;
@@ -42,6 +44,9 @@ pub(crate) struct Region {
     pub reserves: Reserves,
     pub options: RegionOptions,
     pub settings: RegionSettings,
+    pub lessons: std::sync::Arc<Lessons>,
+    pub register: Register,
+    pub takeovers: crate::lessons::takeovers::Takeovers,
     /// The position of its host.
     pub host: Option<usize>,
 
@@ -114,6 +119,9 @@ impl Region {
             reserves: Reserves::default(),
             options: RegionOptions::default(),
             settings: RegionSettings::default(),
+            lessons: Default::default(),
+            register: Register::default(),
+            takeovers: Default::default(),
             host: None,
             trickle: Trickle::default(),
             rate: Rate::default(),

@@ -6,6 +6,7 @@ pub(crate) mod configure;
 mod fence;
 mod follow_calendar;
 mod gates;
+mod lessons;
 mod permissions;
 pub(crate) mod recover;
 mod remove_holder;
@@ -61,6 +62,9 @@ impl State {
             Command::EditBudget(edit) => self.edit_budget(author, edit, sum()),
             Command::RenewFenced(renew) => self.renew_fenced(author, renew),
             Command::FollowCalendar(follow) => self.follow_calendar(author, follow),
+            Command::SetLessons(it) => self.set_lessons(author, it),
+            Command::FollowLessons(it) => self.follow_lessons(it),
+            Command::Attend(it) => self.attend(it),
             Command::Take(take) => self.take(author.by, take, EarlierRuns::MayGoOn),
             Command::TakeOver(take) => self.take(author.by, take, EarlierRuns::HaveStopped),
             Command::Renew(renew) => self.renew(renew),
@@ -85,6 +89,9 @@ impl Command {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
             Self::FollowCalendar(it) => it.check(),
+            Self::SetLessons(it) => it.check(),
+            Self::FollowLessons(it) => it.check(),
+            Self::Attend(it) => it.check(),
             Self::RenewFenced(it) => it.fence.check().and_then(|()| it.renewal.gate.check()),
             Self::Take(take) | Self::TakeOver(take) => take.check(),
             Self::RenewGate(renew) => renew.gate.check(),

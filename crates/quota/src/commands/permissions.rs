@@ -7,7 +7,9 @@
 //! | `Return` | the owner of the lease |
 //! | `RemoveHolder` | an operator of each region in which the holder has leases or reserves |
 //! | `EditBudget` | an operator who may make each change, see `allows_change` and each setting's declaration |
-//! | `RunCalendarEntry`, `FollowCalendar` | the cluster itself, which may do everything |
+//! | `SetLessons` | an operator of the region; for a national lesson, one of all regions |
+//! | `Attend` | a front-end of the region |
+//! | `RunCalendarEntry`, `FollowCalendar`, `FollowLessons` | the cluster itself, which may do everything |
 //! | `RecordMembers`, `Restore` | an admin |
 //! | `RecoverPools`, `RaiseVersion`, `RewindCalendars` | the cluster itself |
 //!
@@ -19,6 +21,7 @@ use crate::budget::passes;
 use crate::index::{CallerId, LeaseId};
 use crate::leases::lease::{Lease, Phase};
 use crate::messages::command::{Command, RemoveHolder, Renew, Return, Take};
+use crate::messages::lessons::{LessonEdit, SetLessons};
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::access::{AccessEntry, Role};
 use crate::messages::settings::calendar::{Action, CalendarEntry};
@@ -26,7 +29,7 @@ use crate::messages::settings::change::{Change, SetPool, SetRegion};
 use crate::messages::settings::edit::{Edit, EditBudget};
 use crate::messages::settings::layers::{EditPool, Overridable, PoolEdit};
 use crate::messages::settings::pass::PassStatus;
-use crate::messages::settings::region::{Booking, EditRegion, RegionSetting};
+use crate::messages::settings::region::{EditRegion, RegionSetting};
 use crate::messages::settings::set::Set;
 use crate::state::State;
 
@@ -89,9 +92,14 @@ impl State {
                     Who::Operator { pool, region }.check(caller, ACTION)
                 })
             }
-            Command::RunCalendarEntry(_) | Command::FollowCalendar(_) => {
-                Who::Cluster.check(caller, "run calendar entries")
+            Command::SetLessons(it) => self.allows_lessons(caller, it),
+            Command::Attend(it) => {
+                let (pool, region) = (&*it.pool, &*it.region);
+                Who::FrontEnd { pool, region }.check(caller, "seat the users of lessons")
             }
+            Command::RunCalendarEntry(_)
+            | Command::FollowCalendar(_)
+            | Command::FollowLessons(_) => Who::Cluster.check(caller, "run calendar entries"),
             Command::RecordMembers(_) => Who::Admin.check(caller, "change the cluster's members"),
             Command::Restore(_) => Who::Admin.check(caller, "restore a backup"),
             Command::RecoverPools => Who::Cluster.check(caller, "let all pools recover"),
@@ -110,6 +118,22 @@ impl State {
         })
     }
 
+    fn allows_lessons(&self, caller: &AccessEntry, set: &SetLessons) -> Result<(), Refusal> {
+        let (pool, own) = (&*set.pool, &*set.region);
+        Who::Operator {
+            pool,
+            region: Some(own),
+        }
+        .check(caller, "change these lessons")?;
+        let is_national = |it: &&LessonEdit| {
+            matches!(it, LessonEdit::Set(it) if it.is_national)
+                || self.is_national((pool, own), it.name())
+        };
+        set.edits.iter().find(is_national).map_or(Ok(()), |it| {
+            Who::Operator { pool, region: None }.check(caller, &format!("change {:?}", it.name()))
+        })
+    }
+
     fn allows_region_edit(
         &self,
         caller: &AccessEntry,
@@ -120,8 +144,7 @@ impl State {
         let operator = |region| Who::Operator { pool, region };
         let region = self.find_named_region(pool, &edit.region);
         let known = |name: &str| region.and_then(|it| it.settings.booking(name));
-        let is_regional = |it: &Booking| it.is_within_guarantee() && it.stays();
-        let is_own = |name: &str| known(name).is_none_or(is_regional);
+        let is_own = |name: &str| !self.is_national((pool, &edit.region), name);
         let has_removed_it = || {
             let records = self.audit.records().into_iter();
             let mut own = records.filter(|it| it.record.caller == caller.name);
@@ -134,13 +157,13 @@ impl State {
             RegionSetting::LendingLimit(_) => (operator(None), "set lending limits"),
             _ if edit.setting.is_derived() => (Who::Cluster, "run bookings"),
             _ if operator(None).includes(caller) => return Ok(()),
-            RegionSetting::Booking(it) if is_regional(it) && is_own(&it.name) => {
+            RegionSetting::Booking(it) if it.is_regional() && is_own(&it.name) => {
                 let is_checked = !request.changes.iter().any(lowers);
                 (operator(own.filter(|_| is_checked)), "book for a class")
             }
             // The retry of a removal no longer finds its booking.
             RegionSetting::NoBooking(name)
-                if known(name).map_or_else(has_removed_it, is_regional) =>
+                if is_own(name) && (known(name).is_some() || has_removed_it()) =>
             {
                 (operator(own), "remove this booking")
             }

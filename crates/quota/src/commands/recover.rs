@@ -7,6 +7,8 @@
 //! The lost cluster granted no more than its capacity. If the new one is lower, more slots are in use than there should be
 //! until enough sessions have ended, as after any change to a lower capacity.
 
+use std::mem::take;
+
 use smol_str::SmolStr;
 
 use crate::budget::pool::Pool;
@@ -49,9 +51,9 @@ impl State {
         let in_use = self.slots_in_use();
         let lost = Self {
             version: self.version,
-            pool_names: std::mem::take(&mut self.pool_names),
-            pools: std::mem::take(&mut self.pools),
-            leases: std::mem::take(&mut self.leases),
+            pool_names: take(&mut self.pool_names),
+            pools: take(&mut self.pools),
+            leases: take(&mut self.leases),
             ..Self::default()
         };
         self.take_over(author, lost);
@@ -130,10 +132,18 @@ impl State {
             let name = name.to_string();
             self.commit(name.clone(), Some(draft));
             if let Some(&to) = self.pool_names.get(name.as_str()) {
+                if lost.pools[from].rules.has_lessons() {
+                    self.pools[to].rules = lost.pools[from].rules.clone();
+                    self.update_modes(to);
+                }
                 let pool = &mut self.pools[to];
                 for region in lost.pools[from].regions.values_mut() {
                     if let Some(&to) = pool.region_names.get(&region.name) {
-                        pool.regions[to].claims = std::mem::take(&mut region.claims);
+                        let to = &mut pool.regions[to];
+                        (to.claims, to.lessons) =
+                            (take(&mut region.claims), take(&mut region.lessons));
+                        (to.register, to.takeovers) =
+                            (take(&mut region.register), take(&mut region.takeovers));
                     }
                 }
             }

@@ -396,7 +396,7 @@ impl PoolDraft {
     }
 
     /// Refuses a class that the rules don't have.
-    pub(super) fn check_class(&self, field: &str, class: &str) -> Result<(), Refusal> {
+    pub fn check_class(&self, field: &str, class: &str) -> Result<(), Refusal> {
         if self.rules.has_class(class) {
             return Ok(());
         }
@@ -451,7 +451,7 @@ pub(crate) fn drafted(state: &State, name: &str) -> Option<PoolDraft> {
         capacity: pool.capacity,
         ttl_ms: pool.ttl_ms,
         drift_ppm: pool.drift_ppm,
-        rules: Rules::clone(&pool.rules),
+        rules: pool.rules.without_twins(),
         modes: pool.modes.clone(),
         calendar: pool.calendar.clone(),
         overrides: pool.overrides.clone(),

@@ -6,7 +6,7 @@
 //!
 //! It starts from the most similar of the [last days](PastDays), for as long as today is like it.
 //!
-//! The forecast is advice: no decision depends on it, and it is no part of the state. That is why it may use floating
+//! The forecast is advice: it only times when the leader sets slots aside for lessons, and is no part of the state. That is why it may use floating
 //! point numbers. Any node can make one from its own [`State`].
 
 mod allocation;
@@ -18,12 +18,14 @@ mod past_days;
 mod region;
 mod similar_day;
 mod step;
+mod turnover;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use outlook::Outlook;
 pub use past_days::PastDays;
+pub use turnover::Turnover;
 
 use crate::messages::forecast::{RegionForecast, Wait};
 use crate::state::State;
@@ -37,6 +39,8 @@ pub struct Forecast {
     waits: BTreeMap<String, Arc<RegionForecast>>,
     /// Admissions in the next minute, by region and class, in thousandths of a user per second.
     rates: BTreeMap<String, Vec<u64>>,
+    /// By region, if the pool has lessons.
+    turnovers: BTreeMap<String, Turnover>,
 }
 
 impl Forecast {
@@ -53,6 +57,15 @@ impl Forecast {
     /// How long a user who arrives in the region now can expect to wait.
     pub fn wait_now(&self, region: &str, class: u8, now_s: u32) -> Option<Wait> {
         self.region(region)?.wait(class, now_s, now_s)
+    }
+
+    /// How a region's sessions are expected to end, from a second of cluster time on.
+    pub fn turnover(&self, region: &str, now_s: u32) -> Turnover {
+        let age_s = now_s.saturating_sub(self.made_s);
+        Turnover {
+            age_s,
+            ..self.turnovers.get(region).cloned().unwrap_or_default()
+        }
     }
 
     /// How many users of a class are expected to enter in the next minute, in thousandths of a user per second.

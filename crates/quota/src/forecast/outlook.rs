@@ -180,6 +180,14 @@ impl Outlook {
         let (likely, cautious, ended): (Vec<_>, Vec<_>, Vec<_>) = learned
             .map(|it| (it.likely, it.cautious, it.ended))
             .collect();
+        let regions = self
+            .regions
+            .iter()
+            .zip(&likely)
+            .filter(|_| self.rules.has_lessons());
+        let turnovers = regions
+            .map(|(it, chances)| (it.name.to_string(), super::Turnover::new(it, chances)))
+            .collect();
         let likely = self.clone().play(likely, false);
         let busy = self.play(cautious, true);
         let waits = likely
@@ -217,6 +225,7 @@ impl Outlook {
             made_s,
             waits: waits.collect(),
             rates: rates.collect(),
+            turnovers,
         }
     }
 

@@ -93,6 +93,15 @@ pub enum AuditEvent {
         /// The new capacity.
         after: u64,
     },
+    /// An operator has changed lessons. There is a record for each region.
+    Lessons {
+        /// The pool's name.
+        pool: String,
+        /// The region's name.
+        region: String,
+        /// How many, and which.
+        changes: crate::messages::lessons::LessonChanges,
+    },
 }
 
 /// The setting that a change concerns, without its values.
@@ -172,6 +181,16 @@ impl AuditRecord {
                 check::name("region", region)
             }
             AuditEvent::MembersChanged(change) => change.check(),
+            AuditEvent::Lessons {
+                pool,
+                region,
+                changes,
+            } => {
+                let names = changes.names.iter().map(|it| &**it);
+                names
+                    .chain([&**pool, &**region])
+                    .try_for_each(|it| check::name("name", it))
+            }
             AuditEvent::HostCapacity {
                 pool, place, entry, ..
             } => [pool, place, entry]
@@ -214,6 +233,7 @@ impl AuditEvent {
             }
             Self::LongChange(setting) => setting.clone(),
             Self::HolderRemoved { pool, region, .. }
+            | Self::Lessons { pool, region, .. }
             | Self::HostCapacity {
                 pool,
                 place: region,

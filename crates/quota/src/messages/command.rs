@@ -8,6 +8,7 @@ use crate::limits::MAX_NODE_ADDRESS_BYTES;
 use crate::messages::check;
 use crate::messages::fence::RenewFenced;
 use crate::messages::gate::GateReport;
+use crate::messages::lessons::{Attend, FollowLessons, SetLessons};
 use crate::messages::queue_report::QueueReport;
 use crate::messages::refusal::Refusal;
 use crate::messages::settings::edit::EditBudget;
@@ -50,6 +51,12 @@ pub enum Command {
     RenewFenced(Box<RenewFenced>),
     /// Bring the effect of a pool's calendar up to date.
     FollowCalendar(Box<FollowCalendar>),
+    /// Change lessons.
+    SetLessons(Box<SetLessons>),
+    /// Set slots aside for lessons.
+    FollowLessons(Box<FollowLessons>),
+    /// Seat a lesson's user, or note that they are in.
+    Attend(Box<Attend>),
 }
 
 impl From<FollowCalendar> for Command {

@@ -10,6 +10,7 @@ mod extended;
 pub(crate) mod fence;
 pub(crate) mod forecast;
 pub(crate) mod gate;
+pub(crate) mod lessons;
 pub(crate) mod queue_report;
 pub(crate) mod refusal;
 pub(crate) mod reply;

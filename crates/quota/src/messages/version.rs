@@ -60,6 +60,7 @@ impl Command {
             Self::RewindCalendars { .. } | Self::RenewGate(_) | Self::TakeOver(_) => 2,
             Self::RenewFenced(_) => 3,
             Self::FollowCalendar(_) => 6,
+            Self::SetLessons(_) | Self::FollowLessons(_) | Self::Attend(_) => 7,
             Self::EditBudget(edit) => {
                 let versions = edit.changes.iter().map(|edit| match edit {
                     Edit::Change(change) => change.version(),

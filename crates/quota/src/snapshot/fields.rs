@@ -1,6 +1,7 @@
 //! Tagged fields that later versions have added to the state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,7 @@ use crate::budget::host::HostTerms;
 use crate::budget::kept::Kept;
 use crate::budget::layers::{MAX_BENEATH, Overridden, Stack};
 use crate::budget::overrides::{Key, Override};
+use crate::budget::pool::Pool;
 use crate::budget::region::Turn;
 use crate::budget::requests::Requests;
 use crate::budget::trickle::Trickle;
@@ -20,6 +22,9 @@ use crate::codec::DecodeError;
 use crate::draft::drafted;
 use crate::index::{CallerId, LeaseId, PoolIndex, RegionIndex};
 use crate::leases::lease::{LeaseGate, Phase};
+use crate::lessons::register::Register;
+use crate::lessons::table::{Lessons, Staged};
+use crate::lessons::takeovers::Takeovers;
 use crate::limits::MAX_SLOTS;
 use crate::messages::fence::Fence;
 use crate::messages::settings::option::RegionOption;
@@ -130,6 +135,21 @@ pub(super) enum Field {
     Hosts {
         pool: String,
         hosts: BTreeMap<String, HostTerms>,
+    },
+    Lessons {
+        pool: String,
+        region: String,
+        lessons: Arc<Lessons>,
+        takeovers: Takeovers,
+    },
+    Register {
+        pool: String,
+        region: String,
+        register: Register,
+    },
+    StagedLessons {
+        pool: String,
+        staged: Staged,
     },
 }
 
@@ -299,6 +319,9 @@ impl State {
                         overrides: it.beneath.clone(),
                     }),
             );
+        }
+        for pool in self.pools_by_name() {
+            add_lessons(pool, &mut fields);
         }
         let signals = Some(self.audit.signals()).filter(|it| !it.is_empty());
         fields.extend(signals.map(Field::Signals));
@@ -491,6 +514,37 @@ impl State {
                     .filter(|()| self.version() >= 7)?;
             }
             Field::Signals(_) => {}
+            Field::Lessons { .. } | Field::Register { .. } | Field::StagedLessons { .. }
+                if self.version() < 7 =>
+            {
+                return None;
+            }
+            Field::Lessons {
+                pool,
+                region,
+                lessons,
+                takeovers,
+            } => {
+                let (pool, region) = self.find_region(pool, region)?;
+                let it = &mut self.pools[pool].regions[region];
+                (it.lessons, it.takeovers) = (lessons.clone(), takeovers.clone());
+            }
+            Field::Register {
+                pool,
+                region,
+                register,
+            } => {
+                let (pool, region) = self
+                    .find_region(pool, region)
+                    .filter(|_| register.is_sound())?;
+                self.pools[pool].regions[region]
+                    .register
+                    .clone_from(register);
+            }
+            Field::StagedLessons { pool, staged } => {
+                let pool = self.pool_index(pool).ok()?;
+                self.pools[pool].staged = Some(staged.clone());
+            }
             Field::Values {
                 pool,
                 region,
@@ -542,8 +596,35 @@ impl State {
         Some(())
     }
 
-    fn find_region(&self, pool: &str, region: &str) -> Option<(PoolIndex, RegionIndex)> {
+    pub(crate) fn find_region(&self, pool: &str, region: &str) -> Option<(PoolIndex, RegionIndex)> {
         let pool = self.pool_index(pool).ok()?;
         Some((pool, *self.pools[pool].region_names.get(region)?))
     }
+}
+
+fn add_lessons(pool: &Pool, fields: &mut Vec<Field>) {
+    for it in pool.regions_by_name() {
+        let names = || (pool.name.to_string(), it.name.to_string());
+        if !(it.lessons.is_empty() && it.takeovers == Takeovers::default()) {
+            let ((pool, region), lessons) = (names(), Arc::clone(&it.lessons));
+            fields.push(Field::Lessons {
+                pool,
+                region,
+                lessons,
+                takeovers: it.takeovers.clone(),
+            });
+        }
+        if it.register != Register::default() {
+            let ((pool, region), register) = (names(), it.register.clone());
+            fields.push(Field::Register {
+                pool,
+                region,
+                register,
+            });
+        }
+    }
+    fields.extend(pool.staged.clone().map(|staged| Field::StagedLessons {
+        pool: pool.name.to_string(),
+        staged,
+    }));
 }

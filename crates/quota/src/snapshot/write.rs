@@ -47,6 +47,7 @@ impl State {
                     | Field::Layers { .. }
                     | Field::Beneath { .. }
                     | Field::Hosts { .. }
+                    | Field::Lessons { .. }
                     | Field::Signals(_)
                     | Field::Setting(_)
                     | Field::Values { .. }

@@ -7,6 +7,7 @@ pub(crate) mod health;
 pub(crate) mod hosts;
 pub(crate) mod layers;
 pub(crate) mod leases;
+pub(crate) mod lessons;
 pub(crate) mod overrides;
 pub(crate) mod plans;
 pub(crate) mod pools;

@@ -26,7 +26,7 @@ const ENVELOPE_BYTES: u64 = 120;
 /// The coordinator, and the network in front of it.
 #[derive(Debug)]
 pub struct Coordinator {
-    state: State,
+    pub state: State,
     network: FrontEnds,
     random: fastrand::Rng,
     configured: u64,
@@ -35,7 +35,7 @@ pub struct Coordinator {
     /// Changes of the regions' booked slots that are to come, by their times on the wall clock.
     bookings: Vec<(i64, String, RegionSetting)>,
     /// The newest forecast of the waits.
-    forecast: Forecast,
+    pub forecast: Forecast,
     /// The pool's earlier days, and the time at which this one's replay begins, since 1970.
     pub past: (PastDays, u64),
     /// When there is a leader again.
@@ -261,7 +261,7 @@ impl Links for Coordinator {
 }
 
 /// Converts a replay time to the wall clock of the bookings, in seconds. Any date will do.
-fn wall_s(now: Ms) -> i64 {
+pub fn wall_s(now: Ms) -> i64 {
     1_800_000_000 + i64::from(now / 1_000)
 }
 
@@ -329,10 +329,16 @@ fn changes(scenario: &Scenario) -> Vec<Change> {
                 classes: scenario
                     .classes()
                     .into_iter()
+                    .filter(|class| quota::twin_of(&class.name).is_none())
                     .map(|class| Class::new(class.name, class.weight, class.priority))
                     .collect(),
                 priority_after_s: scenario.rules.priority_after_s,
                 reclaim_after_s: scenario.rules.reclaim_after_s.or(Some(longest_s)),
+                // The leader counts on this limit when it sets slots aside. Sessions end before it.
+                session: quota::SessionRules {
+                    max_s: scenario.lessons.as_ref().map(|_| longest_s + 5),
+                    ..Default::default()
+                },
                 ..Rules::default()
             },
         },

@@ -5,6 +5,7 @@ mod estimates;
 mod gates;
 #[cfg(test)]
 mod generated_mornings;
+mod lessons;
 mod policy;
 mod portals;
 
@@ -55,6 +56,7 @@ pub struct Preau {
     /// Time left in sessions whose front-end was killed, by user.
     interrupted: BTreeMap<u32, Ms>,
     estimates: EstimateMeter,
+    lessons: lessons::Timetable,
     random: fastrand::Rng,
     /// Slots that the queues may have in use, and the most that they ever had beyond it.
     allowed: u64,
@@ -132,6 +134,7 @@ impl Preau {
             admitted_absent: BTreeMap::new(),
             shown: BTreeMap::new(),
             estimates: EstimateMeter::new(0),
+            lessons: Default::default(),
             interrupted: BTreeMap::new(),
             random: rng(seed, Draw::Retry, 1),
             allowed: scenario.capacity,

@@ -12,6 +12,7 @@ use crate::users::Ms;
 
 impl Policy for Preau {
     fn begin(&mut self, run: &mut Run<'_>) {
+        self.lessons = super::lessons::Timetable::new(&mut self.network.links, run);
         self.front_end_of = vec![NOWHERE; run.users.len()];
         self.queue_id_of = vec![0; run.users.len()];
         self.estimates = EstimateMeter::new(run.users.len());
@@ -29,6 +30,7 @@ impl Policy for Preau {
     }
 
     fn arrive(&mut self, run: &mut Run<'_>, user: u32) {
+        self.lessons.arrive(&mut self.network.links, run, user);
         self.join_queue(run, user);
         if run.stage(user) == Stage::Waiting {
             run.keep_waiting(user);
@@ -86,6 +88,7 @@ impl Policy for Preau {
             Tick::Second => {
                 self.advance(run);
                 self.network.links.run_bookings(run.now);
+                self.lessons.second(&mut self.network.links, run);
                 self.check_budget(run);
                 if (run.now / 1_000).is_multiple_of(POLL_S) {
                     self.poll_estimates(run);

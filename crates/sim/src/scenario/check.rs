@@ -77,6 +77,7 @@ impl Scenario {
         }
         self.check_front_ends()?;
         self.check_classes()?;
+        self.lessons.iter().try_for_each(|it| it.check(self))?;
         self.check_regions()?;
         self.check_faults()
     }

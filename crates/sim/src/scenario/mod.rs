@@ -4,9 +4,11 @@
 //! of the base key by key; arrays replace those of the base.
 
 mod check;
+mod lessons;
 mod load;
 mod sharing;
 
+pub use lessons::Lessons;
 pub use sharing::{ClassBooking, Lending, Servers};
 
 use quota::ClassPriority;
@@ -74,6 +76,8 @@ pub struct Scenario {
     /// The regions' lending with the policy `preau`.
     #[serde(default)]
     pub lending: Lending,
+    /// Users who come for a lesson. With the policy `preau`, its seats are booked.
+    pub lessons: Option<Lessons>,
     /// Faults to inject.
     #[serde(default)]
     pub fault: Vec<Fault>,
@@ -363,7 +367,7 @@ impl Scenario {
         quota::share(users, &claims)
     }
 
-    /// Returns the classes, with the bots' class last.
+    /// Returns the classes, with that of bots or of lessons last.
     pub fn classes(&self) -> Vec<Class> {
         let mut classes = self.class.clone();
         if classes.is_empty() {
@@ -373,6 +377,16 @@ impl Scenario {
                 weight: 1,
                 priority: ClassPriority::Normal,
                 early_s: 0.0,
+            });
+        }
+        if let Some((lessons, last)) = self.lessons.as_ref().zip(classes.last().cloned()) {
+            classes
+                .iter_mut()
+                .for_each(|it| it.share *= 1.0 - lessons.share);
+            classes.push(Class {
+                name: quota::seated_class(&last.name),
+                share: lessons.share,
+                ..last
             });
         }
         if let Some(bots) = &self.bots {

@@ -8,6 +8,7 @@ import { named, ofClass, openQueues, setRegionNames, showMap, wholeName } from '
 import { showPortal } from './portal.js';
 import { call, hasSecret } from './server.js';
 import { choose, isOnePortal, language, names, setOnePortal, setSpeed, t } from './texts/index.js';
+import { showLessons } from './lessons.js';
 import { showWeek } from './week.js';
 
 const POLL_MS = 1_000;
@@ -98,6 +99,7 @@ function show() {
   showPlace(pool, region, poolClock);
   showHosts(pool, (kind, host) => act(kind, hostPlace(shownPool(), host)));
   showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
+  showLessons(pool.name, region?.name);
 }
 
 function showPools(chosen, labels) {
@@ -150,6 +152,7 @@ function limitsOf(pool, region) {
   return [
     booked && t.bookedText(booked),
     ...(own?.class_bookings ?? []).map((it) => t.classBooking(it, t.className(it.class))),
+    own?.for_lessons && t.forLessons(own.for_lessons),
     own?.unlent > booked && t.unlentText(own.unlent),
     own?.new_users_per_minute && t.rateText(own.new_users_per_minute),
     !isOnePortal && own?.shortage && t.shortText(own.shortage, named),

@@ -1,20 +1,28 @@
 //! Finds the class of each user: by a pass, by the login, or by the address that the user opens.
 
 use client::queue::NoEntry;
+use client::tokens::PassCode;
 use client::{FrontEnd, QueueAnswer, clock};
 
+use super::lessons::Seat;
 use crate::admission::{Admission, retry_while};
 use crate::problems::Level::Warning;
 use crate::request::User;
+use crate::user_status::PassForm;
 
 impl Admission {
-    /// Lets a user take the pass with this code. Returns the proof for the user's browser, and for how many seconds it is
-    /// valid; `None` if the code gives no class.
-    pub async fn take_pass(&self, code: &str, user: &User) -> Option<(String, u32)> {
-        let front_end = retry_while(Option::is_none, || self.front_end.get()).await?;
-        front_end
-            .shared()
-            .take_pass(clock::unix_s(), code, user.pass.as_deref())
+    /// Lets a user take the pass or the lesson's seat with this code. Returns the proof for the
+    /// user's browser and for how many seconds it is valid, or else what to tell the user.
+    pub async fn take_pass(&self, code: &str, user: &User) -> Result<(String, u32), PassForm> {
+        let front_end = retry_while(Option::is_none, || self.front_end.get()).await;
+        let front_end = front_end.ok_or(PassForm::Wrong)?;
+        let shared = front_end.shared();
+        if let Some(taken) = shared.take_pass(clock::unix_s(), code, user.pass.as_deref()) {
+            return Ok(taken);
+        }
+        let code = PassCode::parse(code).filter(|_| shared.inspect(|it| it.rules.has_lessons()));
+        self.take_seat(front_end, code.ok_or(PassForm::Wrong)?.hash(), user)
+            .await
     }
 
     /// Returns the class that a user's pass, portal or login gives them now; `None` to leave it as
@@ -22,6 +30,7 @@ impl Admission {
     pub(in crate::admission) fn class(&self, front_end: &FrontEnd, user: &User) -> Option<String> {
         let proof = user.pass.as_ref();
         let pass = proof.and_then(|proof| front_end.shared().pass_class(clock::unix_s(), proof));
+        let pass = pass.or_else(|| Some(Seat::of(front_end, user)?.class));
         let by_portal = || user.key.and(user.class.clone());
         pass.or_else(by_portal).or_else(|| {
             let person = user.person.as_ref()?;

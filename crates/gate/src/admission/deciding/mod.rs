@@ -10,6 +10,7 @@ pub mod invitations;
 mod keyed_hash;
 mod late_work;
 pub mod lending;
+pub mod lessons;
 pub mod logout_links;
 pub mod logouts;
 mod monitors;

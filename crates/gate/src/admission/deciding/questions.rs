@@ -116,6 +116,9 @@ impl Admission {
     /// Answers a question at this gate.
     pub async fn reply(&self, user: &mut User, question: &Question) -> Reply {
         let place = |user: &User| Some(self.places.get(user.person.as_ref()?)?.0);
+        if user.pass.is_some() && user.person.is_some() {
+            Box::pin(self.note_login(user)).await;
+        }
         let before = place(user);
         let is_new_key = user.tokens.is_empty() && self.token_by_key(user).is_none();
         let mut reply = match question {
@@ -142,6 +145,9 @@ impl Admission {
                 (RequestKind::Form, _) => reply.is_logged_out = self.is_next_login(user, wanted),
                 _ => {}
             }
+        }
+        if user.pass.is_some() && reply.answer.is_in() && !matches!(reply.basis, Basis::Bypass) {
+            self.note_entry(user);
         }
         reply.is_new_place = place(user).is_some_and(|after| Some(after) != before);
         let is_new = reply.is_new_place || is_new_key && user.key.is_some();

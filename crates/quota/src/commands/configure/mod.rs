@@ -18,8 +18,12 @@ use crate::messages::check::invalid;
 use crate::messages::refusal::Refusal;
 use crate::messages::reply::{Configured, Outcome, OverCapacity, Reply};
 use crate::messages::settings::change::{Change, Term};
+use crate::messages::settings::edit::Edit;
 use crate::messages::settings::edit::EditBudget;
+use crate::messages::settings::region::EditRegion;
 use crate::messages::settings::rules::Rules;
+use crate::messages::settings::rules::check_classes;
+use crate::messages::settings::seated::twin_of;
 use crate::state::State;
 use crate::state::audit::Author;
 
@@ -68,6 +72,9 @@ impl State {
                 );
             }
         }
+        if self.version() >= 7 {
+            self.note_owners(author.by, &edit.changes);
+        }
         if !access.is_empty() {
             let owners = self.lasting_owners();
             access.commit(&mut self.access, &owners);
@@ -77,6 +84,7 @@ impl State {
             .into_iter()
             .filter_map(|(name, to)| self.commit(name, to))
             .collect();
+
         let answer = Configured {
             revision: self.revision,
             over_capacity,
@@ -94,6 +102,10 @@ impl State {
     ) -> Result<Drafted, Refusal> {
         let drafted = Drafted::of(self, request, by, now_s)?;
         self.check(&drafted.draft.pools)?;
+        for (name, to) in &drafted.draft.pools {
+            to.iter()
+                .try_for_each(|to| self.check_lessons(name, to, now_s))?;
+        }
         drafted.draft.access.check(&self.access)?;
         Ok(drafted)
     }
@@ -160,16 +172,82 @@ impl State {
     /// Refuses to move a class while front-ends report by its position.
     fn check_classes(&self, name: &str, to: &PoolDraft) -> Result<(), Refusal> {
         let pool = self.find_pool(name).filter(|pool| pool.with_queue > 0);
-        match pool.filter(|pool| !to.is_new && !to.rules.keeps_classes_of(&pool.rules)) {
+        match pool
+            .filter(|pool| !to.is_new && !to.rules.keeps_classes_of(&pool.rules.without_twins()))
+        {
             None => Ok(()),
             Some(pool) => {
                 let names = |rules: &Rules| format!("{:?}", rules.class_names());
                 let expected = format!(
                     "the classes {} first, others behind them: front-ends report by them. Stop and \
                      remove the gates first, or restart `preau run` with --budget",
-                    names(&pool.rules)
+                    names(&pool.rules.without_twins())
                 );
                 Err(invalid("rules.classes", names(&to.rules), expected))
+            }
+        }
+    }
+
+    /// Refuses classes that leave no room for the twins, or lack that of a coming lesson.
+    fn check_lessons(&self, name: &str, to: &PoolDraft, now_s: i64) -> Result<(), Refusal> {
+        if self.version() >= 7 && to.rules.has_lessons() {
+            let expected = "no name that ends as the class of a lesson's users does";
+            return Err(invalid(
+                "classes",
+                format!("{:?}", to.rules.class_names()),
+                expected,
+            ));
+        }
+        let Some(pool) = self
+            .find_pool(name)
+            .filter(|it| !to.is_new && it.rules.has_lessons())
+        else {
+            return Ok(());
+        };
+        let rules = to.rules.clone().with_twins_of(&pool.rules);
+        check_classes(
+            "classes, of which each with lessons counts twice",
+            &rules.classes,
+        )?;
+        if pool
+            .rules
+            .classes
+            .iter()
+            .all(|it| rules.has_class(&it.name))
+        {
+            return Ok(());
+        }
+        for region in pool
+            .regions_by_name()
+            .filter(|it| to.regions.contains_key(&*it.name))
+        {
+            let mut coming = region.lessons.iter().filter(|it| !it.is_over(now_s));
+            if let Some(it) = coming.find(|it| !rules.has_class(&it.class)) {
+                return to.check_class(
+                    &format!("class of lesson {:?} in region {:?}", it.name, region.name),
+                    &it.class,
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes which bookings a region's own operator must leave alone.
+    fn note_owners(&mut self, by: CallerId, edits: &[Edit]) {
+        let caller = self.access.get(by);
+        for edit in edits {
+            let Edit::Region(EditRegion {
+                pool,
+                region,
+                setting,
+            }) = edit
+            else {
+                continue;
+            };
+            let is_national = caller.is_none_or(|it| it.has(pool, None));
+            if let Some((pool, region)) = self.find_region(pool, region) {
+                let it = &mut self.pools[pool].regions[region];
+                it.takeovers.note(&it.settings, setting, is_national);
             }
         }
     }
@@ -227,11 +305,14 @@ impl State {
         (pool.capacity, pool.ttl_ms, pool.drift_ppm) = (to.capacity, to.ttl_ms, to.drift_ppm);
         (pool.modes, pool.calendar, pool.overrides) = (to.modes, to.calendar, to.overrides);
         pool.layers = to.layers;
-        if *pool.rules != to.rules || pool.passes != to.passes {
-            (pool.rules, pool.passes) = (to.rules.into(), to.passes);
+        let rules = to.rules.with_twins_of(&pool.rules);
+        if *pool.rules != rules || pool.passes != to.passes {
+            (pool.rules, pool.passes) = (rules.into(), to.passes);
             pool.rules_revision += 1;
         }
-        for (region, terms) in to.regions {
+        for (region, mut terms) in to.regions {
+            let slots = &mut terms.settings.class_slots;
+            slots.retain(|_, it| twin_of(&it.class).is_none() || pool.rules.has_class(&it.class));
             pool.set_region(&region, terms);
         }
         pool.set_hosts(to.hosts);

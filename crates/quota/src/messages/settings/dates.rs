@@ -15,7 +15,7 @@ pub type Day = i32;
 const DAYS: RangeInclusive<Day> = 0..=2_932_896;
 
 /// A period with exceptions, such as the days of a school year.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Dates {
     /// The first day.
     pub from: Option<Day>,

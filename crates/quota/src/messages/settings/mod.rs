@@ -14,6 +14,7 @@ pub(crate) mod pass;
 pub(crate) mod portal;
 pub(crate) mod region;
 pub(crate) mod rules;
+pub(crate) mod seated;
 pub(crate) mod set;
 pub(crate) mod setting;
 pub(crate) mod value;

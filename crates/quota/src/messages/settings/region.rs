@@ -62,6 +62,11 @@ impl Booking {
         self.class.as_ref().is_some_and(|it| !it.is_on_top)
     }
 
+    /// Whether it is of the kind that a region's own operator may make.
+    pub fn is_regional(&self) -> bool {
+        self.is_within_guarantee() && self.stays()
+    }
+
     /// Whether it stays when an admin applies a budget file that lacks it.
     pub fn stays(&self) -> bool {
         self.class.as_ref().is_some_and(|it| !it.is_from_file)
@@ -282,7 +287,8 @@ impl RegionSettings {
 
     /// The leader may add the slots of a new booking before it ends those of a removed one.
     pub(crate) fn is_within_limits(&self) -> bool {
-        self.bookings.len() <= MAX_BOOKINGS && self.class_slots.len() <= 2 * MAX_BOOKINGS
+        self.bookings.len() <= MAX_BOOKINGS
+            && self.class_slots.len() <= 2 * MAX_BOOKINGS + crate::limits::MAX_CLASSES
     }
 
     /// Returns the booking of this name.

@@ -237,6 +237,7 @@ export const texts = (f) => {
     classBooking: (it, users) => `Booking “${it.booking}” (${users}): ${it.has_begun
       ? `${f.number(it.used)} of ${slots(it.slots)} used`
       : `${slots(it.slots)} from ${f.time(it.begins_unix_s * 1000)}`}.`,
+    forLessons: (n) => `Keeps ${slots(n)} for lessons.`,
     unlentText: (n) => `Never lends ${slots(n)}.`,
     lacks: (n) => `${f.compact(n)} short`,
     shortText: (it, named) => `Short of ${slots(it.slots)}. ${why(it, named)}`,
@@ -272,6 +273,10 @@ export const texts = (f) => {
     quoted: (text) => `“${text}”`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
     week: 'The coming week',
+    lessons: 'Lessons and bookings of the coming week',
+    lessonFilter: 'Filter by name',
+    lessonCount: (shown, all) => (shown < all ? `The first ${shown} of ${f.number(all)}.` : `${f.number(all)} in all.`),
+    lessonColumns: ['Begins, local time', 'Name', 'Region', 'Seats'],
     inZone: (names, zone) => `${names} (time of ${zone})`,
     noChange: 'no change',
     weekActions: {

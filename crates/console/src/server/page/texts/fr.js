@@ -18,7 +18,8 @@ export const texts = (f) => {
     exam: 'candidats aux examens', exams: 'candidats aux examens',
     ecoles: 'écoles', colleges: 'collèges', lycees: 'lycées', lessons: 'cours',
   }));
-  const className = (name) => classes.get(name) ?? name;
+  const className = (name) => (name.endsWith(' (with code)')
+    ? `${className(name.slice(0, name.lastIndexOf(' (')))} (avec code)` : classes.get(name) ?? name);
   const cause = 'Si aucune autre ligne n’en donne la cause, lisez le journal des salles d’attente.';
   const symptom = (what, advice = cause) => ({ region }, named) => [
     `${named(region)} : ${what}`, advice,
@@ -296,6 +297,7 @@ export const texts = (f) => {
         f.count(it.used, 'place utilisée', 'places utilisées')} sur ${f.number(it.slots)}.`
       : `Réservation « ${it.booking} » (${users}) : ${slots(it.slots)} dès ${
         f.time(it.begins_unix_s * 1000)}.`),
+    forLessons: (n) => `Garde ${slots(n)} pour les cours.`,
     unlentText: (n) => `Garde toujours ${slots(n)}.`,
     lacks: (n) => `il manque ${f.compact(n)}`,
     shortText: (it, named) => `Il manque ${slots(it.slots)}. ${why(it, named)}`,
@@ -332,6 +334,10 @@ export const texts = (f) => {
     quoted: (text) => `« ${text} »`,
     where: (names) => (names.length > 3 ? regions(names.length) : f.list(names)),
     week: 'La semaine à venir',
+    lessons: 'Cours et réservations de la semaine à venir',
+    lessonFilter: 'Filtrer par nom',
+    lessonCount: (shown, all) => (shown < all ? `Les ${shown} premiers sur ${f.number(all)}.` : `${f.number(all)} en tout.`),
+    lessonColumns: ['Début, heure locale', 'Nom', 'Région', 'Places'],
     inZone: (names, zone) => `${names} (fuseau ${zone})`,
     noChange: 'aucun changement',
     weekActions: {

@@ -1,10 +1,15 @@
 //! `preau booking`: times at which a region's slots must be free for it.
 
+mod import;
+pub mod lesson;
+mod list;
+
 use admin::budget_file::{booking, warnings};
 use admin::cluster::{self, Cluster, Live};
 use admin::failure::Failure;
 use admin::flag_values::whole;
-use admin::output::{Output, note, table, thousands, warn};
+use admin::lessons::{self, DEFAULT_CLASS};
+use admin::output::{Output, note, thousands, warn};
 use admin::zone::now_s;
 use api::status::Reason;
 
@@ -15,12 +20,13 @@ use input::{date, name, near_day};
 use jiff::{SignedDuration, Timestamp};
 use quota::limits::{MAX_BOOKINGS, MAX_SLOTS};
 use quota::{
-    BookedClass, Booking, Edit, EditRegion, PoolBudget, RegionBudget, RegionSetting,
-    RegionSettings, When,
+    BookedClass, Booking, Edit, EditRegion, Lesson, LessonCode, PoolBudget, RegionBudget,
+    RegionSetting, RegionSettings, When,
 };
-use serde::Serialize;
 
-/// List, set and remove bookings: times at which a region's slots are free for it at once.
+use list::{Listed, State, return_s};
+
+/// List, set, import and remove bookings: times at which a region's slots are free for it at once.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -29,27 +35,10 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    List(List),
+    List(list::Args),
     Set(Set),
+    Import(import::Args),
     Remove(Remove),
-}
-
-/// List the bookings of one pool, or of all pools.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "\
-States:
-  coming    its slots are still lent
-  clearing  they are no longer lent or given to other classes, so that they are free when it begins
-  begun     its time has come
-  over      it won't begin again
-
-Example:
-  preau booking list ent")]
-struct List {
-    /// Name of the pool [default: all pools].
-    pool: Option<String>,
-    #[command(flatten)]
-    cluster: cluster::Args,
 }
 
 #[derive(Debug, clap::Args)]
@@ -64,9 +53,12 @@ struct Name {
 
 /// Book slots for a region or for one of its classes, or replace its booking of that name.
 ///
-/// With --class, up to --slots users of that class enter at once between the two times. Each uses
+/// With --pass, it is a lesson: the command prints a code, and only its users get the slots. A
+/// lesson that exists keeps its code.
+///
+/// With --class alone, up to --slots users of that class enter at once between the two times. Each uses
 /// up one slot, and the unused ones idle until --ends. A region's own operator may book them,
-/// within the region's guarantee. `preau pass add` gives a group that class.
+/// within the region's guarantee.
 ///
 /// Times are in the region's time zone. A later `preau apply` keeps a booking with --class, and
 /// removes any other that its file lacks. Only a file can limit one to school days.
@@ -75,7 +67,7 @@ struct Name {
 Examples:
   preau booking set ent corse morning --days mon-fri --time 08:00 --ends 09:30
   preau booking set ent normandie bac --at \"2027-06-15 08:00\" --ends 12:00 --slots 200000
-  preau booking set ent corse latin --class lessons --slots 30 --at \"mardi 8h\" --ends 8h15")]
+  preau booking set ent corse latin --pass --slots 30 --at \"mardi 8h\" --ends 8h15")]
 struct Set {
     #[command(flatten)]
     of: Name,
@@ -103,11 +95,22 @@ struct Set {
     /// part of those].
     #[arg(long, requires = "class")]
     on_top: bool,
+    /// Make a lesson, and print its code and its link. Its class is `lessons`, unless --class names another.
+    #[arg(long, requires = "slots", conflicts_with = "on_top")]
+    pass: bool,
+    /// Address of the portal, for the link.
+    #[arg(
+        long,
+        value_name = "URL",
+        default_value = "",
+        hide_default_value = true
+    )]
+    portal: String,
     #[command(flatten)]
     cluster: cluster::Args,
 }
 
-/// Remove a booking.
+/// Remove a booking or a lesson.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Example:
@@ -119,87 +122,10 @@ struct Remove {
     cluster: cluster::Args,
 }
 
-#[derive(Serialize)]
-struct Bookings {
-    bookings: Vec<Listed>,
-}
-
-#[derive(Serialize)]
-struct Listed {
-    pool: String,
-    region: String,
-    name: String,
-    slots: u64,
-    begins: String,
-    ends: String,
-    /// Start of the present or next occurrence; null after the last.
-    begins_unix_s: Option<i64>,
-    duration_s: u32,
-    state: State,
-    /// Null if it is for all users.
-    class: Option<String>,
-    on_top: bool,
-    /// Users of the class who have entered on it, while it lasts.
-    used: Option<u64>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum State {
-    Coming,
-    Clearing,
-    Begun,
-    Over,
-}
-
-/// Longest time that a lent slot takes to come back, in seconds.
-fn return_s(pool: &PoolBudget) -> u64 {
-    (pool.rules.reclaim_after_ms() + pool.ttl_ms).div_ceil(1_000)
-}
-
-impl Listed {
-    fn new(pool: &PoolBudget, region: &RegionBudget, it: &Booking) -> Self {
-        let now_s = now_s();
-        let begins_unix_s = plan::begins(region, it, now_s);
-        Self {
-            pool: pool.name.clone(),
-            region: region.name.clone(),
-            name: it.name.clone(),
-            slots: it.slots.unwrap_or(region.nominal),
-            begins: booking::begins_text(it, &region.zone),
-            ends: booking::ends_text(it, &region.zone),
-            begins_unix_s,
-            duration_s: it.duration_s,
-            state: match begins_unix_s {
-                None => State::Over,
-                Some(at_s) if at_s <= now_s => State::Begun,
-                Some(at_s) if at_s.abs_diff(now_s) <= return_s(pool) => State::Clearing,
-                Some(_) => State::Coming,
-            },
-            class: it.class.as_ref().map(|it| it.name.clone()),
-            on_top: it.class.as_ref().is_some_and(|it| it.is_on_top),
-            used: None,
-        }
-    }
-
-    /// Adds what the cluster says of a booking for a class.
-    fn with_use(self, settings: &RegionSettings) -> Self {
-        let claimed = settings.class_slots.get(&self.name);
-        let is_early = self.class.is_some() && !self.on_top && claimed.is_none();
-        Self {
-            used: claimed.filter(|it| it.has_begun).map(|it| it.used),
-            state: match self.state {
-                State::Clearing if is_early => State::Coming,
-                state => state,
-            },
-            ..self
-        }
-    }
-}
-
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     match &args.command {
-        Command::List(args) => list(args, output).await,
+        Command::List(args) => list::run(args, output).await,
+        Command::Import(args) => import::run(args, output).await,
         Command::Set(args) => set(args, output).await,
         Command::Remove(args) => remove(args, output).await,
     }
@@ -213,53 +139,6 @@ pub async fn warn_of_misfit(cluster: &Cluster, pool: &str) {
             "a booking doesn't fit, or no longer fits, and gets fewer slots: {why}"
         ));
     }
-}
-
-async fn list(args: &List, output: Output) -> Result<(), Failure> {
-    let cluster = args.cluster.cluster()?;
-    let name = cluster
-        .pool_name(args.pool.as_deref().unwrap_or_default(), false)
-        .await?;
-    let mut bookings = Vec::new();
-    for pool in cluster
-        .pools(&name, false)
-        .await?
-        .live()
-        .iter()
-        .map(|it| &it.in_force)
-    {
-        for region in &pool.regions {
-            let listed = region
-                .settings
-                .bookings
-                .iter()
-                .map(|it| Listed::new(pool, region, it));
-            bookings.extend(listed.map(|it| it.with_use(&region.settings)));
-        }
-    }
-    warn_of_misfit(&cluster, &name).await;
-    output.show(&Bookings { bookings }, |all| {
-        let headings = [
-            "POOL", "REGION", "NAME", ">SLOTS", "BEGINS", "ENDS", "STATE", "CLASS", ">USED",
-        ];
-        let has_classes = all.bookings.iter().any(|it| it.class.is_some());
-        let columns = headings.len() - if has_classes { 0 } else { 2 };
-        let mut rows = table(&headings[..columns]);
-        for it in &all.bookings {
-            let (slots, state) = (
-                thousands(it.slots),
-                format!("{:?}", it.state).to_lowercase(),
-            );
-            let on_top = if it.on_top { ", on top" } else { "" };
-            let class = format!("{}{on_top}", it.class.as_deref().unwrap_or("-"));
-            let used = it.used.map_or("-".into(), thousands);
-            let row = [
-                &it.pool, &it.region, &it.name, &slots, &it.begins, &it.ends, &state, &class, &used,
-            ];
-            rows.add_row(row.into_iter().take(columns).cloned());
-        }
-        rows.trim_fmt()
-    })
 }
 
 impl Name {
@@ -316,19 +195,86 @@ impl Set {
         )
     }
 
-    fn class(&self, pool: &PoolBudget) -> Result<Option<BookedClass>, Failure> {
-        let Some(given) = &self.class else {
+    /// Returns the lesson that the command means: with --pass, or if the region has a lesson or a
+    /// pass of that name.
+    async fn lesson(
+        &self,
+        cluster: &Cluster,
+        (pool, region): (&PoolBudget, &RegionBudget),
+        mut booking: Booking,
+    ) -> Result<Option<Lesson>, Failure> {
+        let known = cluster
+            .lessons_named(&pool.name, vec![region.name.clone()], &booking.name)
+            .await?
+            .pop()
+            .map(|it| it.1);
+        let read = cluster
+            .pools(&pool.name, false)
+            .await?
+            .pools
+            .pop()
+            .unwrap_or_default();
+        let given = booking.class.as_ref().map(|it| it.name.clone());
+        let pass = read.passes.into_iter().filter_map(|it| it.pass).find(|it| {
+            let is_named =
+                it.region == region.name && name::key(&it.name) == name::key(&booking.name);
+            is_named
+                && now_s() < it.until_unix_s
+                && given.as_ref().map_or(self.pass, |class| *class == it.class)
+        });
+        let completes_pass = pass.is_some() && !self.on_top && read.cluster_version >= 7;
+        if !(self.pass || completes_pass || known.is_some()) {
             return Ok(None);
+        }
+        let plain = region
+            .settings
+            .booking(&booking.name)
+            .filter(|it| !it.is_regional())
+            .cloned();
+        let other = known
+            .as_ref()
+            .filter(|_| self.on_top || self.slots.is_none())
+            .map(lessons::as_booking);
+        if let Some(other) = plain.or(other) {
+            return Err(exists(&other, region));
+        }
+        let names = known
+            .iter()
+            .map(|it| (&*it.name, &*it.class))
+            .chain(pass.iter().map(|it| (&*it.name, &*it.class)))
+            .next();
+        let (name, class) = names.unwrap_or((&booking.name, DEFAULT_CLASS));
+        let class = class_of(pool, given.as_deref().unwrap_or(class))?;
+        booking.name = name.to_owned();
+        let code = match pass {
+            Some(it) => Some(LessonCode {
+                hash: it.code_hash,
+                text: "".into(),
+            }),
+            None => self.pass.then(lessons::new_code).transpose()?,
         };
-        let names = Vec::from_iter(pool.rules.classes.iter().map(|it| it.name.as_str()));
-        let found = name::find(given, names.iter().copied()).ok_or_else(|| {
-            Failure::usage(format!(
-                "--class: {given:?} given, expected one of {names:?}"
-            ))
-            .hint("An operator of all regions adds a class with [[pool.class]] in the budget file.")
-        })?;
-        Ok(Some(BookedClass::new(found, self.on_top)))
+        Ok(Some(lessons::of_booking(booking, class, code)))
     }
+}
+
+/// Returns a class's name as the pool spells it.
+fn class_of<'a>(pool: &'a PoolBudget, given: &str) -> Result<&'a str, Failure> {
+    let names = Vec::from_iter(pool.rules.classes.iter().map(|it| it.name.as_str()));
+    name::find(given, names.iter().copied()).ok_or_else(|| {
+        Failure::usage(format!(
+            "--class: {given:?} given, expected one of {names:?}"
+        ))
+        .hint("An operator of all regions adds a class with [[pool.class]] in the budget file.")
+    })
+}
+
+fn exists(other: &Booking, region: &RegionBudget) -> Failure {
+    Failure::operation(format!(
+        "booking {:?} exists already: {}",
+        other.name,
+        booking::text(other, &region.zone)
+    ))
+    .hint("Choose another name. `preau booking list` shows those that are taken.")
 }
 
 async fn set(args: &Set, output: Output) -> Result<(), Failure> {
@@ -346,8 +292,23 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
             .filter_map(|(key, it)| Some((key, it.as_deref()?))),
     );
     let (mut booking, notes) = booking::of_fields(&fields, &region).map_err(Failure::usage)?;
-    (booking.slots, booking.class) = (args.slots, args.class(&pool)?);
+    let class = args
+        .class
+        .as_ref()
+        .map(|it| class_of(&pool, it))
+        .transpose()?;
+    (booking.slots, booking.class) = (
+        args.slots,
+        class.map(|it| BookedClass::new(it, args.on_top)),
+    );
     notes.iter().for_each(|it| note(it));
+    if let Some(lesson) = args
+        .lesson(&cluster, (&pool, &region), booking.clone())
+        .await?
+    {
+        let made = lesson::make(&cluster, (&pool.name, &region), &lesson, &args.portal).await?;
+        return output.show(&made, lesson::Made::text);
+    }
     let listed = Listed::new(&pool, &region, &booking);
 
     let done = format!(
@@ -365,12 +326,7 @@ async fn set(args: &Set, output: Output) -> Result<(), Failure> {
         replaced = own.booking(&booking.name).cloned();
         replaced.take_if(|it| Listed::new(&pool, &region, it).state == State::Over);
         if let Some(other) = replaced.as_ref().filter(|it| is_unrelated(it, &booking)) {
-            return Err(Failure::operation(format!(
-                "booking {:?} exists already: {}",
-                other.name,
-                booking::text(other, &region.zone)
-            ))
-            .hint("Choose another name. `preau booking list` shows those that are taken."));
+            return Err(exists(other, &region));
         }
         removed = makes_room(&pool, &region, own).filter(|_| known.is_none());
         let removal = removed.clone().map(RegionSetting::NoBooking);
@@ -418,7 +374,8 @@ fn say_what_operators_may(failure: Failure) -> Failure {
     match failure.is(Reason::NotAllowed) {
         true => failure.hint(
             "The operator of a region may set and remove its bookings that have --class, and no \
-             --on-top. She can't change a booking of the budget file, or take its name.",
+             --on-top. She can't change a booking of the budget file or of an operator of all \
+             regions, or take its name.",
         ),
         false => failure,
     }
@@ -460,6 +417,21 @@ async fn warn_of_short_notice(cluster: &Cluster, pool: &PoolBudget, it: &Listed)
 async fn remove(args: &Remove, output: Output) -> Result<(), Failure> {
     let cluster = args.cluster.cluster_to_change().await?;
     let (pool, region, known) = args.of.find(&cluster).await?;
+    let lessons = cluster
+        .lessons_named(&pool.name, vec![region.name.clone()], &args.of.name)
+        .await?;
+    if let Some((_, it)) = lessons.first() {
+        cluster
+            .set_lesson(&pool.name, lessons::removal(&region.name, &it.name))
+            .await?;
+        let changed = cluster::Changed {
+            changed: true,
+            ..cluster.edit_live(&pool.name, |_| Ok(Vec::new())).await?
+        };
+        return output.show(&changed, |_| {
+            format!("lesson {:?} of region {:?} removed", it.name, region.name)
+        });
+    }
     let name = known.ok_or_else(|| {
         Failure::operation(format!(
             "region {:?} has no booking {:?}",
