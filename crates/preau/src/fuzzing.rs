@@ -1,6 +1,6 @@
 //! Entry points for fuzzing: the parsers of all files that operators write.
 
-use quota::{Budget, Edit};
+use quota::{Booking, Budget, Edit, PoolBudget, RegionBudget};
 
 use crate::serve::config;
 use crate::serve::flags::Overrides;
@@ -40,4 +40,21 @@ pub fn holidays(text: &str) -> Result<Vec<Vec<(i32, i32)>>, String> {
 /// The message that `preau apply` prints.
 pub fn budget(text: &str) -> Result<Vec<Edit>, String> {
     Ok(admin::budget_file::parse(text)?.edits(&Budget::default(), 0))
+}
+
+/// Parses a timetable for a pool with the region `normandie`. Returns its rows, and the file that
+/// `preau booking import` writes for them.
+///
+/// # Errors
+/// The first message that `preau booking import` prints.
+pub fn timetable(text: &str) -> Result<(Vec<Booking>, Vec<u8>), String> {
+    let file = admin::lessons::timetable::Timetable::parse(text)?;
+    let mut pool = PoolBudget::new("ent");
+    pool.regions.push(RegionBudget::new("normandie"));
+    let rows = file.rows(&pool, None).into_iter();
+    let rows = rows
+        .map(|it| Ok(it?.booking))
+        .collect::<Result<_, String>>()?;
+    let codes = file.with_codes(std::iter::repeat(["A".into(), "/".into()]));
+    Ok((rows, codes.map_err(|why| why.to_string())?))
 }

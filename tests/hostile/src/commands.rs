@@ -12,7 +12,7 @@ use quota::{
     TokenClaim, Value, When,
 };
 
-use crate::{messages, snapshot};
+use crate::{lessons, messages, snapshot};
 
 /// Most commands in a run.
 const STEPS: usize = 300;
@@ -200,7 +200,7 @@ impl Run {
 
     fn command(&mut self, data: &mut Unstructured<'_>) -> arbitrary::Result<Command> {
         self.seq += 1;
-        let kind = data.int_in_range(0..=15)?;
+        let kind = data.int_in_range(0..=19)?;
         let take = [Command::Take, Command::TakeOver][usize::from(kind == 3)];
         Ok(match kind {
             0..=3 => take(Take {
@@ -241,6 +241,10 @@ impl Run {
                 entry: "entry".into(),
                 occurrence_s: data.arbitrary()?,
             }),
+            16.. => {
+                let class = data.choose(&CLASSES)?;
+                lessons::command(data, (POOLS[0], REGIONS[0]), class)?
+            }
             13 => EditBudget::new(self.request(), vec![set(data)?.into()]).into(),
             _ => {
                 let count = data.int_in_range(1..=3)?;

@@ -70,6 +70,18 @@ pub fn holidays(data: &[u8]) {
     }
 }
 
+pub fn timetable(data: &[u8]) {
+    let Some(text) = &decoded(data) else { return };
+    match preau::fuzzing::timetable(text) {
+        Ok((rows, written)) => {
+            let written = decoded(&written).expect("the output is text");
+            let again = preau::fuzzing::timetable(&written).map(|it| it.0);
+            assert_eq!(again, Ok(rows), "the output has the same lessons");
+        }
+        Err(why) => said(&why),
+    }
+}
+
 /// Applies a budget file that has been parsed. The rules may still refuse it, for example if its nominals
 /// exceed the capacity.
 fn configure(edits: Vec<quota::Edit>) {

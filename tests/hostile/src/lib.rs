@@ -17,6 +17,7 @@ mod files;
 mod front_end;
 mod gate;
 mod gates;
+mod lessons;
 mod log;
 mod messages;
 mod past_days;
@@ -52,6 +53,7 @@ targets! {
     settings in files, 600 changes: "A node's settings file.";
     budget in files, 600 changes: "A budget such as `deploy/france.toml`, down to the state machine that it configures.";
     holidays in files, 600 changes: "A school calendar or public holidays, as CSV or iCalendar.";
+    timetable in files, 600 changes: "A timetable of lessons, and the same with its codes.";
     scenario in files, 600 changes: "A scenario file for replays.";
     keys in files, 600 changes: "A file with token keys.";
     calendar in calendar, 600 changes: "Times of calendar entries.";
