@@ -15,6 +15,7 @@ pub mod failure;
 pub mod flag_values;
 pub mod lessons;
 pub mod output;
+mod sheet;
 mod terminal;
 pub mod toml_file;
 pub mod week;

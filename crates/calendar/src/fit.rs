@@ -49,7 +49,7 @@ impl Misfit {
     }
 }
 
-/// Finds a booking of the budget file that fits no capacity. Those of operators don't count, or a
+/// Finds a booking of the budget file that fits no capacity. Operators' bookings don't count, or a
 /// region could keep an admin from changing the budget.
 pub fn unfit(mut timetable: Timetable, now_s: i64) -> Option<Misfit> {
     let hosted = timetable.hosts.iter_mut().flat_map(|it| &mut it.regions);

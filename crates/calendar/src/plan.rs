@@ -1,4 +1,4 @@
-//! What a budget leads to, without a cluster. `quota` can't say, because it knows no time zones.
+//! Previews a budget without a cluster. `quota` can't, because it knows no time zones.
 
 use quota::limits::{MAX_EDITS, MAX_SLOTS};
 use quota::{

@@ -35,7 +35,7 @@ pub(super) fn take(
 ) -> Result<Vec<CalendarEntry>, String> {
     let (mut groups, mut names, regions) =
         (Vec::new(), BTreeSet::new(), Regions::new(&pool.regions));
-    // An export of release 0.6.0 has marked the closures that were meant to last.
+    // An export of release 0.6.0 marks the closures that last.
     let mut lasting = BTreeSet::new();
     for mut table in table.tables("calendar", MAX_CALENDAR_ENTRIES)? {
         let (entries, limits) = take_entry(&mut table, &regions, pool, schools)?;

@@ -94,7 +94,7 @@ impl Diff {
         self.left_alone.extend(lacking.map(|it| it.item));
     }
 
-    /// `values` returns the fields of an item, and is told whether the item is new.
+    /// `values` returns the fields of an item, given whether the item is new.
     fn add<T: PartialEq>(
         &mut self,
         item: Item,

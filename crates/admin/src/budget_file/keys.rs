@@ -23,7 +23,7 @@ pub fn in_table(
     })
 }
 
-/// Takes settings from a table. Those that it leaves out keep their values.
+/// Takes settings from a table. Omitted ones keep their values.
 pub fn take(
     table: &mut TomlTable<'_>,
     settings: impl Iterator<Item = Setting>,

@@ -22,7 +22,7 @@ pub struct Occurrence {
     pub seats: u32,
     /// Users who showed the code and got a seat.
     pub taken: u32,
-    /// Those of them who got in.
+    /// Users who got in.
     pub came: u32,
     /// From showing the code to being in. Null if no user came.
     pub mean_wait_s: Option<u64>,
@@ -30,7 +30,7 @@ pub struct Occurrence {
 }
 
 impl Occurrence {
-    /// Returns those that last at some time of a period, by their start.
+    /// Returns the occurrences that overlap a period, by their start.
     pub fn all(listed: Vec<Listed>, (from_s, until_s): (i64, i64)) -> Vec<Self> {
         let mut all = BTreeMap::new();
         for own in &listed {

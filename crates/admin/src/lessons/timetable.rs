@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use calendar::{DEFAULT_ZONE, day_of};
-use csv::{ReaderBuilder, StringRecord, Trim, WriterBuilder};
+use csv::{StringRecord, WriterBuilder};
 use input::{date, days, echo, name, number, time};
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
@@ -11,9 +11,8 @@ use quota::limits::{MAX_NAME_BYTES, MAX_PASS_USERS};
 use quota::{Booking, Dates, PoolBudget, When};
 
 use crate::output::cell::as_text;
+use crate::sheet::Sheet;
 
-/// A title, notes or `sep=;` may stand above the headings.
-const MAX_LINES_ABOVE: usize = 20;
 const DAY_S: i64 = 24 * 60 * 60;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,11 +54,9 @@ const HEADINGS: [(Column, &str); 12] = [
 /// A file's headings, and its rows that aren't empty.
 #[derive(Debug)]
 pub struct Timetable {
-    delimiter: u8,
-    headings: StringRecord,
+    sheet: Sheet,
     kinds: Vec<Option<Column>>,
     columns: BTreeMap<Column, usize>,
-    records: Vec<StringRecord>,
 }
 
 /// A row that was understood.
@@ -79,28 +76,12 @@ struct Regions<'a> {
 impl Timetable {
     /// Finds the separator and the headings.
     pub fn parse(text: &str) -> Result<Self, String> {
-        // The reader counts lines only by their last character.
-        let text = &text.replace("\r\n", "\n").replace('\r', "\n");
-        for delimiter in *b";,\t|" {
-            let mut reader = ReaderBuilder::new();
-            reader
-                .delimiter(delimiter)
-                .has_headers(false)
-                .flexible(true)
-                .trim(Trim::All);
-            let mut records = reader.from_reader(text.as_bytes()).into_records();
-            let mut above = records.by_ref().take(MAX_LINES_ABOVE + 1).flatten();
-            let Some(mut this) = above.find_map(|it| Self::of(it, delimiter)) else {
-                continue;
-            };
-            for record in records {
-                let record = record.map_err(|error| echo::value(&error.to_string()))?;
-                // Files that were joined have the headings twice.
-                if record != this.headings && record.iter().any(|it| !it.is_empty()) {
-                    this.records.push(record);
-                }
-            }
-            return Ok(this);
+        if let Some((sheet, (kinds, columns))) = Sheet::find(text, Self::columns)? {
+            return Ok(Self {
+                sheet,
+                kinds,
+                columns,
+            });
         }
         Err(format!(
             "line 1: \"{}\" given, expected the headings Nom, Région, Date, Début, Fin and Places, or \
@@ -109,7 +90,7 @@ impl Timetable {
         ))
     }
 
-    fn of(headings: StringRecord, delimiter: u8) -> Option<Self> {
+    fn columns(headings: &StringRecord) -> Option<(Vec<Option<Column>>, BTreeMap<Column, usize>)> {
         let kind = |key: String| {
             Some(
                 HEADINGS
@@ -132,18 +113,14 @@ impl Timetable {
             .iter()
             .all(has)
             && [Column::Date, Column::Days].iter().any(has);
-        is_whole.then(|| Self {
-            delimiter,
-            headings,
-            kinds,
-            columns,
-            records: Vec::new(),
-        })
+        is_whole.then_some((kinds, columns))
     }
 
     /// Returns the line in which a row begins.
     pub fn line(&self, nth: usize) -> u64 {
-        self.records[nth].position().map_or(0, csv::Position::line)
+        self.sheet.records[nth]
+            .position()
+            .map_or(0, csv::Position::line)
     }
 
     /// Reads each row, or says what is wrong with it. `region` is for rows that name none.
@@ -164,7 +141,7 @@ impl Timetable {
             },
             BTreeMap::new(),
         );
-        Vec::from_iter(self.records.iter().enumerate().map(|(nth, record)| {
+        Vec::from_iter(self.sheet.records.iter().enumerate().map(|(nth, record)| {
             let row = Cells { of: self, record }.row(&regions)?;
             let first = *lines.entry((row.region.clone(), name::key(&row.booking.name))).or_insert(nth);
             if first != nth {
@@ -183,7 +160,7 @@ impl Timetable {
         Some(
             Cells {
                 of: self,
-                record: &self.records[nth],
+                record: &self.sheet.records[nth],
             }
             .get(Column::Portal),
         )
@@ -193,7 +170,7 @@ impl Timetable {
     /// Returns the file with a code and a link for each row. All rows must have been understood.
     pub fn with_codes(&self, codes: impl Iterator<Item = [String; 2]>) -> csv::Result<Vec<u8>> {
         let mut file = WriterBuilder::new()
-            .delimiter(self.delimiter)
+            .delimiter(self.sheet.delimiter)
             .terminator(csv::Terminator::CRLF)
             .from_writer(Vec::new());
         let kept = self
@@ -201,14 +178,15 @@ impl Timetable {
             .iter()
             .enumerate()
             .filter(|it| *it.1 != Some(Column::Added));
-        let is_french = name::key(&self.headings[self.columns[&Column::Ends]]).contains("fin");
+        let is_french =
+            name::key(&self.sheet.headings[self.columns[&Column::Ends]]).contains("fin");
         let added = ["code", if is_french { "lien" } else { "link" }].map(String::from);
         file.write_record(
             kept.clone()
-                .map(|it| text_cell(&self.headings[it.0]))
+                .map(|it| text_cell(&self.sheet.headings[it.0]))
                 .chain(added),
         )?;
-        for (record, [code, link]) in self.records.iter().zip(codes) {
+        for (record, [code, link]) in self.sheet.records.iter().zip(codes) {
             let cells = kept.clone().map(|(at, kind)| {
                 let cell = record.get(at).unwrap_or_default();
                 let is_read = kind.is_some_and(|it| {
@@ -261,7 +239,7 @@ impl<'a> Cells<'a> {
             .of
             .columns
             .get(&column)
-            .map(|at| echo::value(&self.of.headings[*at]));
+            .map(|at| echo::value(&self.of.sheet.headings[*at]));
         let given = match self.get(column) {
             "" => "nothing".into(),
             given => format!("\"{}\"", echo::value(given)),
@@ -276,7 +254,7 @@ impl<'a> Cells<'a> {
         if self
             .record
             .iter()
-            .skip(self.of.headings.len())
+            .skip(self.of.sheet.headings.len())
             .any(|it| !it.is_empty())
         {
             return Err(

@@ -14,7 +14,7 @@ use crate::recurrence::Rule;
 const LASTS_S: i64 = 600;
 /// A slot that comes free within this time of a pupil's arrival is still in time, in seconds.
 const IN_TIME_S: i64 = 55;
-/// So few expected ends say nothing: a single class may have logged out.
+/// Fewer expected ends say nothing: a single class may have logged out.
 const FEW_ENDS: f64 = 10.0;
 
 /// The lessons of a region's next hours.

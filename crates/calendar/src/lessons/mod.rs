@@ -17,7 +17,7 @@ pub const EARLY_S: i64 = 120;
 /// For this long after a weekly lesson, its code says that it is over, in seconds.
 const OVER_S: i64 = 6 * 60 * 60;
 
-/// What a lesson's code does at some time.
+/// The effect of a lesson's code at some time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// It works from this time on.

@@ -21,7 +21,7 @@ type Plans = BTreeMap<String, Plan>;
 
 #[derive(Debug, Default)]
 struct Plan {
-    /// What the agenda was made from: the lessons, the budget's revision, and a closure.
+    /// The agenda's inputs: the lessons, the budget's revision, and a closure.
     source: (Arc<Lessons>, u64, bool),
     agenda: Agenda,
 }

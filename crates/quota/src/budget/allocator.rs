@@ -8,7 +8,7 @@
 //! 4. spare slots that no arrivals justify.
 //!
 //! A region leaves free what the others lack in an earlier line, so it gains nothing by renewing
-//! first. That holds in its pool and in its host.
+//! first. The rule holds in its pool and in its host.
 //! Only sums are read: the cost doesn't grow with the number of regions or holders.
 
 use crate::budget::bound::Bound;

@@ -161,7 +161,7 @@ impl Pool {
         self.recount();
     }
 
-    /// Adds up the hosts and the pool's demand anew, from what the regions have counted.
+    /// Adds up the hosts and the pool's demand again, from what the regions have counted.
     pub fn sum_hosts(&mut self) {
         let mut owned = vec![(0, 0); self.hosts.all.len()];
         for host in &mut self.hosts.all {

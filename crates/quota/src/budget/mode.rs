@@ -81,7 +81,7 @@ pub(crate) fn last_closed([pool, host, region]: Around<'_>) -> &ModeStatus {
     pool.all.last_closed(&host.all).last_closed(&region.all)
 }
 
-/// What the rules and the modes say about each class.
+/// Returns the terms of each class, by the rules and the modes.
 pub(crate) fn class_terms(rules: &Rules, modes: Around<'_>) -> TermsByClass {
     let (mut terms, all) = (TermsByClass::default(), last_closed(modes));
     for (terms, class) in terms.iter_mut().zip(&rules.classes) {

@@ -66,7 +66,7 @@ pub(crate) struct Pool {
     pub leases: u64,
     /// Leases with a queue.
     pub with_queue: u64,
-    /// Of a host, it has only what that has room for.
+    /// A host's demand counts only up to the host's capacity.
     pub demand: Demand,
     pub nominals: u64,
     /// Booked slots above the nominals.

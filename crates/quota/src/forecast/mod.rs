@@ -6,8 +6,8 @@
 //!
 //! It starts from the most similar of the [last days](PastDays), for as long as today is like it.
 //!
-//! The forecast is advice: it only times when the leader sets slots aside for lessons, and is no part of the state. That is why it may use floating
-//! point numbers. Any node can make one from its own [`State`].
+//! The forecast is no part of the state, so it may use floating point numbers. It gives advice, and tells
+//! the leader when to set slots aside for lessons. Any node can make one from its own [`State`].
 
 mod allocation;
 mod chances;

@@ -4,10 +4,10 @@ use crate::admission::sessions::{WINDOW_S, WINDOWS};
 use crate::forecast::region::RegionOutlook;
 use crate::forecast::step::Chances;
 
-/// The expected ends of the sessions that were open when the forecast was made. The default expects none.
+/// The expected ends of the sessions that were open at the time of the forecast. The default expects none.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Turnover {
-    /// Seconds since the forecast was made.
+    /// The forecast's age, in seconds.
     pub(super) age_s: u32,
     /// The sum after each window.
     pub(super) ended: std::sync::Arc<[f64]>,

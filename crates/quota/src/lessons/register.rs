@@ -18,7 +18,7 @@ pub(crate) struct Register {
     pub running: BTreeMap<u64, Running>,
     /// Lists of [`Turnout`], each with the time at which its lessons were closed.
     pub past: VecDeque<(i64, Encoded)>,
-    /// Nothing is known of lessons that ended before this time.
+    /// The register lacks lessons that ended before this time.
     pub from_s: Option<i64>,
 }
 
@@ -101,7 +101,7 @@ impl Register {
         self.close(now_s, |_, it| it.turnout.ends_s <= now_s);
     }
 
-    /// Follows an operator's changes. A lesson that has moved begins anew.
+    /// Follows an operator's changes. A lesson that has moved starts over.
     pub fn follow(&mut self, (before, after): (&Lessons, &Lessons), now_s: i64) {
         self.from_s.get_or_insert(now_s);
         self.close(now_s, |hash, it| {

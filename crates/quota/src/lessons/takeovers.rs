@@ -14,7 +14,7 @@ use crate::messages::settings::region::{Booking, RegionSetting, RegionSettings};
 pub(crate) struct Takeovers(BTreeMap<String, Option<u32>>);
 
 impl Takeovers {
-    /// Notes who makes a change, before it is made.
+    /// Notes who makes a change, before it takes effect.
     pub fn note(&mut self, known: &RegionSettings, change: &RegionSetting, is_national: bool) {
         let (name, new) = match change {
             RegionSetting::Booking(it) => (&it.name, Some(it)),

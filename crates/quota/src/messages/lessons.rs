@@ -35,7 +35,7 @@ pub struct Lesson {
 /// The code of a lesson.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LessonCode {
-    /// As for a [pass](crate::Pass::code_hash).
+    /// Its hash, like [that of a pass](crate::Pass::code_hash).
     pub hash: u64,
     /// The code itself, so that a second import can write it again. Empty if it was a pass's.
     pub text: SmolStr,
@@ -74,7 +74,7 @@ pub enum LessonEdit {
     Expire(SmolStr),
 }
 
-/// What a request has done to the lessons of a region.
+/// The effect of a request on the lessons of a region.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LessonChanges {
     /// Lessons that are new.
@@ -100,7 +100,7 @@ pub struct FollowLessons {
     pub seats: Vec<(SmolStr, u64)>,
 }
 
-/// What a front-end has seen of a lesson's user.
+/// A front-end's report of a lesson's user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attend {
     /// The pool's name.
@@ -113,7 +113,7 @@ pub struct Attend {
     pub seat: u64,
     /// The leader's wall clock, in seconds since 1970.
     pub now_s: i64,
-    /// What has happened.
+    /// The user's step.
     pub step: Attendance,
 }
 
@@ -139,7 +139,7 @@ pub struct Turnout {
     pub seats: u32,
     /// Users who have shown its code.
     pub taken: u32,
-    /// Those of them who got in.
+    /// Users who got in.
     pub came: u32,
     /// The sum of their waits, in seconds.
     pub waited_s: u64,

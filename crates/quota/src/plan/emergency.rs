@@ -187,7 +187,7 @@ impl LivePool {
         edits
     }
 
-    /// Returns the edits that end some overrides. Those of modes come first.
+    /// Returns the edits that end some overrides. Modes come first.
     pub fn end_overrides(&self, ends: impl Fn(Setting, &Place) -> bool) -> Vec<Edit> {
         let ended = self.overrides.keys().filter(|it| ends(it.0, &it.1));
         let end = |it: &(_, _)| self.change(&it.1, Layer::OVERRIDE).without(it.0).into();

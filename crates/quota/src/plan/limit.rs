@@ -14,7 +14,7 @@ use crate::plan::live::LivePool;
 pub struct Limit {
     /// The setting.
     pub setting: Setting,
-    /// Where it is set. That can be the pool around a region.
+    /// Its place, which can be the pool around a region.
     pub place: Place,
     /// Its value in force.
     pub value: Value,

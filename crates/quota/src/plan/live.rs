@@ -32,7 +32,7 @@ pub struct LivePool {
     pub overrides: BTreeMap<(Setting, Place), Override>,
 }
 
-/// What an override hides, and for how long.
+/// The value that an override hides, and for how long.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Override {
     /// The value that comes back.

@@ -1,4 +1,4 @@
-//! What a file leaves as it is in a cluster.
+//! The parts of a cluster that a file leaves as they are.
 
 use std::collections::BTreeSet;
 
@@ -77,7 +77,7 @@ impl PoolBudget {
                     own.set(RegionSetting::Booking(it.clone()));
                 }
             }
-            // Their removal would be recorded as the work of whoever applies the file.
+            // The audit trail would blame their removal on whoever applies the file.
             for it in over {
                 let has_class = it.class.iter().all(|it| self.rules.has_class(&it.name));
                 if has_class && own.booking(&it.name).is_none() && own.bookings.len() < MAX_BOOKINGS

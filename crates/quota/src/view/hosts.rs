@@ -22,7 +22,7 @@ pub struct HostView {
     pub held: u64,
     /// Slots that their reserves take off the capacity.
     pub reserved: u64,
-    /// Its own mode. That of the pool or of a region may be stricter.
+    /// Its own mode. The pool's or a region's may be stricter.
     pub mode: Mode,
     /// The reason for the mode, for users to read.
     pub reason: String,

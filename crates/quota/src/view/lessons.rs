@@ -32,7 +32,7 @@ pub struct RegionLessons {
 /// How many users have come to a region's lessons.
 #[derive(Debug, Clone, Default)]
 pub struct Turnouts {
-    /// Nothing is known of lessons that ended before this time.
+    /// The lists lack lessons that ended before this time.
     pub from_s: i64,
     running: Vec<Turnout>,
     past: Vec<Encoded>,

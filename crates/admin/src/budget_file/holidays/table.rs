@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use calendar::date_of;
-use csv::{ReaderBuilder, StringRecord, Trim};
+use csv::StringRecord;
 use input::{date, echo, name};
 use jiff::civil::{DateTime, Weekday};
 use jiff::tz::TimeZone;
@@ -13,9 +13,7 @@ use super::hours::{self, day_back, first_day};
 use super::mentions::Mentions;
 use super::places::Place;
 use super::selection::Doubt;
-
-/// A spreadsheet may put a title or `sep=;` above the headings.
-const MAX_LINES_ABOVE: usize = 5;
+use crate::sheet::Sheet;
 
 /// The positions of the columns.
 #[derive(Debug)]
@@ -31,30 +29,11 @@ struct Columns {
 /// Returns the rows of the ministry's calendar or of the public holidays.
 pub fn rows(text: &str, zone: &TimeZone) -> Result<Vec<Row>, String> {
     let zones = hours::zones(None, zone);
-    // The reader counts lines only by their last character.
-    let text = &text.replace("\r\n", "\n");
-    for delimiter in *b";,\t" {
-        let mut reader = ReaderBuilder::new();
-        reader
-            .delimiter(delimiter)
-            .has_headers(false)
-            .flexible(true)
-            .trim(Trim::All);
-        let mut records = reader.from_reader(text.as_bytes()).into_records();
-        let mut above = records.by_ref().take(MAX_LINES_ABOVE + 1).flatten();
-        let Some((columns, headings)) = above.find_map(|it| Some((Columns::of(&it)?, it))) else {
-            continue;
-        };
-        let mut rows = Vec::new();
-        for record in records {
-            let record = record.map_err(|error| echo::value(&error.to_string()))?;
-            // Files of two years that were joined have the headings twice.
-            let is_heading = record.get(columns.first) == headings.get(columns.first);
-            if !is_heading && record.iter().any(|cell| !cell.is_empty()) {
-                rows.extend(columns.row(&record, &headings, &zones));
-            }
-        }
-        return Ok(rows);
+    if let Some((sheet, columns)) = Sheet::find(text, Columns::of)? {
+        let records = sheet.records.iter();
+        return Ok(Vec::from_iter(
+            records.flat_map(|it| columns.row(it, &sheet.headings, &zones)),
+        ));
     }
     let first_line = echo::value(text.lines().next().unwrap_or_default());
     Err(format!(

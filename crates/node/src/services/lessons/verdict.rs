@@ -1,4 +1,4 @@
-//! Judges each edit of a request, and finds those that change something. The state machine can't:
+//! Judges each edit of a request, and finds the edits that change something. The state machine can't:
 //! it knows no time zones.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use quota::{
     Timetable,
 };
 
-/// What a verdict needs of the state.
+/// The parts of the state that a verdict needs.
 pub(super) struct Judge {
     pool: Timetable,
     rules: Rules,
@@ -23,7 +23,7 @@ pub(super) struct Judge {
     now_s: i64,
 }
 
-/// What an edit does, the lesson's code, and the edit if it changes something.
+/// An edit's outcome, the lesson's code, and the edit if it changes something.
 type Verdict = Result<(Outcome, String, Option<LessonEdit>), String>;
 
 impl Judge {

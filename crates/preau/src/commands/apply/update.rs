@@ -27,7 +27,7 @@ its leases expire.
 Once every front-end is back or has stopped, you can free them: \
 preau holder remove lost-cluster --stopped";
 
-/// The flags of `preau apply`. By default, it keeps all that a budget doesn't name.
+/// The flags of `preau apply`. By default, it keeps whatever a budget doesn't name.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Update<'a> {
     pub dry_run: bool,
@@ -207,7 +207,7 @@ impl Update<'_> {
     }
 }
 
-/// Says what becomes of the bookings that operators have made. Those that are over get no mention.
+/// Says what becomes of the bookings that operators have made. Skips past ones.
 fn print_bookings(from: &PoolBudget, file: &PoolBudget, to: &PoolBudget) {
     let (file, to) = (file.regions_by_name(), to.regions_by_name());
     // Each has whether the file uses its name, and whether it stays.

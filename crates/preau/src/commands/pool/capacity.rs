@@ -22,8 +22,8 @@ use crate::commands::booking::warn_of_misfit;
 /// reclaim time. The nominal of a lone region falls with it. To go back: preau budget undo
 ///
 /// If the nominals or bookings need more, the budget keeps its capacity, and the number counts by
-/// hand: each region is guaranteed its proportional part. So it is while the calendar decides
-/// the capacity. That lasts until the next change of the capacity, or `preau pool reset --all`.
+/// hand: each region is guaranteed its proportional part. The same holds while the calendar decides
+/// the capacity. The number lasts until the next change of the capacity, or `preau pool reset --all`.
 ///
 /// For a region, this sets the ceiling. If its nominal or its bookings need more, the number is an
 /// emergency limit instead, which lasts until `preau pool reset --region`. A host is like that too.

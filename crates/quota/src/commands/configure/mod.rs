@@ -355,7 +355,7 @@ impl State {
             pool.set_class_slots(index, 0);
             if let Some(region) = pool.regions.remove(index) {
                 pool.region_names.remove(&region.name);
-                // The sums of hosts are made anew afterwards.
+                // `sum_hosts` adds up the hosts afterwards.
                 if region.host.is_none() {
                     pool.demand = pool.demand_beside(&region);
                 }

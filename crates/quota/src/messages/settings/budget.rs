@@ -1,4 +1,4 @@
-//! A budget: all that a file says about pools, regions and roles.
+//! A budget: the pools, regions and roles of a file.
 
 use std::collections::BTreeMap;
 

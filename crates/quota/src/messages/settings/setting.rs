@@ -82,11 +82,11 @@ pub struct Declaration {
     pub is_regional: bool,
     /// Its name for readers who don't know budget files.
     pub label: Words,
-    /// What it means to have no value.
+    /// The meaning of no value.
     pub unset: Words,
     /// Its description in `--help` and in the book.
     pub meaning: &'static str,
-    /// Where a budget has it. Its default is that of the field.
+    /// Its field in a budget, which also gives the default.
     pub(crate) field: Field,
 }
 
@@ -109,7 +109,7 @@ pub enum Kind {
     Regions,
 }
 
-/// What a number counts.
+/// The unit of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
     /// Slots.
