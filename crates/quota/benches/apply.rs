@@ -104,7 +104,11 @@ fn report(c: &mut Criterion) {
 /// One renewal, after which the pool is rebalanced.
 fn rebalance(c: &mut Criterion) {
     let mut group = c.benchmark_group("rebalance");
-    for regions in [1, 18, 100, 1_000, 4_096] {
+    let sizes = [1, 18, 100, 1_000, 4_096];
+    for (hosts, regions) in [0, 4]
+        .into_iter()
+        .flat_map(|hosts| sizes.map(|it| (hosts, it)))
+    {
         let shape = Shape {
             pools: 1,
             regions,
@@ -118,6 +122,7 @@ fn rebalance(c: &mut Criterion) {
             drift_ppm: None,
         });
         configure(&mut country.state, &[lasting]);
+        country.share_hosts(hosts, SHORT * regions as u64 / 3);
         let mut all = Vec::new();
         while all.len() < regions {
             let batch = country.renewals(Wanted::Same);
@@ -125,30 +130,33 @@ fn rebalance(c: &mut Criterion) {
             all.extend(batch.proposals.into_iter().map(|call| call.command));
         }
         let (mut time_ms, mut i) = (country.state.now_ms(), 0);
-        group.bench_function(BenchmarkId::from_parameter(regions), |bencher| {
-            bencher.iter_custom(|rounds| {
-                let took = (0..rounds)
-                    .map(|_| {
-                        let Command::Renew(renew) = &mut all[i % regions] else {
-                            unreachable!("renewals alone")
-                        };
-                        // Want one slot more or less, so that a rebalance is needed.
-                        (renew.seq, renew.kept) = (renew.seq + 1, 0);
-                        renew.wanted ^= 1;
-                        time_ms += 100;
-                        let commands = vec![all[i % regions].clone()];
-                        i += 1;
-                        let entry = LogEntry::of(time_ms, commands);
-                        let began = std::time::Instant::now();
-                        let outcomes = country.state.apply_entry(&entry);
-                        let took = began.elapsed();
-                        assert!(outcomes[0].is_ok());
-                        took
-                    })
-                    .collect();
-                calm(took)
-            });
-        });
+        group.bench_function(
+            BenchmarkId::new(format!("{hosts} hosts"), regions),
+            |bencher| {
+                bencher.iter_custom(|rounds| {
+                    let took = (0..rounds)
+                        .map(|_| {
+                            let Command::Renew(renew) = &mut all[i % regions] else {
+                                unreachable!("renewals alone")
+                            };
+                            // Want one slot more or less, so that a rebalance is needed.
+                            (renew.seq, renew.kept) = (renew.seq + 1, 0);
+                            renew.wanted ^= 1;
+                            time_ms += 100;
+                            let commands = vec![all[i % regions].clone()];
+                            i += 1;
+                            let entry = LogEntry::of(time_ms, commands);
+                            let began = std::time::Instant::now();
+                            let outcomes = country.state.apply_entry(&entry);
+                            let took = began.elapsed();
+                            assert!(outcomes[0].is_ok());
+                            took
+                        })
+                        .collect();
+                    calm(took)
+                });
+            },
+        );
     }
 }
 

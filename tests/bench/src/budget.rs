@@ -58,29 +58,21 @@ pub async fn run(args: &environment::Args) -> Result<(), Failure> {
     }
     report.keep(&runs)?;
     let spread = |figure: fn(&Run) -> f64| Spread::of(runs.iter().map(figure));
-    let row = |what: &str, figure| {
-        let cells = spread(figure).map(|it| [it.median, it.lowest, it.highest]);
-        let cells = cells.unwrap_or_default().map(|it| format!("{it:.3}"));
-        Vec::from_iter([what.to_owned()].into_iter().chain(cells))
-    };
-    report.tables.push(Table {
-        title: "Seconds".into(),
-        columns: vec!["what", ">median", ">lowest", ">highest"],
-        rows: vec![
-            row("apply, 400 regions", |it| it.apply_few),
-            row("apply, 4,096 regions", |it| it.apply_most),
-            row("until all 4,096 are open", |it| it.last_opening),
-            row("check of 18 × 64 bookings", |it| it.check),
-            row("renewals without checks, p99", |it| it.renewals_before[0]),
-            row("renewals during checks, p99", |it| it.renewals_during[0]),
-            row("renewals without checks, slowest", |it| {
-                it.renewals_before[1]
-            }),
-            row("renewals during checks, slowest", |it| {
-                it.renewals_during[1]
-            }),
-        ],
-    });
+    let row = |what, figure| (what, spread(figure));
+    report.tables.push(Table::of_seconds([
+        row("apply, 400 regions", |it| it.apply_few),
+        row("apply, 4,096 regions", |it| it.apply_most),
+        row("until all 4,096 are open", |it| it.last_opening),
+        row("check of 18 × 64 bookings", |it| it.check),
+        row("renewals without checks, p99", |it| it.renewals_before[0]),
+        row("renewals during checks, p99", |it| it.renewals_during[0]),
+        row("renewals without checks, slowest", |it| {
+            it.renewals_before[1]
+        }),
+        row("renewals during checks, slowest", |it| {
+            it.renewals_during[1]
+        }),
+    ]));
     let ratio = spread(|it| it.apply_most / it.apply_few);
     report.goals.extend(Goal::at_most(
         12.0,

@@ -11,6 +11,7 @@ mod flood;
 mod front_ends;
 mod gate;
 mod grant_latency;
+mod lessons;
 mod load;
 mod machine;
 mod page;
@@ -79,6 +80,8 @@ enum What {
     Scale(scale::Args),
     /// Measure `preau apply` and the opening of 4,096 regions, and the check of many bookings.
     Budget(environment::Args),
+    /// Measure imports of timetables, and renewals beside 100,000 lessons.
+    Lessons(environment::Args),
     /// Measure how long a cluster takes to recover from a restart and from a crash.
     Recover(recover::Args),
     /// Measure a gate with 100,000 waiting users, behind nginx and under a flood of requests.
@@ -152,6 +155,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::GrantLatency(args) => grant_latency::run(args).await,
         What::Scale(args) => scale::run(args).await,
         What::Budget(args) => budget::run(args).await,
+        What::Lessons(args) => lessons::run(args).await,
         What::Recover(args) => recover::run(args).await,
         What::Gate(args) => gate::run(args).await,
         What::GateSpeed(args) => gate::speed::run(args).await,

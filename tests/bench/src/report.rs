@@ -56,6 +56,22 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
 }
 
+impl Table {
+    /// Makes a table of times in seconds, with their spread over the runs.
+    pub fn of_seconds<'a>(times: impl IntoIterator<Item = (&'a str, Option<Spread>)>) -> Self {
+        let row = |(what, spread): (&str, Option<Spread>)| {
+            let cells = spread.map(|it| [it.median, it.lowest, it.highest]);
+            let cells = cells.unwrap_or_default().map(|it| format!("{it:.3}"));
+            Vec::from_iter([what.to_owned()].into_iter().chain(cells))
+        };
+        Self {
+            title: "Seconds".into(),
+            columns: vec!["what", ">median", ">lowest", ">highest"],
+            rows: times.into_iter().map(row).collect(),
+        }
+    }
+}
+
 /// Part of a latency.
 #[derive(Debug, Clone, Serialize)]
 pub struct Layer {

@@ -4,8 +4,9 @@
 use std::time::{Duration, Instant};
 
 use quota::{
-    Bucket, Change, Class, ClassPriority, Command, EditBudget, LeaseId, LogEntry, Outcome,
-    QueueReport, Renew, Reply, Return, Rules, SetPool, SetRegion, State, Take,
+    Bucket, Change, Class, ClassPriority, Command, EditBudget, Layer, LeaseId, LogEntry, Outcome,
+    Place, QueueReport, Renew, Reply, Return, Rules, Set, SetPool, SetRegion, Setting, State, Take,
+    Value,
 };
 
 /// Commands in one batch.
@@ -187,6 +188,21 @@ impl Country {
             sent: 0,
             senders: Vec::new(),
             interval_ms: RENEWS_MS,
+        }
+    }
+
+    /// Spreads the regions of the first pool over hosts of this capacity.
+    pub fn share_hosts(&mut self, hosts: usize, capacity: u64) {
+        for host in 0..hosts.min(self.shape.regions) {
+            let regions = (host..self.shape.regions).step_by(hosts);
+            let regions = regions.map(|it| format!("region-{it:02}")).collect();
+            let set = Set::new("pool-00", Place::host(&host.to_string()), Layer::Budget)
+                .with(Setting::HostCapacity, Some(capacity))
+                .with(Setting::HostRegions, Value::Regions(regions));
+            let edit = EditBudget::new(format!("host-{host}"), vec![set.into()]);
+            let batch = LogEntry::of(self.state.now_ms(), vec![edit.into()]);
+            let outcome = self.state.apply_entry(&batch).remove(0);
+            outcome.expect("regions without nominals fit any host");
         }
     }
 

@@ -166,6 +166,14 @@ impl Cluster {
         Ok(Leader { address, ..leader })
     }
 
+    /// Returns how many snapshots a node has made. It numbers them from 0.
+    pub fn snapshots(&mut self, id: u64) -> Result<u64, Failure> {
+        let files = std::fs::read_dir(self.node(id)?.data.join("snapshots"));
+        let files = files.into_iter().flatten().flatten();
+        let numbers = files.filter_map(|it| it.path().file_stem()?.to_str()?.parse().ok());
+        Ok(numbers.max().map_or(0, |last: u64| last + 1))
+    }
+
     /// Returns the number of leader changes noticed so far.
     pub fn leader_changes(&self) -> u64 {
         self.leaders.changes()

@@ -52,7 +52,7 @@ impl Sample {
             clock,
             processes,
             p99_ms: [renewals.take_p99_ms()?, pupils.take_p99_ms()?],
-            snapshots: snapshots(&cluster.node(1)?.data).unwrap_or(0),
+            snapshots: cluster.snapshots(1)?,
         })
     }
 }
@@ -65,11 +65,4 @@ fn used(pid: u32, data: Option<&Path>) -> Option<Used> {
         open_files: std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count() as f64,
         cpu_s: usage.cpu_s,
     })
-}
-
-/// A node numbers its snapshots from 0.
-fn snapshots(data: &Path) -> Option<u64> {
-    let files = std::fs::read_dir(data.join("snapshots")).ok()?.flatten();
-    let numbers = files.filter_map(|it| it.path().file_stem()?.to_str()?.parse().ok());
-    numbers.max().map(|last: u64| last + 1)
 }
