@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use jiff::{Timestamp, ToSpan as _};
 use testkit::paths::program;
-use testkit::{Process, Ran, eventually, free_port};
+use testkit::{Process, Ran, eventually, free_port, until};
 
+use crate::lessons::follow;
 use crate::proxy_process::{Proxy, ProxyProcess, python_environment};
 use crate::site::{POOL, REGION, Site};
 use crate::user::{BROWSER, User};
@@ -160,6 +162,36 @@ async fn frames_foreign_forms_long_links_and_locked_telephones_survive_the_queue
         &[],
     )
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits in Chromium for a lesson's time"]
+async fn link_that_is_opened_too_early_outlasts_a_reload_and_works_at_its_time() {
+    let Some(scripts) = browser_scripts().await else {
+        return;
+    };
+    let site = Site::start(2, 1).await;
+    let run = |line: &str| site.cluster.json(&Vec::from_iter(line.split(' ')));
+    run(&format!("pool set {POOL} --class everyone --class lessons"));
+    let Some((_nginx, base)) = nginx(&site).await else {
+        return;
+    };
+    // A code works from two minutes before its lesson.
+    let at = (Timestamp::now() + 165.seconds()).strftime("%FT%TZ");
+    let made = run(&format!(
+        "booking set {POOL} {REGION} latin --pass --slots 1 --at {at} --ends 15m"
+    ));
+    let code = made["code"].as_str().unwrap();
+    until("the gate knows of lessons", async || {
+        let page = follow(
+            &mut User::new(site.gate(0).port),
+            &format!("/preau/pass?code={code}"),
+        )
+        .await;
+        page.contains("trop tôt")
+    })
+    .await;
+    run_script(&scripts, "lesson.mjs", &[&base, code], &[]).await;
 }
 
 /// Starts nginx before the site, and returns its address. `None` on a machine without nginx.

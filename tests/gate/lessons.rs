@@ -19,7 +19,7 @@ fn book(cluster: &Cluster, name: &str, (in_minutes, ends): (i64, &str), seats: u
 }
 
 /// Follows a link and its redirects, and returns the page.
-async fn follow(user: &mut User, link: &str) -> String {
+pub async fn follow(user: &mut User, link: &str) -> String {
     let mut page = link.to_owned();
     while page.starts_with('/') {
         page = user.open(&page).await;

@@ -1,6 +1,7 @@
 //! The page to which the link of a pass leads.
 
 use askama::Template;
+use client::clock;
 
 use super::Page;
 use super::texts::Language;
@@ -23,6 +24,8 @@ struct PassTemplate<'a> {
     code: &'a str,
     to: &'a str,
     error: String,
+    /// Seconds until the code works.
+    early_s: Option<i64>,
     /// Address and text of the link that goes on without a code.
     without: (String, String),
 }
@@ -53,6 +56,10 @@ impl Page {
                 address(&format!("{ENTER_PATH}?"), to, &[]),
                 text("pass-without"),
             ),
+            early_s: match why {
+                PassForm::Early(unix_s) => Some(unix_s.saturating_sub(clock::unix_s()).max(0)),
+                _ => None,
+            },
             lang: language.tag(),
             rtl: language.is_rtl(),
             css: &self.assets.css,
