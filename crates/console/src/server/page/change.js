@@ -23,7 +23,9 @@ export function openChange(kind, pool, region, done) {
   // The field sets the usual value, so it must not offer that of an emergency.
   const usual = overrides.find((it) => it.setting === (region && !region.regions ? 'ceiling' : 'capacity'))?.usual;
   const limit = usual ? Number(usual.replaceAll(',', '')) || null : region ? region.ceiling : pool.capacity;
-  const hints = [region ? t.capacityHint(region.nominal) : '', overrides.length ? t.limitStays : ''];
+  // An empty field must not let the whole country in, or all the regions of a host.
+  const mayBeEmpty = isCapacity && region && !region.regions;
+  const hints = [mayBeEmpty ? t.emptyHint : '', region ? t.capacityHint(region.nominal) : '', overrides.length ? t.limitStays : ''];
   const { held } = region ?? pool;
   const [value, hint] = isCapacity
     ? [t.f.hasLimit(limit) ? t.f.number(limit) : '', hints.join(' ').trim()]
@@ -63,8 +65,7 @@ export function openChange(kind, pool, region, done) {
   // Returns what the server needs, or null with a message if a field is wrong.
   function order() {
     const slots = capacity && (capacity.input.value.trim() || null);
-    // Only a region can do without a limit here. An empty field must not let the whole country in.
-    const isWrong = slots === null && !(region && isCapacity);
+    const isWrong = slots === null && !mayBeEmpty;
     complain(isWrong ? t.notANumber : '');
     if (isWrong) return null;
     const action = capacity ? { [kind]: slots } : kind;

@@ -15,7 +15,7 @@ pub struct Limits {
     pub slots: Option<u64>,
     /// Most users who enter the region in a minute.
     #[arg(long, value_name = "N", value_parser = whole::<u64>(NEW_USERS_PER_MINUTE))]
-    #[arg(requires = "region", conflicts_with = "class")]
+    #[arg(requires = "region", conflicts_with_all = ["host", "class"])]
     pub new_users_per_minute: Option<u64>,
     /// Let everyone in: no capacity, ceiling, portal limit, rate, closure or longest session. A
     /// region's own pause and emergency limits stay.

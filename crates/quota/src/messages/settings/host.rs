@@ -51,8 +51,9 @@ impl PoolBudget {
                     promised.saturating_add(region.nominal.saturating_add(region.reserves()));
             }
             if promised > host.capacity {
-                let expected =
-                    format!("at least {promised}, the nominals and reserves of its regions");
+                let expected = format!(
+                    "at least {promised}, the nominals and reserves of its regions; raise it, or lower theirs"
+                );
                 return Err(invalid(&field("capacity"), host.capacity, expected));
             }
         }
