@@ -226,6 +226,47 @@ async fn timetable_reads_alike_however_it_is_saved_and_keeps_its_codes() {
 }
 
 #[tokio::test]
+async fn codes_file_has_the_users_own_cells_and_a_correction_loses_nothing_silently() {
+    let cluster = with_hours().await;
+    let headings = "École;Matière;Jour;Début;Fin;Nombre d'élèves;Code;Téléphone;Du";
+    let row = format!(
+        "0760001A;latin;mardi;8h;8h15;30;LAT4A;02 35 00 00 00;{}",
+        day("%d/%m/%Y")
+    );
+    let flags = "--region normandie --portal ent.example";
+    let again = |row: &str| import(&cluster, flags, &format!("{headings}\n{row}"));
+    let codes = again(&row).ok();
+    let start = format!("\u{feff}{headings};code;lien\r\n{row};");
+    assert!(
+        codes.starts_with(&start) && codes.contains(";https://ent.example/"),
+        "{codes}"
+    );
+    assert_eq!(import(&cluster, flags, &codes).ok(), codes);
+
+    let said = again(&row.replace(";30;", ";31;")).err;
+    assert!(
+        said.contains("31 slots") && said.contains("it had 30 slots"),
+        "{said}"
+    );
+    for (wrong, expected) in [
+        (
+            row.replace("mardi", "12/01/2021"),
+            "is booked for a coming one",
+        ),
+        (
+            format!("{row}\n;grec;mardi;8h;8h15;30"),
+            "École: nothing given",
+        ),
+        (format!("{row}\n{row}"), "several days in one row"),
+    ] {
+        let said = again(&wrong).failed(2);
+        assert!(said.contains(expected), "{said}");
+    }
+    let said = import(&cluster, flags, "Titre\nNom;Jour;Début;Fin;Combien").failed(2);
+    assert!(said.contains("line 2: no heading Places"), "{said}");
+}
+
+#[tokio::test]
 async fn import_names_each_wrong_row_and_takes_none() {
     let cluster = with_hours().await;
     let rows = [

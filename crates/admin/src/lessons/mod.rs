@@ -181,5 +181,10 @@ pub fn removal(region: &str, name: &str) -> v1::LessonEdit {
 
 /// Returns the link of a code. Browsers don't send a fragment, so no proxy can log it.
 pub fn link(portal: &str, code: &str) -> String {
-    format!("{}/preau/pass#code={code}", portal.trim_end_matches('/'))
+    let is_host = !portal.is_empty() && !portal.contains("://");
+    let scheme = if is_host { "https://" } else { "" };
+    format!(
+        "{scheme}{}/preau/pass#code={code}",
+        portal.trim_end_matches('/')
+    )
 }

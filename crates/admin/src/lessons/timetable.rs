@@ -10,7 +10,7 @@ use jiff::tz::TimeZone;
 use quota::limits::{MAX_NAME_BYTES, MAX_PASS_USERS};
 use quota::{Booking, Dates, PoolBudget, When};
 
-use crate::output::cell::as_text;
+use crate::output::cell::no_formula;
 use crate::sheet::Sheet;
 
 const DAY_S: i64 = 24 * 60 * 60;
@@ -28,13 +28,11 @@ enum Column {
     From,
     Until,
     Portal,
-    /// One that the output adds. An output can be imported again.
-    Added,
 }
 
 /// The headings of each column, as [`name::key`] spells them.
-const HEADINGS: [(Column, &str); 12] = [
-    (Column::Name, "nom name cours lesson intitule"),
+const HEADINGS: [(Column, &str); 11] = [
+    (Column::Name, "nom name cours lesson intitule matiere"),
     (Column::School, "etablissement ecole school uai"),
     (Column::Region, "region"),
     (Column::Date, "date"),
@@ -44,19 +42,21 @@ const HEADINGS: [(Column, &str); 12] = [
         "debut heure heure-de-debut begins start time",
     ),
     (Column::Ends, "fin heure-de-fin ends end"),
-    (Column::Seats, "places effectif eleves seats slots"),
+    (
+        Column::Seats,
+        "places effectif eleves nombre-d-eleves seats slots",
+    ),
     (Column::From, "du from"),
     (Column::Until, "au jusqu-au until"),
     (Column::Portal, "portail portal"),
-    (Column::Added, "code lien link"),
 ];
 
 /// A file's headings, and its rows that aren't empty.
 #[derive(Debug)]
 pub struct Timetable {
     sheet: Sheet,
-    kinds: Vec<Option<Column>>,
-    columns: BTreeMap<Column, usize>,
+
+    columns: Columns,
 }
 
 /// A row that was understood.
@@ -73,47 +73,58 @@ struct Regions<'a> {
     usual: Option<&'a str>,
 }
 
+type Columns = BTreeMap<Column, usize>;
+
+/// Of two columns of one kind, the first counts.
+fn columns(headings: &StringRecord) -> Columns {
+    let keys = Vec::from_iter(headings.iter().map(name::key));
+    let find = |known: &str| {
+        keys.iter()
+            .position(|key| known.split(' ').any(|it| it == key))
+    };
+    HEADINGS
+        .iter()
+        .filter_map(|it| Some((it.0, find(it.1)?)))
+        .collect()
+}
+
+/// Returns the headings that every timetable needs, and that this one lacks.
+fn missing(columns: &Columns) -> impl Iterator<Item = &'static str> {
+    let needed: [(&[Column], _); 5] = [
+        (&[Column::Name], "Nom"),
+        (&[Column::Date, Column::Days], "Date"),
+        (&[Column::Begins], "Début"),
+        (&[Column::Ends], "Fin"),
+        (&[Column::Seats], "Places"),
+    ];
+    let lacks = |any: &[Column]| !any.iter().any(|it| columns.contains_key(it));
+    needed
+        .into_iter()
+        .filter(move |it| lacks(it.0))
+        .map(|it| it.1)
+}
+
 impl Timetable {
     /// Finds the separator and the headings.
     pub fn parse(text: &str) -> Result<Self, String> {
-        if let Some((sheet, (kinds, columns))) = Sheet::find(text, Self::columns)? {
-            return Ok(Self {
-                sheet,
-                kinds,
-                columns,
-            });
+        let is_whole = |it: &Columns| missing(it).next().is_none();
+        if let Some((sheet, columns)) = Sheet::find(text, |it| Some(columns(it)).filter(is_whole))?
+        {
+            return Ok(Self { sheet, columns });
         }
-        Err(format!(
-            "line 1: \"{}\" given, expected the headings Nom, Région, Date, Début, Fin and Places, or \
-             name, region, date, begins, ends and seats; save a spreadsheet as CSV",
-            echo::value(text.lines().next().unwrap_or_default())
-        ))
-    }
-
-    fn columns(headings: &StringRecord) -> Option<(Vec<Option<Column>>, BTreeMap<Column, usize>)> {
-        let kind = |key: String| {
-            Some(
-                HEADINGS
-                    .iter()
-                    .find(|it| it.1.split(' ').any(|it| it == key))?
-                    .0,
-            )
-        };
-        let kinds = Vec::from_iter(headings.iter().map(name::key).map(kind));
-        // Of two columns of one kind, the first counts.
-        let columns = BTreeMap::from_iter(
-            kinds
-                .iter()
-                .enumerate()
-                .rev()
-                .filter_map(|(at, it)| Some(((*it)?, at))),
-        );
-        let has = |it: &Column| columns.contains_key(it);
-        let is_whole = [Column::Name, Column::Begins, Column::Ends, Column::Seats]
-            .iter()
-            .all(has)
-            && [Column::Date, Column::Days].iter().any(has);
-        is_whole.then_some((kinds, columns))
+        let near = Sheet::find(text, |it| Some(columns(it)).filter(|it| it.len() > 1))?;
+        Err(match near {
+            Some((sheet, columns)) => format!(
+                "line {}: no heading {} given; rename its column, or add one",
+                sheet.headings.position().map_or(0, csv::Position::line),
+                Vec::from_iter(missing(&columns)).join(" or ")
+            ),
+            None => format!(
+                "line 1: \"{}\" given, expected the headings Nom, Région, Date, Début, Fin and Places, or \
+                 name, region, date, begins, ends and seats; save a spreadsheet as CSV",
+                echo::value(text.lines().next().unwrap_or_default())
+            ),
+        })
     }
 
     /// Returns the line in which a row begins.
@@ -141,14 +152,23 @@ impl Timetable {
             },
             BTreeMap::new(),
         );
+        let school = |record| Cells { of: self, record }.get(Column::School);
+        let has_schools = self.sheet.records.iter().any(|it| !school(it).is_empty());
         Vec::from_iter(self.sheet.records.iter().enumerate().map(|(nth, record)| {
-            let row = Cells { of: self, record }.row(&regions)?;
+            let cells = Cells { of: self, record };
+            if has_schools && cells.get(Column::School).is_empty() {
+                return Err(cells.refuse(Column::School, "a name in each row; CSV has a merged cell only once"));
+            }
+            let row = cells.row(&regions)?;
             let first = *lines.entry((row.region.clone(), name::key(&row.booking.name))).or_insert(nth);
             if first != nth {
+                let cure = match self.columns.contains_key(&Column::School) {
+                    true => "give each lesson its own name, such as \"latin mardi\", or write several days in one row",
+                    false => "give each lesson of a region its own name, or add a column Établissement",
+                };
                 return Err(format!(
-                    "{:?} given, as in line {}; give each lesson of a region its own name, or add a column Établissement",
-                    row.booking.name,
-                    self.line(first)
+                    "{:?} given, as in line {}; {cure}",
+ row.booking.name, self.line(first)
                 ));
             }
             Ok(row)
@@ -173,46 +193,25 @@ impl Timetable {
             .delimiter(self.sheet.delimiter)
             .terminator(csv::Terminator::CRLF)
             .from_writer(Vec::new());
-        let kept = self
-            .kinds
-            .iter()
-            .enumerate()
-            .filter(|it| *it.1 != Some(Column::Added));
+        let headings = Vec::from_iter(&self.sheet.headings);
+        // An output can be imported again.
+        let kept = match headings[..] {
+            [.., "code", "lien" | "link"] => headings.len() - 2,
+            _ => headings.len(),
+        };
         let is_french =
             name::key(&self.sheet.headings[self.columns[&Column::Ends]]).contains("fin");
         let added = ["code", if is_french { "lien" } else { "link" }].map(String::from);
-        file.write_record(
-            kept.clone()
-                .map(|it| text_cell(&self.sheet.headings[it.0]))
-                .chain(added),
-        )?;
-        for (record, [code, link]) in self.sheet.records.iter().zip(codes) {
-            let cells = kept.clone().map(|(at, kind)| {
-                let cell = record.get(at).unwrap_or_default();
-                let is_read = kind.is_some_and(|it| {
-                    (Column::Date..=Column::Seats).contains(&it) && self.columns[&it] == at
-                });
-                // A date or a number that was understood stays one.
-                match is_read && cell.starts_with(|it: char| it.is_ascii_digit()) {
-                    true => cell.to_owned(),
-                    false => text_cell(cell),
-                }
-            });
-            let link = if link.starts_with('/') {
-                link
-            } else {
-                text_cell(&link)
-            };
-            file.write_record(cells.chain([code, link]))?;
+        let rows = self.sheet.records.iter().zip(codes);
+        for (record, added) in [(&self.sheet.headings, added)].into_iter().chain(rows) {
+            let cells = (0..kept).map(|at| record.get(at).unwrap_or_default());
+            file.write_record(
+                cells
+                    .chain(added.each_ref().map(|it| &**it))
+                    .map(no_formula),
+            )?;
         }
         file.into_inner().map_err(|it| it.into_error().into())
-    }
-}
-
-fn text_cell(cell: &str) -> String {
-    match cell.strip_prefix('\'').unwrap_or(cell) {
-        "" => String::new(),
-        text => as_text(text),
     }
 }
 

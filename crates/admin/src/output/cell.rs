@@ -14,14 +14,24 @@ pub fn as_text(name: &str) -> String {
         || has_digit
             .then(|| input::name::plain(name))
             .is_some_and(is_date);
-    let mut text = String::from(if is_value { "'" } else { "" });
+    marked(name, is_value)
+}
+
+/// Puts an apostrophe only before a formula. For a cell that came from the reader's own spreadsheet.
+pub fn no_formula(cell: &str) -> String {
+    marked(cell, begins_formula(cell))
+}
+
+fn begins_formula(text: &str) -> bool {
+    text.trim_start_matches([' ', '"'])
+        .starts_with(['=', '+', '-', '@'])
+}
+
+fn marked(name: &str, is_marked: bool) -> String {
+    let mut text = String::from(if is_marked { "'" } else { "" });
     // A spreadsheet of the other language begins a new cell after its own separator.
     for (nth, part) in name.split_inclusive([',', ';']).enumerate() {
-        if nth > 0
-            && part
-                .trim_start_matches([' ', '"'])
-                .starts_with(['=', '+', '-', '@'])
-        {
+        if nth > 0 && begins_formula(part) {
             text.push('\'');
         }
         text += part;

@@ -73,6 +73,6 @@ impl<'a> Hours<'a> {
         let mut all = rule.periods(now_s, duration_s).take(OCCURRENCES).peekable();
         let is_closed =
             all.peek().is_some() && !all.any(|it| self.admit(Some(class), (it.0.max(now_s), it.1)));
-        is_closed.then(|| "the calendar closes the portal at that time; choose one within its hours, which `preau plan --week` shows".into())
+        is_closed.then(|| "the calendar closes the portal at that time; choose one within its hours, which `preau export | preau plan -f - --week` shows".into())
     }
 }

@@ -182,7 +182,12 @@ impl Judge {
         (new.is_national, new.lasts_s) =
             (self.may(None), (self.now_s, lessons::last_end(&new, zone)));
         if new.is_over(self.now_s) {
-            return Ok((Outcome::Over, String::new(), None));
+            return match known.is_some_and(|it| !it.is_over(self.now_s)) {
+                true => Err(format!(
+                    "a time that is over given, but {name:?} is booked for a coming one; correct the date, or remove the lesson"
+                )),
+                false => Ok((Outcome::Over, String::new(), None)),
+            };
         }
         Ok((
             known.map_or(Outcome::Added, |_| Outcome::Changed),

@@ -62,6 +62,9 @@ pub struct Args {
     cluster: cluster::Args,
 }
 
+/// Lessons by region and name.
+type Known = BTreeMap<(String, String), quota::Lesson>;
+
 #[derive(Serialize)]
 struct Imported {
     dry_run: bool,
@@ -102,7 +105,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         false => super::class_of(&pool, &args.class)?,
     };
     let mut rows = file.rows(&pool, args.region.as_deref());
-    respell(&cluster, &name, &mut rows).await?;
+    let before = respell(&cluster, &name, &mut rows).await?;
     let edits = rows.iter().flatten().map(|it| match args.remove {
         true => Ok(lessons::removal(&it.region, &it.booking.name)),
         false => Ok(lessons::setting(
@@ -137,7 +140,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         changed,
         lessons,
     };
-    let summary = imported.text(&pool, &judged);
+    let summary = imported.text(&pool, &judged, &before);
     if args.dry_run || args.remove || output == Output::Json && args.codes.is_none() {
         return output.show(&imported, |_| summary.clone());
     }
@@ -152,11 +155,12 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
 }
 
 /// Gives rows the spelling that the cluster has for their lesson, so that a correction makes no second one.
+/// Returns those lessons as they are now.
 async fn respell(
     cluster: &Cluster,
     pool: &str,
     rows: &mut [Result<Row, String>],
-) -> Result<(), Failure> {
+) -> Result<Known, Failure> {
     let regions = BTreeSet::from_iter(rows.iter().flatten().map(|it| it.region.clone()));
     let filter = v1::ListLessonsRequest {
         pool: pool.into(),
@@ -167,15 +171,17 @@ async fn respell(
     let known = listed.iter().flat_map(|own| {
         own.lessons
             .iter()
-            .map(|it| ((&*own.region, name::key(&it.name)), &*it.name))
+            .map(|it| ((&*own.region, name::key(&it.name)), it))
     });
     let known = BTreeMap::from_iter(known);
+    let mut before = Known::new();
     for row in rows.iter_mut().flatten() {
-        if let Some(name) = known.get(&(&*row.region, name::key(&row.booking.name))) {
-            row.booking.name = (*name).into();
+        if let Some(&it) = known.get(&(&*row.region, name::key(&row.booking.name))) {
+            row.booking.name = it.name.to_string();
+            before.insert((row.region.clone(), row.booking.name.clone()), it.clone());
         }
     }
-    Ok(())
+    Ok(before)
 }
 
 fn all_or_none<T>(
@@ -259,7 +265,7 @@ impl Lesson {
 }
 
 impl Imported {
-    fn text(&self, pool: &PoolBudget, rows: &[(Row, v1::LessonResult)]) -> String {
+    fn text(&self, pool: &PoolBudget, rows: &[(Row, v1::LessonResult)], before: &Known) -> String {
         let (mut lines, mut counts) = (Vec::new(), Vec::new());
         for result in ["added", "changed", "removed", "over", "unchanged"] {
             let own = Vec::from_iter(
@@ -272,8 +278,13 @@ impl Imported {
                 result == "changed" || result == "over" || self.dry_run && result != "unchanged";
             for (it, (row, _)) in own.iter().take(if is_shown { SHOWN } else { 0 }) {
                 let zone = pool.region(&row.region).map_or("", |it| &it.zone);
+                let was = before.get(&(it.region.clone(), it.name.clone()));
+                let was = was.filter(|_| result == "changed").map(lessons::as_booking);
+                let was = was.map_or(String::new(), |it| {
+                    format!("; it had {}", booking::text(&it, zone))
+                });
                 lines.push(format!(
-                    "line {}: {result}: {:?} in {}: {}",
+                    "line {}: {result}: {:?} in {}: {}{was}",
                     it.line,
                     it.name,
                     it.region,

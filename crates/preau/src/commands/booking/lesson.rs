@@ -35,6 +35,10 @@ pub async fn make(
     lesson: &Lesson,
     portal: &str,
 ) -> Result<Made, Failure> {
+    let before = cluster
+        .lessons_named(pool, vec![region.name.clone()], &lesson.name)
+        .await?
+        .pop();
     let result = cluster
         .set_lesson(pool, lessons::setting(&region.name, lesson, true))
         .await?;
@@ -78,9 +82,10 @@ pub async fn make(
             local_time(begins_unix_s, &region.zone)
         ));
     }
-    let verb = match result.outcome() {
-        LessonOutcome::Changed => "changed to",
-        _ => "has",
+    let text = |it| booking::text(&lessons::as_booking(it), &region.zone);
+    let has = match before.as_ref().map(|it| text(&it.1)) {
+        Some(was) if was != text(lesson) => format!("changed to {}; it had {was}", text(lesson)),
+        _ => format!("has {}", text(lesson)),
     };
     let code = Some(result.code).filter(|it| !it.is_empty());
     Ok(Made {
@@ -89,12 +94,7 @@ pub async fn make(
         code,
         begins_unix_s,
         until_unix_s,
-        done: format!(
-            "lesson {:?} of region {:?} {verb} {}",
-            lesson.name,
-            region.name,
-            booking::text(&lessons::as_booking(lesson), &region.zone)
-        ),
+        done: format!("lesson {:?} of region {:?} {has}", lesson.name, region.name),
     })
 }
 

@@ -21,7 +21,7 @@ use super::warn_of_misfit;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 States:
-  coming    its slots are still lent
+  coming    its slots are still lent; a lesson has this state until it begins
   clearing  they are no longer lent or given to other classes, so that they are free when it begins
   begun     its time has come
   over      it won't begin again
@@ -74,6 +74,8 @@ pub struct Listed {
     used: Option<u64>,
     /// Whether its slots are only for the users of its own code.
     lesson: bool,
+    /// False for a lesson whose code was removed. It sets no slots aside.
+    has_code: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -113,6 +115,7 @@ impl Listed {
             on_top: it.class.as_ref().is_some_and(|it| it.is_on_top),
             used: None,
             lesson: false,
+            has_code: false,
         }
     }
 
@@ -136,6 +139,7 @@ impl Listed {
                     it.state
                 },
                 lesson: true,
+                has_code: lesson.code.is_some(),
                 ..it
             }
         }));
@@ -235,7 +239,8 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
             );
             let on_top = match (it.on_top, it.lesson) {
                 (true, _) => ", on top",
-                (_, true) => ", by code",
+                (_, true) if it.has_code => ", by code",
+                (_, true) => ", without a code",
                 _ => "",
             };
             let class = format!("{}{on_top}", it.class.as_deref().unwrap_or("-"));
