@@ -242,6 +242,7 @@ async fn codes_file_has_the_users_own_cells_and_a_correction_loses_nothing_silen
         "{codes}"
     );
     assert_eq!(import(&cluster, flags, &codes).ok(), codes);
+    assert_eq!(again(&format!("{row}\n;;;;;;à confirmer")).ok(), codes);
 
     let said = again(&row.replace(";30;", ";31;")).err;
     assert!(

@@ -108,8 +108,16 @@ impl Timetable {
     /// Finds the separator and the headings.
     pub fn parse(text: &str) -> Result<Self, String> {
         let is_whole = |it: &Columns| missing(it).next().is_none();
-        if let Some((sheet, columns)) = Sheet::find(text, |it| Some(columns(it)).filter(is_whole))?
+        if let Some((mut sheet, columns)) =
+            Sheet::find(text, |it| Some(columns(it)).filter(is_whole))?
         {
+            // A row with nothing but a remark is no lesson.
+            sheet.records.retain(|row| {
+                columns
+                    .values()
+                    .any(|at| row.get(*at).is_some_and(|it| !it.is_empty()))
+            });
+
             return Ok(Self { sheet, columns });
         }
         let near = Sheet::find(text, |it| Some(columns(it)).filter(|it| it.len() > 1))?;
