@@ -145,7 +145,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
         Finder::Test {
             program: "--workspace --test short_runs",
             name: "cluster_keeps_its_guarantees_through_a_kill_and_a_freeze",
-            text: "host",
+            text: "is on a host of",
         },
     ),
     (
