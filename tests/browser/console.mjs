@@ -61,7 +61,7 @@ async function faultsOfTexts() {
   const region = { region: 'corse', waiting: 2, longest_wait_s: 9, usable_percent: 50 };
   region.shortage = { reason: 'owed', owed_by: 'bretagne', owed_until_unix_s: 60 };
   // A problem of any kind: each field that has no value here is 2.
-  const given = { regions: [region], gates: ['a'], reason: '', error: 'ENGLISH' };
+  const given = { regions: [region], gates: ['a'], class: 'x', reason: '', error: 'ENGLISH' };
   const problem = (mode) => new Proxy({ ...given, mode }, { get: (own, key) => own[key] ?? 2 });
   const modes = ['paused', 'closed', 'draining', 'frozen'];
   const keys = (texts) => Object.entries(texts).flatMap(([key, value]) =>

@@ -11,7 +11,7 @@ use testkit::{Process, eventually, free_port};
 use tokio::time::{Instant, sleep};
 
 use crate::proxy_process::{deploy, on_path};
-use crate::site::{IDENTITY_HEADER, Site, crowd, run};
+use crate::site::{IDENTITY_HEADER, POOL, REGION, Site, crowd, run};
 use crate::user::User;
 
 const CAPACITY: usize = 5;
@@ -135,6 +135,8 @@ async fn prometheus_has_data_for_every_metric_alert_and_dashboard() {
         return needs::skip(why);
     }
     let mut site = Site::start_secure(CAPACITY, 2).await;
+    let host = format!("host set {POOL} nord --regions {REGION} --capacity {CAPACITY}");
+    site.cluster.run(&Vec::from_iter(host.split(' ')));
     site.restart_with(1, |config| format!("observe = true\n{config}"))
         .await;
     for nth in [0, 1] {
