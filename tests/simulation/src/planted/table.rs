@@ -135,7 +135,7 @@ pub const FINDERS: &[(&str, Finder)] = &[
         "host-for-each",
         Finder::Seed {
             options: &["--regions"],
-            first: 0,
+            first: 2,
             step: 1,
             text: "found Budget",
         },
@@ -143,7 +143,8 @@ pub const FINDERS: &[(&str, Finder)] = &[
     (
         "host-misses-region",
         Finder::Test {
-            program: "--workspace --test short_runs",
+            // Only with a test of its own does Cargo build `preau`.
+            program: "--workspace --test short_runs --test dev",
             name: "cluster_keeps_its_guarantees_through_a_kill_and_a_freeze",
             text: "is on a host of",
         },
