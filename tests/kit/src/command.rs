@@ -126,7 +126,10 @@ pub fn preau_as_nobody(args: &[&str]) -> Option<Ran> {
 
 /// Removes the `PREAU_*` variables, which configure the user's own nodes.
 pub fn without_settings(command: Command) -> Command {
-    without(command, &["PREAU_"])
+    let mut command = without(command, &["PREAU_"]);
+    // A planted bug has to reach real nodes too.
+    command.envs(std::env::vars_os().filter(|it| it.0 == "PREAU_MUTATION"));
+    command
 }
 
 /// Returns cargo's command, without the variables that cargo has set for the test. Build scripts

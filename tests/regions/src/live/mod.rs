@@ -19,8 +19,8 @@ use front_ends::{Block, Queue};
 pub const POOL: &str = "shared";
 /// The regions, and their guarantees in tenths of the capacity.
 pub const REGIONS: [(&str, u64); 3] = [("corse", 3), ("bretagne", 1), ("normandie", 6)];
-/// The capacity of the first two regions' host, in tenths of the pool's.
-const HOST_TENTHS: u64 = 8;
+/// The capacity of the first two regions' host, in tenths of the pool's. It binds within seconds.
+const HOST_TENTHS: u64 = 6;
 const CLASSES: [&str; 2] = ["everyone", "exams"];
 /// As with the defaults, only a session that never ends outlasts the reclaim time.
 const STAY_MS: std::ops::Range<u64> = 10_000..30_000;
