@@ -181,7 +181,7 @@ pub fn removal(region: &str, name: &str) -> v1::LessonEdit {
 
 /// Returns the link of a code. Browsers don't send a fragment, so no proxy can log it.
 pub fn link(portal: &str, code: &str) -> String {
-    let is_host = !portal.is_empty() && !portal.contains("://");
+    let is_host = !portal.is_empty() && !portal.starts_with('/') && !portal.contains("://");
     let scheme = if is_host { "https://" } else { "" };
     format!(
         "{scheme}{}/preau/pass#code={code}",
