@@ -20,6 +20,32 @@ security:
   - secret: []
 
 paths:
+  /preau.v1.SessionService/Check:
+    post:
+      operationId: check
+      summary: Decides about one request of a user.
+      description: It also answers the requests below `/preau/`.
+      parameters:
+        - name: Prefer
+          in: header
+          description: With `wait=0`, one call of a portal at a time waits up to 4 s for a slot.
+          schema: {type: string, examples: [wait=0]}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CheckRequest"}
+      responses:
+        "200":
+          description: The verdict.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/CheckResponse"}
+        "400": {$ref: "#/components/responses/InvalidArgument"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+
   /preau.v1.SessionService/Acquire:
     post:
       operationId: acquire
@@ -139,6 +165,89 @@ components:
       description: |
         Opaque key of a user, such as a hash of their id. It has at most 256 bytes in UTF-8. All
         portals of the region share the keys.
+
+    CheckRequest:
+      type: object
+      additionalProperties: false
+      description: The gate also reads the names in Protobuf's JSON, such as `atWork`.
+      properties:
+        user:
+          type: [string, "null"]
+          description: Key of the user. Empty for a visitor who is not logged in, if there is a `uri`.
+        class:
+          type: [string, "null"]
+          description: If it is empty or the pool lacks it, the gate's settings choose one.
+        proof:
+          type: [string, "null"]
+          description: The `proof` of the last answer for this user. An invalid one is ignored.
+        session:
+          type: [string, "null"]
+          description: Anything that differs from login to login, up to 256 bytes.
+        unix_s:
+          type: [integer, "null"]
+          minimum: 0
+          description: The portal's clock, in seconds since 1970.
+        at_work:
+          type: [boolean, "null"]
+          description: As in `Acquire`.
+        starts_work:
+          type: [boolean, "null"]
+          description: Whether the request starts a clock, and so must never pass late.
+        method:
+          type: [string, "null"]
+          description: Method of the request; by default GET.
+        uri:
+          type: [string, "null"]
+          description: Its path and query. Without them, the answer only says who is in.
+        headers:
+          type: [array, "null"]
+          items: {type: string}
+          description: "Its headers, each as `name: value`."
+        body:
+          type: [string, "null"]
+          description: Its body, if the path is below `/preau/`.
+        address:
+          type: [string, "null"]
+          description: IP address of the other end of the portal's connection.
+        is_https:
+          type: [boolean, "null"]
+          description: Whether that connection has TLS.
+        base:
+          type: [string, "null"]
+          description: Path below which the portal is mounted, such as `/ent`.
+        was_active:
+          type: [boolean, "null"]
+          description: If set, the call begins no session, and says whether the user has been active.
+
+    CheckResponse:
+      type: object
+      required: [passes, status, headers, body, proof, cache_s, ends_in_s]
+      properties:
+        passes:
+          type: boolean
+          description: Whether the portal should serve the request.
+        status:
+          type: integer
+          minimum: 0
+          description: Otherwise, the HTTP status to answer with.
+        headers:
+          type: array
+          items: {type: string}
+          description: "Headers to add to the answer in either case, each as `name: value`."
+        body:
+          type: string
+          description: Body of the answer, if the request doesn't pass.
+        proof:
+          type: string
+          description: The signed verdict, with the user's ticket or seat; may be empty.
+        cache_s:
+          type: integer
+          minimum: 0
+          description: Seconds for which the user's further requests may pass without a call.
+        ends_in_s:
+          type: [integer, "null"]
+          minimum: 0
+          description: Seconds until the session ends, once it is time to warn its user.
 
     AcquireRequest:
       type: object

@@ -2,16 +2,6 @@
 
 use std::path::PathBuf;
 
-/// Fields of requests. In JSON, `null` stands for an empty one.
-const FIELDS: [&str; 6] = [
-    "AcquireRequest.user",
-    "AcquireRequest.class",
-    "AcquireRequest.return_path",
-    "AcquireRequest.token",
-    "ReleaseRequest.user",
-    "TouchRequest.users",
-];
-
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let this = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?);
     let roots = [this.join("proto"), this.join("../../proto")];
@@ -24,15 +14,27 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let json = "#[derive(serde::Serialize, serde::Deserialize)] \
                 #[serde(default, deny_unknown_fields)]";
+    // In a request, `null` stands for an empty field.
     let nullable = "#[serde(deserialize_with = \"super::empty_if_null\")]";
-    let builder = tonic_prost_build::configure()
+    let mut builder = tonic_prost_build::configure()
         .build_client(false)
-        .message_attribute(".preau.v1", json)
-        .field_attribute("return_path", "#[serde(alias = \"returnPath\")]")
-        .field_attribute("at_work", "#[serde(alias = \"atWork\")]");
-    let builder = FIELDS.iter().fold(builder, |builder, field| {
-        builder.field_attribute(format!(".preau.v1.{field}"), nullable)
-    });
-    builder.compile_fds(protox::compile(files, roots)?)?;
+        .message_attribute(".preau.v1", json);
+    let descriptors = protox::compile(files, roots)?;
+    let session = descriptors
+        .file
+        .iter()
+        .filter(|it| it.package() == "preau.v1");
+    let messages = session.flat_map(|it| &it.message_type);
+    for message in messages.filter(|it| it.name().ends_with("Request")) {
+        for field in &message.field {
+            let path = format!(".preau.v1.{}.{}", message.name(), field.name());
+            let alias = format!("#[serde(alias = {:?})]", field.json_name());
+            builder = builder.field_attribute(&path, nullable);
+            if field.json_name() != field.name() {
+                builder = builder.field_attribute(&path, alias);
+            }
+        }
+    }
+    builder.compile_fds(descriptors)?;
     Ok(())
 }

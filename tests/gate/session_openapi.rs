@@ -93,6 +93,11 @@ async fn session_api_answers_as_its_openapi_file_says() {
     let user = |name: &str| json!({ "user": name });
     let calls = [
         (
+            "Check",
+            json!({ "user": "b", "uri": "/", "headers": ["accept: text/html"] }),
+            [json!({ "usr": 1 }), json!({ "user": "a", "unix_s": -1 })],
+        ),
+        (
             "Acquire",
             user("a"),
             [json!({}), json!({ "user": "a", "usr": 1 })],

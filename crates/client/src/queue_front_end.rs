@@ -96,6 +96,14 @@ impl FrontEnd {
         self.queue.leave(clock::now(), token)
     }
 
+    /// Asks the cluster for the limits of sessions, and when it will reclaim slots.
+    ///
+    /// # Errors
+    /// If no node answers, or the lease has just ended.
+    pub async fn terms(&self) -> Result<crate::Terms, tonic::Status> {
+        self.running.terms().await
+    }
+
     /// Returns the current state.
     pub fn status(&self) -> QueueStatus {
         let has_passes = self.queue.has_passes(clock::unix_s());

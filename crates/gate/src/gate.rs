@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::{Config, ConfigError, SessionApi};
+use crate::config::{Config, ConfigError, Local, SessionApi};
 use crate::endpoints::Endpoints;
 use crate::health::Health;
 use crate::lease::{self, NodesError};
@@ -27,7 +27,7 @@ use crate::routes::{admin, ext_authz};
 use crate::secrets::Secrets;
 use crate::server::{self, Certificate, SHUTDOWN_TIMEOUT, TlsError, Workers};
 use crate::service::Service;
-use crate::session_api::{self, Portals};
+use crate::session_api::{self, LocalPortals, Portals};
 use crate::settings::Settings;
 use crate::tasks::Tasks;
 use crate::waiting_room::WaitingRoom;
@@ -90,6 +90,7 @@ pub struct Gate {
     probe: Option<(Probe, AbortHandle)>,
     /// A certificate that had expired at the start, or nearly.
     expiry: Option<String>,
+    local: Option<Arc<LocalPortals>>,
 }
 
 impl Gate {
@@ -126,15 +127,19 @@ impl Gate {
         let settings_given = config.clone();
         let last_name = || lease_file.as_ref()?.holder();
         config.name = config.name.or_else(last_name);
-        let (public, listen) = bind("listen", config.listen)?;
-        let (private, admin) = bind("admin", config.admin)?;
+        let bind_unless_private = |field, address| match config.is_private() {
+            true => Ok((None, address)),
+            false => bind(field, address).map(|it| (Some(it.0), it.1)),
+        };
+        let (public, listen) = bind_unless_private("listen", config.listen)?;
+        let (private, admin) = bind_unless_private("admin", config.admin)?;
         let envoy = match config.ext_authz {
             Some(address) => Some(bind("ext_authz", address)?),
             None => None,
         };
         let for_portals = match &config.session_api {
-            Some(api) => Some(bind("session_api.listen", api.listen)?),
-            None => None,
+            Some(api) if config.local.is_none() => Some(bind("session_api.listen", api.listen)?),
+            _ => None,
         };
         if let Some(url) = &config.upstream {
             // The first user needn't wait for a slow look-up then.
@@ -162,16 +167,16 @@ impl Gate {
         let limits = Arc::clone(&settings.server_limits);
         let tls = https.clone().map(Certificate::acceptor);
         let tls = tls.transpose()?;
-        tasks.spawn(
-            "the server",
-            server::serve(
+        if let Some(public) = public {
+            let serve = server::serve(
                 (public, tls),
                 limits,
                 endpoints,
                 workers.clone(),
                 stop.clone(),
-            ),
-        );
+            );
+            tasks.spawn("the server", serve);
+        }
         let https = https
             .into_iter()
             .chain(api.iter().flat_map(|api| api.https.clone()));
@@ -184,11 +189,24 @@ impl Gate {
             state: Default::default(),
         });
         let session_api = for_portals.as_ref().map(|(_, address)| *address);
-        if let Some((api, (listener, _))) = api.zip(for_portals) {
-            let tls = api.https.map(Certificate::acceptor);
-            let (tls, limits) = (tls.transpose()?, Arc::clone(&settings.server_limits));
-            let serve = server::serve((listener, tls), limits, api.server, workers, stop.clone());
-            tasks.spawn("the server for portals", serve);
+        let local = api.as_ref().and_then(|it| it.local.clone());
+        let limits = Arc::clone(&settings.server_limits);
+        match (api, for_portals, &local) {
+            (Some(api), Some((listener, _)), _) => {
+                let tls = api.https.map(Certificate::acceptor).transpose()?;
+                let serve =
+                    server::serve((listener, tls), limits, api.server, workers, stop.clone());
+                tasks.spawn("the server for portals", serve);
+            }
+            (Some(api), None, Some(local)) => {
+                let (listener, local) = (local.listen()?, Arc::clone(local));
+                tasks.spawn_endless("the task for holders", Arc::clone(&local).keep());
+                let note = move |pid| local.note_process(pid);
+                let serve =
+                    server::serve_unix((listener, note), limits, api.server, workers, stop.clone());
+                tasks.spawn("the server for portals", serve);
+            }
+            _ => {}
         }
         let health = Health {
             config: config.clone(),
@@ -206,7 +224,9 @@ impl Gate {
             https,
         };
         let mut monitoring = JoinSet::new();
-        monitoring.spawn(monitoring::serve(private, monitored));
+        if let Some(private) = private {
+            monitoring.spawn(monitoring::serve(private, monitored));
+        }
         let probe = probe.map(|probe| {
             let watch = probe.clone().watch_among_gates(Arc::clone(&room));
             (probe, monitoring.spawn(watch))
@@ -246,6 +266,7 @@ impl Gate {
             monitoring,
             probe,
             expiry,
+            local,
         })
     }
 
@@ -318,6 +339,14 @@ impl Gate {
         format!("{task} has ended, which is a bug: start the gate again, and report its log")
     }
 
+    /// Waits until no portal needs a local gate any more. For other gates, it never returns.
+    pub async fn deserted(&self) {
+        match &self.local {
+            Some(local) => local.deserted().await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// Reads the keys that verify identities, and the secrets of portals, again now.
     pub fn reload(&self) {
         self.secrets.look(true);
@@ -346,6 +375,14 @@ impl Gate {
     /// slots and users. A gate that is alone keeps its lease if it has a lease file: the gate that
     /// starts next can resume it, with the users who are in. Otherwise it returns the lease.
     pub async fn shutdown(mut self) {
+        // No one might ever start a local gate again.
+        if self
+            .local
+            .as_ref()
+            .is_some_and(|it| !it.should_keep_lease())
+        {
+            self.service.lease_file = None;
+        }
         self.service.shutdown().await;
     }
 }
@@ -366,17 +403,24 @@ struct Parts {
 struct ApiParts {
     server: session_api::Server,
     portals: Arc<Portals>,
+    local: Option<Arc<LocalPortals>>,
     https: Option<Arc<Certificate>>,
 }
 
 impl ApiParts {
-    fn new(room: &Arc<WaitingRoom>, config: &SessionApi) -> Result<Self, StartError> {
+    fn new(
+        room: &Arc<WaitingRoom>,
+        config: &SessionApi,
+        local: Option<&Local>,
+    ) -> Result<Self, StartError> {
+        let local = local.map(|it| Arc::new(LocalPortals::new(room, &it.socket)));
         let portals = Arc::new(Portals::load(&config.portals)?);
         let load =
             |https| Certificate::load(https, ["session_api.https.cert", "session_api.https.key"]);
         Ok(Self {
-            server: session_api::Server::new(room, config, Arc::clone(&portals)),
+            server: session_api::Server::new(room, config, Arc::clone(&portals), local.clone()),
             portals,
+            local,
             https: config.https.as_ref().map(load).transpose()?,
         })
     }
@@ -405,7 +449,9 @@ impl Parts {
             nodes: nodes.transpose()?,
             node_tls,
             https: config.https.as_ref().map(load).transpose()?,
-            api: api.map(|api| ApiParts::new(&room, api)).transpose()?,
+            api: api
+                .map(|api| ApiParts::new(&room, api, config.local.as_ref()))
+                .transpose()?,
             room,
             upstream: Upstream::new(config)?,
             health_address: HealthAddress::new(config)?,

@@ -31,7 +31,7 @@
 //! | `operators.rs` | answers their questions, which come through the cluster |
 //! | `lease/` | takes the lease, and resumes it after a restart |
 //! | `endpoints.rs` | the way of a user's request, from top to bottom |
-//! | `session_api/` | calls of portals that ask about their users themselves, by gRPC and JSON |
+//! | `session_api/` | calls of portals that ask about their users themselves, by gRPC, JSON or a local socket |
 //! | `routes/` | endpoints, by who asks: browsers, apps, proxies, Envoy, operators |
 //! | `proxy/` | the gate as the portal's reverse proxy; how fast the portal answers |
 //! | `waiting_room/` | what endpoints share: answers to users who aren't in, and signs of harm |
@@ -84,7 +84,7 @@ mod waiting_room;
 
 pub use config::{
     Action, Config, ConfigError, CookieConfig, Credential, Https, IdentityConfig, Limits, Link,
-    Network, NodeTls, PageConfig, Portal, RateLimits, Rule, SessionApi, Trial,
+    Local, Network, NodeTls, PageConfig, Portal, RateLimits, Rule, SessionApi, Trial,
 };
 pub use gate::{Gate, StartError};
 pub use metrics::descriptions as metric_descriptions;

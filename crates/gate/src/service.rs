@@ -63,7 +63,7 @@ impl Service {
             tracing::info!(drain_s, "serving on until load balancers have noticed");
             sleep(self.drain).await;
         }
-        if !self.room.region.is_only_gate() {
+        if self.room.region.is_shared() && !self.room.region.is_only_gate() {
             tracing::info!(
                 "looking for an heir; if another gate has just died, this can take `fence_s`, \
                  and killing this one meanwhile may stall the region"

@@ -53,7 +53,7 @@ impl SimulatedGate {
         );
         let gate = Self {
             endpoints: Endpoints::new(&room, None),
-            api: Server::new(&room, &api, Arc::new(Portals::load(&api.portals)?)),
+            api: Server::new(&room, &api, Arc::new(Portals::load(&api.portals)?), None),
             room: Arc::clone(&room),
             requests: TaskTracker::new(),
         };

@@ -120,7 +120,7 @@ impl Cli {
             Command::Dev(args) => block_on(dev::run(args, output)),
             Command::Run(args) => block_on(run::run(args, output)),
             Command::Serve(args) => block_on(serve::run(args)),
-            Command::Gate(args) => block_on(gate::run(args)),
+            Command::Gate(args) => block_on(gate::run(args, output)),
             Command::Config(args) => config_check::run(args, output),
             Command::Init(args) => block_on(init::run(args, output)),
             Command::Member(args) => block_on(member::run(args, output)),

@@ -14,7 +14,7 @@ const SESSION_BITS: u64 = 0xffff;
 /// A portal's name for a user, as 48 bits of its hash. Gates of all releases must agree on them.
 ///
 /// Among a million users, one pair shares a key in one case of 500. Those two share a slot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct UserKey(u64);
 
 impl UserKey {

@@ -126,6 +126,18 @@ pub struct Config {
     pub identity: Option<IdentityConfig>,
     /// Limits on what users and proxies can make the gate do.
     pub limits: Limits,
+    /// Set for the gate that a portal's library has started on its machine.
+    #[serde(skip)]
+    pub local: Option<Local>,
+}
+
+/// The gate of a machine's portals. It serves the session API on a Unix socket.
+#[derive(Debug, Clone)]
+pub struct Local {
+    /// Path of that socket.
+    pub socket: PathBuf,
+    /// Whether it has the keys of the region's other gates, and so has to listen for them.
+    pub is_shared: bool,
 }
 
 /// Limits that a gate assumes while it observes.
@@ -229,6 +241,7 @@ impl Default for Config {
             page: PageConfig::default(),
             identity: None,
             limits: Limits::default(),
+            local: None,
         }
     }
 }
@@ -242,6 +255,11 @@ impl Config {
             nodes,
             ..Self::default()
         }
+    }
+
+    /// Whether the gate listens on no port, so that only its own account can use it.
+    pub fn is_private(&self) -> bool {
+        self.local.as_ref().is_some_and(|it| !it.is_shared)
     }
 
     /// Checks everything that needs neither files nor the network.

@@ -43,7 +43,13 @@ pub async fn keep(
         .region
         .is_shared()
         .then(|| OwnAddress::new(&config, listen));
-    let lease = take(&config, &nodes, address.as_ref(), lease_file.as_ref());
+    let lease = take(
+        &config,
+        &nodes,
+        &room,
+        address.as_ref(),
+        lease_file.as_ref(),
+    );
     let Some(front_end) = stop.run_until_cancelled(lease).await else {
         return;
     };
@@ -103,11 +109,20 @@ pub async fn watch_capacity(
 async fn take(
     config: &Config,
     nodes: &Nodes,
+    room: &WaitingRoom,
     address: Option<&OwnAddress<'_>>,
     lease_file: Option<&LeaseFile>,
 ) -> FrontEnd {
     loop {
-        match connect(config, nodes.clone(), address, lease_file).await {
+        let connected = connect(config, nodes.clone(), address, lease_file).await;
+        let failure = connected.as_ref().err().map(|it| {
+            (
+                it.to_string(),
+                !matches!(it, ConnectError::Unreachable { .. }),
+            )
+        });
+        room.lease_failure.store(failure.map(Arc::new));
+        match connected {
             Ok(front_end) => {
                 let news = match front_end.shared().with(|gate, now| gate.awaits_lease(now)) {
                     true => "the machine has rebooted; sessions go on once a node answers",

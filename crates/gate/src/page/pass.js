@@ -11,7 +11,7 @@
   var earlyS = form.getAttribute('data-early-s');
   /** @type {(state: string[] | null) => void} */
   function remember(state) {
-    if (history.replaceState) history.replaceState(state, '', '/preau/pass');
+    if (history.replaceState) history.replaceState(state, '', form.action.replace(/\?.*/, ''));
   }
   if (earlyS) {
     // A reload starts over like the link, because the cookie of this request may be gone by then.

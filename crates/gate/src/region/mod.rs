@@ -64,6 +64,8 @@ pub struct Region {
     /// Limits the calls that users without a ticket or seat can cause.
     pub strangers: AddressLimiter,
     is_warm: AtomicBool,
+    /// Whether users wait for the first lease, because they may come before it.
+    holds_at_start: bool,
     /// Notified again and again while the gate turns all users away.
     pub out_of_service: Notify,
     started: Instant,
@@ -76,10 +78,12 @@ impl Region {
         admission: Arc<Admission>,
         carrier: Option<Arc<dyn Carrier>>,
     ) -> Self {
-        let transport = carrier.filter(|_| config.keys.is_some() && !config.observe);
+        let transport =
+            carrier.filter(|_| config.keys.is_some() && !config.observe && !config.is_private());
         Self {
             admission,
             is_warm: transport.is_none().into(),
+            holds_at_start: transport.is_some() || config.local.is_some(),
             transport,
             batches: Batches::default(),
             intents: Intents::default(),
@@ -154,7 +158,8 @@ impl Region {
         loop {
             let is_out = self.is_out_of_service();
             let awaits = |it: &FrontEnd| it.shared().with(|gate, now| gate.awaits_lease(now));
-            let lacks_lease = || self.is_shared() && self.admission.front_end().is_none_or(awaits);
+            let lacks_lease =
+                || self.holds_at_start && self.admission.front_end().is_none_or(awaits);
             if !self.is_starting() || !(is_out || lacks_lease()) {
                 return !is_out;
             }

@@ -36,7 +36,7 @@ pub use operation::{is_named_poll, operation};
 pub use portal_request::{MAX_PATH_BYTES, PortalRequest, RequestKind, local_path};
 pub use robots::Robot;
 pub use rules::{Target, plain_path};
-pub use user::User;
+pub use user::{Relay, User};
 
 use crate::address::{Origin, TrustedProxies, is_near};
 use crate::config::{Action, ClassRule, Config, Rule};
@@ -150,6 +150,7 @@ impl RequestReader {
             drops_pass: false,
             skip_ticket: false,
             is_script: false,
+            relay: None,
         }
     }
 
@@ -167,6 +168,22 @@ impl RequestReader {
     /// Returns the operator's rules, in their order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
+    }
+
+    /// Whether a rule may give a request to this host an effect on its session.
+    pub fn has_steps(&self, host: &str) -> bool {
+        let name = host.split(':').next().unwrap_or_default();
+        let mut rules = self.rules.iter().filter(|it| {
+            it.host
+                .as_ref()
+                .is_none_or(|it| it.eq_ignore_ascii_case(name.trim_end_matches('.')))
+        });
+        rules.any(|it| {
+            matches!(
+                it.action,
+                Action::Logout | Action::Start | Action::Work | Action::Finish
+            )
+        })
     }
 
     /// Whether a rule or a class depends on the host.

@@ -56,6 +56,16 @@ pub struct User {
     /// Whether a page's script asks, perhaps in a tab that no one uses.
     #[serde(skip)]
     pub is_script: bool,
+    /// Set if a portal's library has passed the request on.
+    #[serde(skip)]
+    pub relay: Option<Relay>,
+}
+
+/// How a portal's library passes on a request for one of the gate's own pages.
+#[derive(Debug, Clone, Copy)]
+pub struct Relay {
+    /// Whether the portal can spare a worker until a slot that is moments away has come.
+    pub may_wait: bool,
 }
 
 impl User {

@@ -63,6 +63,15 @@ pub fn router() -> Router<Arc<WaitingRoom>> {
         .route("/preau/session.js", get(session_js))
 }
 
+/// Returns a request's user, in the class of the path that they want unless a portal has named them.
+fn user_of(room: &WaitingRoom, parts: &request::Parts, to: &str) -> User {
+    let mut user = room.user(parts);
+    if user.key.is_none() {
+        user.class = room.requests.load().class(&parts.headers, to);
+    }
+    user
+}
+
 /// Redeems the invitation in the cookie. Then it sends an admitted user on to the portal, and shows the others the
 /// page.
 async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
@@ -72,9 +81,8 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
     let parameters = Parameters::read(&parts, &[]);
     let (to, language) = (parameters.to(), parameters.lang.as_deref());
     let mut user = User {
-        class: room.requests.load().class(&parts.headers, to),
         work: parameters.work.clone(),
-        ..room.user(&parts)
+        ..user_of(&room, &parts, to)
     };
     let answer = link::ask(&room, to, &mut user, Question::Enter)
         .await
@@ -117,7 +125,7 @@ async fn enter(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> R
             see_other(to)
         }
         Answer::Status(status, _) => page(status),
-        Answer::Invitation(_) if to.starts_with(TO_PORTAL) => see_other(to),
+        Answer::Invitation(_) if to.starts_with(TO_PORTAL) || user.relay.is_some() => see_other(to),
         // The cookie is there, but its token has expired. The response sets a new one.
         Answer::Invitation(_) if !user.tokens.is_empty() => enter_queue(to),
         Answer::Invitation(_) => {
@@ -150,10 +158,7 @@ struct PollBody {
 /// Answers a poll of the page with the user's status as text.
 pub async fn poll(State(room): State<Arc<WaitingRoom>>, parts: request::Parts) -> Response {
     let parameters = Parameters::read(&parts, &[]);
-    let mut user = User {
-        class: room.requests.load().class(&parts.headers, parameters.to()),
-        ..room.user(&parts)
-    };
+    let mut user = user_of(&room, &parts, parameters.to());
     let activity = match parameters.look {
         Some(_) => Activity::Background,
         None => Activity::User,
@@ -279,6 +284,9 @@ async fn queue_again(
     }
     let to = parameters.to();
     let mut user = room.user(&parts);
+    if user.relay.is_some() {
+        return see_other(to);
+    }
     let check = Question::Check(Activity::User);
     let mut answer = room.region.ask(&mut user, check).await.answer;
     let was_gone = answer.is_gone();
@@ -320,9 +328,19 @@ async fn take_pass(
     }
     let user = room.user(&parts);
     let code = parameters.code.as_deref().unwrap_or_default();
-    if user.tokens.is_empty() {
+    // Without a link, such a user has no waiting page yet, and only their portal can name them.
+    let is_linked = parameters.to().starts_with(TO_PORTAL);
+    let portal = room
+        .portal_apart(&parts.headers)
+        .or(user.relay.map(|_| ""))
+        .filter(|_| !is_linked);
+    let go_on = || match portal {
+        Some(origin) => see_other(&format!("{origin}{}", parameters.to())),
+        None => parameters.see_other(ENTER_PATH, None),
+    };
+    if user.tokens.is_empty() && user.key.is_none() {
         if parts.uri.path() == BACK_PATH {
-            return parameters.see_other(ENTER_PATH, None);
+            return go_on();
         }
         // Mail programs open links to check them. They keep no cookies, and so don't come back and use up the pass.
         let mut response = match parts.method {
@@ -336,9 +354,10 @@ async fn take_pass(
         room.set_cookie(&mut response, &Answer::Invitation(None), &user);
         return response;
     }
+    let has_ticket = user.tokens.first().and_then(|it| Kind::of(it)) == Some(Kind::Ticket);
     match room.admission.take_pass(code, &user).await {
         Ok((proof, max_age_s)) => {
-            let mut response = parameters.see_other(ENTER_PATH, None);
+            let mut response = go_on();
             let cookies = &room.requests.load().cookies;
             let cookie = cookies.set_pass(&proof, max_age_s, user.over_https);
             if let Some(cookie) = WaitingRoom::for_browser(cookie, &user) {
@@ -348,7 +367,7 @@ async fn take_pass(
         }
         // The waiting page would send a user on without a word if the portal has room. One who has a
         // ticket must go on polling there.
-        Err(why) if why != PassForm::Wrong && Kind::of(&user.tokens[0]) != Some(Kind::Ticket) => {
+        Err(why) if portal.is_some() || why != PassForm::Wrong && !has_ticket => {
             let language = parameters.lang.as_deref();
             room.pass_page(
                 &parts.headers,

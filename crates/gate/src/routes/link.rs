@@ -50,14 +50,22 @@ impl Link {
 
     /// Returns the path of the waiting page, which leads on to a path of the portal.
     pub fn page(&self, front_end: &FrontEnd, path: &str) -> Option<String> {
+        Some(address(
+            &format!("{ENTER_PATH}?"),
+            &self.way_back(front_end, path)?,
+            &[],
+        ))
+    }
+
+    /// Returns the path that names the user, and leads to a path of the portal.
+    pub fn way_back(&self, front_end: &FrontEnd, path: &str) -> Option<String> {
         let sealed = front_end
             .shared()
             .seal_link(&serde_json::to_vec(self).ok()?)?;
         let to = |path: &str| format!("{TO_PORTAL}{sealed}{path}");
         let whole = local_path(path).map(to);
         let whole = whole.filter(|whole| local_path(whole).is_some());
-        let to = whole.unwrap_or_else(|| to("/"));
-        Some(address(&format!("{ENTER_PATH}?"), &to, &[]))
+        Some(whole.unwrap_or_else(|| to("/")))
     }
 
     /// Reads the link in a path, and returns it with the portal's path.
@@ -72,12 +80,36 @@ impl Link {
 /// Answers a question about the user of a page that leads on to `to`. If a link has expired or is
 /// invalid, the answer is an invitation: the portal has to name the user again.
 pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Question) -> Reply {
+    let may_wait = user.relay.is_none_or(|it| it.may_wait);
+    let enter = || {
+        if may_wait {
+            Question::Enter
+        } else {
+            Question::Arrive
+        }
+    };
     if !to.starts_with(TO_PORTAL) {
-        return room.region.ask(user, question).await;
+        return match (user.relay, user.key) {
+            (None, _) => room.region.ask(user, question).await,
+            // A place of the browser's own would be a second one, once its user has logged in.
+            (Some(_), None) => Decision::from(Answer::Invitation(None)).into(),
+            (Some(_), Some(key)) => {
+                let Some(front_end) = front_end(room).await else {
+                    return Decision::from(room.admission.unreachable()).into();
+                };
+                let question = if matches!(question, Question::Enter) {
+                    enter()
+                } else {
+                    question
+                };
+                room.region.ask_by_key(front_end, key, user, question).await
+            }
+        };
     }
     *user = User {
         address: user.address,
         pass: user.pass.take(),
+        relay: user.relay,
         skip_cookie: true,
         ..User::default()
     };
@@ -88,9 +120,9 @@ pub async fn ask(room: &WaitingRoom, to: &str, user: &mut User, question: Questi
     let Some((link, _)) = link else {
         return Decision::from(Answer::Invitation(None)).into();
     };
-    let enters = matches!(question, Question::Enter) && link.token.is_some();
+    let enters = may_wait && matches!(question, Question::Enter) && link.token.is_some();
     let question = match question {
-        Question::Enter if link.token.is_none() => Question::Enter,
+        Question::Enter if link.token.is_none() => enter(),
         // A tab that was left open must not queue a user who has logged out.
         Question::Enter | Question::Rejoin { .. } => Question::Check(Activity::User),
         question => question,

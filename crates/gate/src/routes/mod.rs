@@ -41,6 +41,12 @@ pub fn router(room: &Arc<WaitingRoom>) -> Router {
         .with_state(Arc::clone(room))
 }
 
+/// Returns a router for the paths that a portal's library relays: those of browsers.
+pub fn for_portals(room: &Arc<WaitingRoom>) -> Router {
+    let limit = map_request_with_state(Arc::clone(room), limit_body);
+    browser::router().layer(limit).with_state(Arc::clone(room))
+}
+
 async fn limit_body(State(room): State<Arc<WaitingRoom>>, mut request: Request) -> Request {
     DefaultBodyLimit::max(room.requests.load().body_bytes).apply(&mut request);
     request.map(|body| with_total_timeout(body, BODY_TIMEOUT))

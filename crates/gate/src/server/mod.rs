@@ -15,6 +15,7 @@ pub mod slow_body;
 mod tests;
 mod timeouts;
 mod tls;
+mod unix;
 mod workers;
 
 use std::net::IpAddr;
@@ -42,6 +43,7 @@ pub use observed_body::{ObservedBody, Observer, Part};
 pub use protocols::MAX_CANCELLED;
 pub use timeouts::{TimedStream, with_total_timeout};
 pub use tls::{Certificate, TlsError};
+pub use unix::serve_unix;
 pub use workers::Workers;
 
 /// Most header lines of a request or an answer. hyper's own limit is 100.

@@ -1,20 +1,23 @@
-//! The three calls, whichever way they come.
+//! The calls, whichever way they come. `check` has that call.
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::http::HeaderMap;
 use client::tokens::Kind;
 use client::{FrontEnd, UserKey};
 use front_end::queue::Step;
 use tonic::{Request, Response, Status};
 
+use super::local::LocalPortals;
+use super::portals::Caller;
 use super::v1::session_service_server::SessionService;
 use super::v1::{
-    AcquireRequest, AcquireResponse, EndingSession, ReleaseRequest, ReleaseResponse, TouchRequest,
-    TouchResponse,
+    AcquireRequest, AcquireResponse, CheckRequest, CheckResponse, EndingSession, ReleaseRequest,
+    ReleaseResponse, TouchRequest, TouchResponse,
 };
 use crate::admission::{Answer, Question};
-use crate::config::{Portal, SessionApi};
+use crate::config::SessionApi;
 use crate::metrics::EntryPoint;
 use crate::request::User;
 use crate::routes::link::Link;
@@ -26,26 +29,39 @@ const MAX_USERS: usize = 1_000;
 /// Longest time for which a portal needn't ask about a user who is in, in seconds.
 const MAX_ASK_IN_S: u64 = 60;
 /// The gate sees no activity meanwhile, so that time is at most a quarter of the idle limit.
-const UNSEEN_PART: u64 = 4;
+pub const UNSEEN_PART: u64 = 4;
 /// Most characters of a caller's text in an error.
 const QUOTED_CHARS: usize = 200;
 
 /// Carries out the calls.
 pub struct Calls {
-    room: Arc<WaitingRoom>,
+    pub room: Arc<WaitingRoom>,
     /// Origin of the waiting page; empty if it is that of the portal.
-    public_url: String,
+    pub public_url: String,
+    /// The pages that portals relay.
+    pub pages: Router,
+    /// The portals of a local gate.
+    pub local: Option<Arc<LocalPortals>>,
 }
 
 impl Calls {
-    pub fn new(room: Arc<WaitingRoom>, config: &SessionApi) -> Self {
+    pub fn new(
+        room: Arc<WaitingRoom>,
+        config: &SessionApi,
+        local: Option<Arc<LocalPortals>>,
+    ) -> Self {
         let public_url = origin(config.public_url.as_deref()).to_owned();
-        Self { room, public_url }
+        Self {
+            pages: crate::routes::for_portals(&room),
+            room,
+            public_url,
+            local,
+        }
     }
 
     pub async fn acquire(
         &self,
-        portal: &Portal,
+        Caller { portal, .. }: &Caller,
         request: AcquireRequest,
         waits: bool,
     ) -> Result<AcquireResponse, Status> {
@@ -54,12 +70,8 @@ impl Calls {
             return Ok(describe(&UserStatus::new(State::Seated), u64::MAX));
         };
         let had_seat = Kind::of(&request.token) == Some(Kind::Seat);
-        let step = request.at_work.map(|is_at_work| match is_at_work {
-            true => Step::Work,
-            false => Step::EndOfWork,
-        });
         let mut user = User {
-            step,
+            step: request.at_work.map(step),
             class: class(front_end, request.class)?,
             tokens: vec![request.token],
             ..User::default()
@@ -97,7 +109,7 @@ impl Calls {
 
     pub async fn touch(
         &self,
-        portal: &Portal,
+        Caller { portal, .. }: &Caller,
         TouchRequest { users }: TouchRequest,
     ) -> Result<TouchResponse, Status> {
         if users.len() > MAX_USERS {
@@ -131,7 +143,7 @@ impl Calls {
 
     pub async fn release(
         &self,
-        portal: &Portal,
+        Caller { portal, .. }: &Caller,
         request: ReleaseRequest,
     ) -> Result<ReleaseResponse, Status> {
         let key = key(|| "user".into(), &request.user)?;
@@ -140,12 +152,15 @@ impl Calls {
         {
             return Err(cut_from_region());
         }
+        if let Some(local) = &self.local {
+            local.note_logout(request.user, key);
+        }
         tracing::debug!(portal = portal.name, "a user has left");
         Ok(ReleaseResponse {})
     }
 
     /// Returns the queue; `None` if the gate only observes, and lets all users in.
-    async fn front_end(&self) -> Result<Option<&FrontEnd>, Status> {
+    pub async fn front_end(&self) -> Result<Option<&FrontEnd>, Status> {
         if !self.room.region.takes_users().await {
             return Err(cut_from_region());
         }
@@ -159,6 +174,17 @@ impl Calls {
 
 #[tonic::async_trait]
 impl SessionService for Calls {
+    async fn check(
+        &self,
+        request: Request<CheckRequest>,
+    ) -> Result<Response<CheckResponse>, Status> {
+        let waits = may_wait(request.metadata().as_ref());
+        let (portal, request) = with_caller(request)?;
+        Self::check(self, &portal, request, waits)
+            .await
+            .map(Into::into)
+    }
+
     async fn acquire(
         &self,
         request: Request<AcquireRequest>,
@@ -196,12 +222,20 @@ fn reaches_all(front_end: &FrontEnd) -> bool {
     })
 }
 
+pub const fn step(is_at_work: bool) -> Step {
+    if is_at_work {
+        Step::Work
+    } else {
+        Step::EndOfWork
+    }
+}
+
 /// Reads the caller's preference (RFC 7240).
 pub fn may_wait(headers: &HeaderMap) -> bool {
     headers.get("prefer").is_none_or(|it| it != "wait=0")
 }
 
-fn with_caller<T>(request: Request<T>) -> Result<(Arc<Portal>, T), Status> {
+fn with_caller<T>(request: Request<T>) -> Result<(Arc<Caller>, T), Status> {
     let (_, mut extensions, message) = request.into_parts();
     let portal = extensions.remove();
     let portal = portal.ok_or_else(|| Status::unauthenticated("the call has no portal"))?;
@@ -228,7 +262,7 @@ fn describe(status: &UserStatus, covered_s: u64) -> AcquireResponse {
     }
 }
 
-fn key(field: impl FnOnce() -> String, user: &str) -> Result<UserKey, Status> {
+pub fn key(field: impl FnOnce() -> String, user: &str) -> Result<UserKey, Status> {
     if (1..=MAX_KEY_BYTES).contains(&user.len()) {
         return Ok(UserKey::new(user));
     }
@@ -257,7 +291,7 @@ fn cut_from_region() -> Status {
     Status::unavailable("the gate is cut from its region; ask another gate, and see its /readyz")
 }
 
-fn unsure() -> Status {
+pub fn unsure() -> Status {
     Status::unavailable(
         "this gate is cut from the user's gate or from the cluster, and can't tell whether the \
          user is in; call another one",
@@ -268,7 +302,7 @@ fn no_lease() -> Status {
     Status::unavailable("this gate has no lease from the cluster; call another one")
 }
 
-fn origin(url: Option<&str>) -> &str {
+pub fn origin(url: Option<&str>) -> &str {
     url.unwrap_or_default().trim_end_matches('/')
 }
 

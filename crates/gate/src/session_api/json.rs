@@ -10,14 +10,14 @@ use tonic::{Code, Status};
 
 use super::MAX_REQUEST_BYTES;
 use super::calls::{Calls, may_wait, shortened};
-use crate::config::Portal;
+use super::portals::Caller;
 
 const SERVICE: &str = "/preau.v1.SessionService/";
 
 /// Carries out a call.
 pub(super) async fn answer(
     calls: &Calls,
-    portal: &Portal,
+    portal: &Caller,
     request: Request<Body>,
 ) -> Result<Response, Status> {
     let (head, body) = request.into_parts();
@@ -28,11 +28,15 @@ pub(super) async fn answer(
     let waits = may_wait(&head.headers);
     let name = head.uri.path().strip_prefix(SERVICE);
     Ok(match name.filter(|_| head.method == Method::POST) {
+        Some("Check") => Json(calls.check(portal, read(&body)?, waits).await?).into_response(),
+        Some("LocalStatus") if let Some(local) = &calls.local => {
+            Json(local.status()).into_response()
+        }
         Some("Acquire") => Json(calls.acquire(portal, read(&body)?, waits).await?).into_response(),
         Some("Touch") => Json(calls.touch(portal, read(&body)?).await?).into_response(),
         Some("Release") => Json(calls.release(portal, read(&body)?).await?).into_response(),
         _ => {
-            let expected = format!("expected POST {SERVICE}Acquire, Touch or Release");
+            let expected = format!("expected POST {SERVICE}Check, Acquire, Touch or Release");
             return Err(Status::not_found(format!("no such call; {expected}")));
         }
     })

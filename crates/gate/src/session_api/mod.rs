@@ -1,13 +1,19 @@
 //! The session API: portals ask who may enter, one user at a time, by gRPC or JSON.
 
 mod calls;
+mod check;
 pub mod json;
+mod local;
 mod portals;
+mod proof;
+mod relay;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, to_bytes};
+use axum::extract::ConnectInfo;
 use axum::http::Request;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::Response;
@@ -15,11 +21,14 @@ use serde::{Deserialize, Deserializer};
 use tower::ServiceExt as _;
 
 use crate::config::SessionApi;
+use crate::problems::Level::Urgent;
+use crate::request::bearer;
 use crate::server::{Handler, with_total_timeout};
 use crate::waiting_room::WaitingRoom;
 use calls::Calls;
 use v1::session_service_server::SessionServiceServer;
 
+pub use local::LocalPortals;
 pub use portals::Portals;
 
 /// Messages and server of `proto/preau/v1/session.proto`.
@@ -42,13 +51,37 @@ pub struct Server {
 
 impl Server {
     /// Creates the server for a gate's users.
-    pub fn new(room: &Arc<WaitingRoom>, config: &SessionApi, portals: Arc<Portals>) -> Self {
-        let calls = Arc::new(Calls::new(Arc::clone(room), config));
+    pub fn new(
+        room: &Arc<WaitingRoom>,
+        config: &SessionApi,
+        portals: Arc<Portals>,
+        local: Option<Arc<LocalPortals>>,
+    ) -> Self {
+        let calls = Arc::new(Calls::new(Arc::clone(room), config, local));
         let grpc = SessionServiceServer::from_arc(Arc::clone(&calls));
         Self {
             portals,
             calls,
             grpc: grpc.max_decoding_message_size(MAX_REQUEST_BYTES),
+        }
+    }
+}
+
+impl Server {
+    /// A portal with a wrong secret gets no user in, or with an older library lets all in.
+    fn note_stranger(&self, request: &Request<Body>) {
+        let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
+        if let Some(peer) = peer.filter(|_| bearer(request.headers()).is_some()) {
+            let text = format!(
+                "a portal at {} calls the session API with an unknown secret, so its users aren't \
+                 counted; give it the secret of one of `session_api.portals`",
+                peer.ip()
+            );
+            self.calls
+                .room
+                .admission
+                .problems
+                .note(Urgent, "unknown_secret", text);
         }
     }
 }
@@ -63,9 +96,20 @@ impl Handler for Server {
         let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
         let portal = match self.portals.caller(request.headers()) {
             Ok(portal) => portal,
-            Err(status) if is_grpc => return status.into_http(),
-            Err(status) => return json::error(&status),
+            Err(status) => {
+                self.note_stranger(&request);
+                if is_grpc {
+                    return status.into_http();
+                }
+                // A client that is still sending would see a broken connection, and so an outage.
+                let body = with_total_timeout(request.into_body(), BODY_TIMEOUT);
+                let _ = to_bytes(body, MAX_REQUEST_BYTES).await;
+                return json::error(&status);
+            }
         };
+        if let Some(local) = &self.calls.local {
+            local.note_master(request.headers());
+        }
         let mut request = request.map(|body| with_total_timeout(body, BODY_TIMEOUT));
         if !is_grpc {
             let answer = json::answer(&self.calls, &portal, request).await;

@@ -4,8 +4,10 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use aws_lc_rs::digest::{Digest, SHA256, digest};
 use axum::http::HeaderMap;
+use tokio::sync::Semaphore;
 use tonic::Status;
 
+use super::proof::Signer;
 use crate::config::{ConfigError, Portal};
 use crate::request::bearer;
 
@@ -15,9 +17,19 @@ const SECRET_CHARS: (usize, usize) = (32, 1_024);
 /// The portals that may call.
 #[derive(Debug)]
 pub struct Portals {
-    portals: Vec<Arc<Portal>>,
-    /// The hash of each one's secret. How long it takes to compare hashes reveals no secret.
-    hashes: RwLock<Vec<Digest>>,
+    portals: Vec<Portal>,
+    callers: RwLock<Vec<Arc<Caller>>>,
+}
+
+/// A portal, with what follows from its secret.
+#[derive(Debug)]
+pub struct Caller {
+    pub portal: Portal,
+    /// How long it takes to compare hashes reveals no secret.
+    hash: Digest,
+    pub signer: Signer,
+    /// The portal's one turn to wait for a slot, if it has few workers.
+    pub turn: Semaphore,
 }
 
 impl Portals {
@@ -27,8 +39,8 @@ impl Portals {
     /// If one can't be used.
     pub fn load(portals: &[Portal]) -> Result<Self, ConfigError> {
         let this = Self {
-            portals: portals.iter().cloned().map(Arc::new).collect(),
-            hashes: RwLock::default(),
+            portals: portals.to_vec(),
+            callers: RwLock::default(),
         };
         this.refresh().map(|()| this)
     }
@@ -38,17 +50,24 @@ impl Portals {
     /// # Errors
     /// If one can't be used. All stay as they were then.
     pub fn refresh(&self) -> Result<(), ConfigError> {
-        let mut hashes: Vec<Digest> = Vec::new();
+        let mut callers: Vec<Arc<Caller>> = Vec::new();
         for portal in &self.portals {
-            let refuse = |why: String| refusal(portal, &why);
-            match read_secret(portal) {
-                Ok(hash) if hashes.iter().any(|other| other.as_ref() == hash.as_ref()) => {
-                    return Err(refuse("another portal has the same".into()));
-                }
-                hash => hashes.push(hash.map_err(refuse)?),
+            let new = read_secret(portal).map_err(|why| refusal(portal, &why))?;
+            if callers
+                .iter()
+                .any(|it| it.hash.as_ref() == new.hash.as_ref())
+            {
+                return Err(refusal(portal, "another portal has the same"));
             }
+            callers.push(Arc::new(new));
         }
-        *self.hashes.write().unwrap_or_else(PoisonError::into_inner) = hashes;
+        let mut known = self.callers.write().unwrap_or_else(PoisonError::into_inner);
+        let is_same =
+            |(old, new): (&Arc<Caller>, &Arc<Caller>)| old.hash.as_ref() == new.hash.as_ref();
+        // A turn that is taken must stay so.
+        if known.is_empty() || !known.iter().zip(&callers).all(is_same) {
+            *known = callers;
+        }
         Ok(())
     }
 
@@ -56,18 +75,18 @@ impl Portals {
     ///
     /// # Errors
     /// If the call has no secret of a portal.
-    pub fn caller(&self, headers: &HeaderMap) -> Result<Arc<Portal>, Status> {
-        let hashes = self.hashes.read().unwrap_or_else(PoisonError::into_inner);
+    pub fn caller(&self, headers: &HeaderMap) -> Result<Arc<Caller>, Status> {
+        let callers = self.callers.read().unwrap_or_else(PoisonError::into_inner);
         let shown = bearer(headers).map(|secret| digest(&SHA256, secret.as_bytes()));
-        let is_shown = |hash: &Digest| shown.is_some_and(|shown| shown.as_ref() == hash.as_ref());
-        let at = hashes.iter().position(is_shown).ok_or_else(|| {
+        let is_shown =
+            |it: &&Arc<Caller>| shown.is_some_and(|shown| shown.as_ref() == it.hash.as_ref());
+        callers.iter().find(is_shown).cloned().ok_or_else(|| {
             let given = shown.map_or("no secret", |_| "an unknown secret");
             Status::unauthenticated(format!(
                 "authorization: {given} given, expected `Bearer` and the secret of one of the \
                  gate's session_api.portals"
             ))
-        })?;
-        Ok(Arc::clone(&self.portals[at]))
+        })
     }
 }
 
@@ -90,7 +109,7 @@ fn refusal(portal: &Portal, why: &str) -> ConfigError {
     ConfigError::new("session_api.portals.secret", given, expected)
 }
 
-fn read_secret(portal: &Portal) -> Result<Digest, String> {
+fn read_secret(portal: &Portal) -> Result<Caller, String> {
     let (min, max) = SECRET_CHARS;
     let text = text_file::read_secret(&portal.secret, 4 * max as u64);
     let text = text.map_err(|error| error.to_string())?;
@@ -99,7 +118,12 @@ fn read_secret(portal: &Portal) -> Result<Digest, String> {
         length if length < min => Err(format!("only {length} characters")),
         length if length > max => Err("too long".into()),
         _ if !secret.bytes().all(|byte| byte.is_ascii_graphic()) => Err("other characters".into()),
-        _ => Ok(digest(&SHA256, secret.as_bytes())),
+        _ => Ok(Caller {
+            portal: portal.clone(),
+            hash: digest(&SHA256, secret.as_bytes()),
+            signer: Signer::new(secret),
+            turn: Semaphore::new(1),
+        }),
     }
 }
 

@@ -35,8 +35,8 @@ use crate::problems::Level::Warning;
 use crate::readiness::Readiness;
 use crate::region::{Carrier, Region};
 use crate::request::{
-    PortalRequest, RequestKind, RequestReader, Target, User, accepted_languages, across_sites,
-    has_browser_name, is_office, only_over_https, peer,
+    PortalRequest, RequestKind, RequestReader, Target, User, X_FORWARDED_HOST, accepted_languages,
+    across_sites, has_browser_name, host, is_office, only_over_https, peer,
 };
 use crate::responses::{self, enter_queue, no_store, repeat_request, set_retry_after};
 use crate::routes::browser::POLL_PATH;
@@ -71,6 +71,10 @@ pub struct WaitingRoom {
     pub polled_paths: PolledPaths,
     /// Whether every page of the portal gets `session.js`.
     pub adds_script: bool,
+    /// The origin of the waiting page and that of its portal, if they differ.
+    apart: Option<(String, String)>,
+    /// Why the gate has no lease yet, and whether the cluster has refused it.
+    pub lease_failure: ArcSwapOption<(String, bool)>,
     access_log: ArcSwapOption<AccessLog>,
     refused_paths: PathLog,
     started: Instant,
@@ -102,6 +106,15 @@ impl WaitingRoom {
             adds_script: config.add_script != Some(false)
                 && config.upstream.is_some()
                 && !config.observe,
+            apart: config
+                .session_api
+                .as_ref()
+                .filter(|_| config.upstream.is_none())
+                .and_then(|api| {
+                    let portal = api.portals.first()?.url.clone();
+                    api.public_url.clone().zip(portal)
+                }),
+            lease_failure: ArcSwapOption::empty(),
             access_log: ArcSwapOption::empty(),
             refused_paths: PathLog::default(),
             started: Instant::now(),
@@ -117,6 +130,10 @@ impl WaitingRoom {
 
     /// Returns the user who makes a request.
     pub fn user(&self, parts: &request::Parts) -> User {
+        // The portal has named the user of a request that it relays.
+        if let Some(user) = parts.extensions.get::<User>() {
+            return user.clone();
+        }
         let mut user = self.requests.load().user(peer(parts), &parts.headers);
         self.trials.mark(&mut user, &parts.headers, None);
         // Any host may have got a trial's tag, so it marks only a poll that takes no place.
@@ -125,6 +142,43 @@ impl WaitingRoom {
             && parts.uri.query().is_none()
             && self.trials.of(&parts.headers).is_some();
         user
+    }
+
+    /// Returns the origin of the portal, if a request has come to a host that has only the waiting
+    /// page.
+    pub fn portal_apart(&self, headers: &HeaderMap) -> Option<&str> {
+        let (page, portal) = self.apart.as_ref()?;
+        let named = headers
+            .get(X_FORWARDED_HOST)
+            .and_then(|it| it.to_str().ok());
+        let own = page.trim_end_matches('/').split_once("://")?.1;
+        let is_here = own.eq_ignore_ascii_case(named.unwrap_or_else(|| host(headers)));
+        (is_here && page != portal).then(|| portal.trim_end_matches('/'))
+    }
+
+    /// Returns the page that keeps a form until its user's turn. It polls for the user of `to`.
+    pub fn keep_form(
+        &self,
+        answer: &Answer,
+        (user, wanted): (&User, &PortalRequest),
+        to: &str,
+        headers: &HeaderMap,
+    ) -> Response {
+        let kept = match wanted.is_same_origin {
+            true if wanted.is_work => Submission::Kept,
+            true => Submission::KeptForUser,
+            false => Submission::KeptFromElsewhere,
+        };
+        let joining = Self::joining();
+        let status = match answer {
+            Answer::Status(status, _) if !answer.is_gone() => status,
+            _ => &joining,
+        };
+        let page = self.page.load();
+        let language = page.language(None, accepted_languages(headers));
+        let reference = answer.id_of(user).map(Reference::of);
+        let html = page.html(reference, Some(kept), status, language, to);
+        self.page_response(StatusCode::SERVICE_UNAVAILABLE, status.ask_in_s, html)
     }
 
     /// Reads a request to the portal: who makes it, and for what.
@@ -204,6 +258,17 @@ impl WaitingRoom {
         {
             self.admission.note_page(id);
         }
+        self.log_decision(entry, user, wanted, reply);
+    }
+
+    /// Adds a decision to the access log.
+    pub fn log_decision(
+        &self,
+        entry: EntryPoint,
+        user: &User,
+        wanted: &PortalRequest,
+        reply: &Reply,
+    ) {
         if let Some(log) = &*self.access_log.load() {
             log.add(entry, user, wanted, reply);
         }
@@ -337,17 +402,7 @@ impl WaitingRoom {
                 )
             }
             // No redirect: the browser keeps the form for as long as it shows the answer to it.
-            (RequestKind::Form, answer) => {
-                let kept = Some(match wanted.is_same_origin {
-                    true if wanted.is_work => Submission::Kept,
-                    true => Submission::KeptForUser,
-                    false => Submission::KeptFromElsewhere,
-                });
-                match answer {
-                    Answer::Status(status, _) if !answer.is_gone() => page(status, kept),
-                    _ => page(&Self::joining(), kept),
-                }
-            }
+            (RequestKind::Form, answer) => self.keep_form(answer, (user, wanted), path, headers),
         };
         // Only a request for a page is certain to contain the cookie if there is one. After other requests, an
         // invitation could replace the user's ticket or seat.

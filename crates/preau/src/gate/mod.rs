@@ -1,6 +1,7 @@
 //! `preau gate`: a waiting room in front of a portal.
 
 mod hints;
+mod local;
 mod names;
 mod own_files;
 
@@ -9,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use admin::failure::Failure;
-use admin::output::{print_line, warn};
+use admin::output::{Output, print_line, warn};
 use admin::toml_file;
 use gate::{Config, Gate, Limits};
 
@@ -30,7 +31,9 @@ use own_files::OwnFiles;
 /// same --keys. They serve each other's users, and one that stops hands its users over.
 /// SIGTERM or Ctrl-C stops it, and SIGHUP reloads its settings and files. The log goes to stderr.
 #[derive(Debug, Clone, clap::Args)]
-#[command(after_help = "\
+#[command(
+    args_conflicts_with_subcommands = true,
+    after_help = "\
 Configuration file (pool, region and nodes are required):
   pool = \"ent\"
   region = \"normandie\"
@@ -47,8 +50,11 @@ Examples:
   preau gate --config /etc/preau/gate.toml
   preau gate --config gate.toml --check
   preau gate --pool ent --region normandie --upstream http://127.0.0.1:8000
-  preau gate --openapi")]
+  preau gate --openapi"
+)]
 pub struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
     /// Configuration file (TOML); - reads stdin. Flags take precedence.
     #[arg(short, long, env = "PREAU_GATE_CONFIG", value_name = "FILE")]
     config: Option<String>,
@@ -115,7 +121,15 @@ pub struct Args {
     log_format: LogFormat,
 }
 
-pub async fn run(args: &Args) -> Result<(), Failure> {
+#[derive(Debug, Clone, clap::Subcommand)]
+enum Command {
+    Attach(local::Args),
+}
+
+pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
+    if let Some(Command::Attach(args)) = &args.command {
+        return local::run(args, output).await;
+    }
     if args.openapi {
         return print_line(&gate::document());
     }
@@ -201,6 +215,9 @@ impl Args {
 
 /// Starts a gate, with as many open files as its connections need.
 pub async fn start(mut config: Config) -> Result<Gate, Failure> {
+    if config.is_private() {
+        return Gate::start(config).await.map_err(failure);
+    }
     fit_open_files(&mut config);
     let gate = Gate::start(config).await.map_err(failure)?;
     let (listen, admin) = (gate.listen(), gate.admin());
@@ -263,11 +280,12 @@ pub async fn serve_until_signal(
     signals: &mut Signals,
 ) -> Result<(), Failure> {
     let signal = tokio::select! {
-        why = gate.stopped() => {
-            return Err(Failure::operation(format!("the gate has stopped: {why}")));
-        }
-        never = hangups.reload(async || reload(&gate, read.clone()).await) => never,
-        signal = signals.next() => signal,
+           why = gate.stopped() => {
+               return Err(Failure::operation(format!("the gate has stopped: {why}")));
+           }
+           never = hangups.reload(async || reload(&gate, read.clone()).await) => never,
+           signal = signals.next() => signal,
+    () = gate.deserted() => "none, but its portals have ended",
     };
     tracing::info!(signal, "gate is stopping");
     tokio::select! {

@@ -156,17 +156,17 @@ fn own(command: &Command) -> impl Iterator<Item = &Arg> {
     })
 }
 
-/// Adds every command that has no subcommands, by its full name.
+/// Adds every command that needs no subcommand, by its full name.
 fn add_commands<'a>(name: &str, command: &'a Command, commands: &mut Vec<Named<'a>>) {
+    if !command.is_subcommand_required_set() {
+        commands.push((name.to_owned(), command));
+    }
     for subcommand in command.get_subcommands().filter(|c| !c.is_hide_set()) {
         add_commands(
             &format!("{name} {}", subcommand.get_name()),
             subcommand,
             commands,
         );
-    }
-    if !command.has_subcommands() {
-        commands.push((name.to_owned(), command));
     }
 }
 

@@ -72,6 +72,15 @@ fn pseudonym(code_hash: u64, of: &[u8]) -> u64 {
         .map_or(0, |it| u64::from_be_bytes(*it))
 }
 
+/// Returns the pseudonym of a user whom a login or a portal names.
+fn person(code_hash: u64, user: &User) -> Option<u64> {
+    let by_portal = || Some(pseudonym(code_hash, &user.key?.number().to_be_bytes()));
+    user.person
+        .as_ref()
+        .map(|it| pseudonym(code_hash, &it.key))
+        .or_else(by_portal)
+}
+
 impl Admission {
     /// Gets a user a seat. Returns its proof, and for how many seconds that is valid.
     pub(super) async fn take_seat(
@@ -98,8 +107,8 @@ impl Admission {
         self.count_stranger(user).map_err(|_| PassForm::Unchecked)?;
         let (nodes, request) = self.lessons.leader.get().ok_or(PassForm::Unchecked)?;
         let token = user.tokens.first().map_or("", String::as_str);
-        let seat = match (&user.person, unverified_id(token)) {
-            (Some(person), _) => pseudonym(code_hash, &person.key),
+        let seat = match (person(code_hash, user), unverified_id(token)) {
+            (Some(person), _) => person,
             (None, Some(id)) => pseudonym(code_hash, &id.to_be_bytes()),
             (None, None) => pseudonym(code_hash, token.as_bytes()),
         };
@@ -149,7 +158,7 @@ impl Admission {
             ..
         } = Seat::of(self.front_end.get()?, user)?;
         let (nodes, request) = self.lessons.leader.get()?;
-        let person = user.person.as_ref().map(|it| pseudonym(code_hash, &it.key));
+        let person = person(code_hash, user);
         let key =
             u128::from(seat ^ until_s.cast_unsigned()) << 64 | u128::from(person.unwrap_or(0));
         if self

@@ -234,10 +234,11 @@ impl Admission {
             }
             answer = self.check(user, Activity::User).await;
         }
-        let (idle, covered_s) = match user.key {
-            Some(_) => (None, self.covered_s(user, &answer).unwrap_or(0)),
-            None => (self.idle_left(user, &answer), 0),
-        };
+        let idle = self.idle_left(user, &answer);
+        let covered_s = user
+            .key
+            .and_then(|_| self.covered_s(user, &answer))
+            .unwrap_or(0);
         let keyed = self.front_end.get().zip(user.key);
         let keyed = keyed
             .filter(|_| matches!(question, Question::Enter | Question::Arrive) && !answer.is_in());

@@ -1,0 +1,355 @@
+//! `Check`: the whole decision about a portal's request, so that a library holds no rule.
+
+use std::convert::Infallible;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{Request, StatusCode, Uri};
+use axum::response::{Html, IntoResponse as _, Response};
+use client::tokens::{Kind, TOKEN_LIFE_S};
+use client::{FrontEnd, UserKey};
+use front_end::queue::Step;
+use tonic::Status;
+use tower::ServiceExt as _;
+
+use super::calls::{Calls, UNSEEN_PART, key, origin, step, unsure};
+use super::portals::Caller;
+use super::proof::Proof;
+use super::relay;
+use super::v1::{CheckRequest, CheckResponse};
+use crate::admission::{Activity, Answer, Question, Reply};
+use crate::config::Action;
+use crate::metrics::EntryPoint;
+use crate::request::{Content, PortalRequest, Relay, RequestKind, Target, User, host, peer};
+use crate::responses::{self, no_store, refuse_speculation, see_other, set_retry_after};
+use crate::routes::link::Link;
+use crate::user_status::{State, UserStatus};
+
+/// Longest time for which a user passes without a call, in seconds. A logout on another device
+/// goes unnoticed for as long.
+const MAX_CACHE_S: u32 = 15;
+const MAX_SESSION_BYTES: usize = 256;
+/// For a form whose waiting page is on another host. After a redirect, the browser would forget it.
+const KEPT_PAGE: &str = include_str!("../../templates/kept.html");
+
+/// One call, once it is read.
+struct Call<'a> {
+    caller: &'a Caller,
+    request: &'a CheckRequest,
+    head: Parts,
+    last: Proof,
+    may_wait: bool,
+}
+
+impl Calls {
+    /// Decides about a request. Unless the portal `waits` gladly, one call of it at a time may.
+    pub async fn check(
+        &self,
+        caller: &Caller,
+        request: CheckRequest,
+        waits: bool,
+    ) -> Result<CheckResponse, Status> {
+        if request.session.len() > MAX_SESSION_BYTES {
+            let bytes = request.session.len();
+            return Err(Status::invalid_argument(format!(
+                "session: {bytes} bytes given, expected at most {MAX_SESSION_BYTES}, such as a hash"
+            )));
+        }
+        let is_named = !request.user.is_empty() || request.uri.is_empty();
+        let key = is_named.then(|| key(|| "user".into(), &request.user));
+        let names = (&*request.user, &*request.session);
+        let last = caller.signer.open(names, &request.proof, request.unix_s);
+        let turn = caller.turn.try_acquire().ok();
+        let turn = turn.filter(|_| !request.uri.is_empty());
+        let call = Call {
+            caller,
+            request: &request,
+            head: relay::head(&request)?,
+            last: last.unwrap_or_default(),
+            may_wait: waits || turn.is_some(),
+        };
+        match (relay::own_page(&request), key.transpose()?) {
+            (Some(path), key) => Ok(Box::pin(self.show_page(call, path, key)).await),
+            (None, None) => Ok(passes()),
+            (None, Some(key)) => match self.front_end().await? {
+                Some(front_end) => self.decide(front_end, call, key).await,
+                None => Ok(passes()),
+            },
+        }
+    }
+
+    async fn show_page(&self, call: Call<'_>, path: &str, key: Option<UserKey>) -> CheckResponse {
+        let mut user = self.room.user(&call.head);
+        if let Some(key) = key {
+            user = call.named(user, key);
+        }
+        let (may_wait, over_https) = (call.may_wait, user.over_https);
+        user.relay = Some(Relay { may_wait });
+        let mut request = Request::from_parts(call.head, Body::from(call.request.body.clone()));
+        *request.uri_mut() = path.parse::<Uri>().unwrap_or_default();
+        request.extensions_mut().insert(user);
+        let is_leaving = request.uri().path() == "/preau/leave";
+        let Ok::<_, Infallible>(response) = self.pages.clone().oneshot(request).await;
+        let has_left = is_leaving && response.status().is_redirection();
+        let mut verdict = relay::verdict(response, &call.request.base).await;
+        if has_left {
+            let deletion = call.caller.signer.set_cookie("", over_https);
+            verdict.headers.push(deletion);
+        }
+        verdict
+    }
+
+    async fn decide(
+        &self,
+        front_end: &FrontEnd,
+        call: Call<'_>,
+        key: UserKey,
+    ) -> Result<CheckResponse, Status> {
+        let (room, request, headers) = (&self.room, call.request, &call.head.headers);
+        let target = Target {
+            method: call.head.method.clone(),
+            host: host(headers),
+            uri: request.uri.as_bytes(),
+            content: Content::Unseen,
+        };
+        let reader = room.requests.load_full();
+        let (user, mut wanted) = reader.portal_request(peer(&call.head), Some(&target), headers);
+        wanted.is_start |= request.starts_work;
+        // A portal has vouched for this user, so the limits by address don't apply.
+        let mut user = User {
+            address: None,
+            step: request.at_work.map(step).or(wanted.step),
+            ..call.named(user, key)
+        };
+        match wanted.action {
+            Some(Action::Bypass) => return Ok(passes()),
+            Some(Action::Logout) if !wanted.is_cross_site => {
+                // The page passes anyway: an open account is worse than an idle slot.
+                let was_in = self.ask(front_end, &mut user, LOOK).await?.answer.is_in();
+                if was_in || wanted.is_logout_page {
+                    room.region.release(front_end, key).await;
+                    return Ok(call.with_proof(passes(), None, &user));
+                }
+            }
+            _ if wanted.is_speculation && request.at_work.is_some() => {
+                return Ok(relay::verdict(refuse_speculation(), "").await);
+            }
+            _ => {}
+        }
+        let question = match request.was_active {
+            Some(true) => Question::Check(Activity::User),
+            Some(false) => LOOK,
+            None if wanted.is_speculation || wanted.action == Some(Action::Background) => LOOK,
+            None if call.may_wait => Question::Enter,
+            None => Question::Arrive,
+        };
+        let begins = !matches!(question, Question::Check(_));
+        let mut reply = self.ask(front_end, &mut user, question.clone()).await?;
+        let is_ending = reply.answer.state_name() == State::Ending.name();
+        if begins && is_ending && wanted.kind != RequestKind::Other {
+            // A limit takes effect at the next page, unless that answers a form.
+            wanted.step = user.step;
+            let (wanted, explains) = (wanted.clone(), false);
+            let mut seated = user.clone();
+            seated.tokens = Vec::from_iter(reply.answer.token_of(&user).cloned());
+            Box::pin(
+                room.region
+                    .ask(&mut seated, Question::Decide { wanted, explains }),
+            )
+            .await;
+            reply = self.ask(front_end, &mut user, question).await?;
+        }
+        if begins {
+            room.record(EntryPoint::Portal, &reply.answer, &user);
+            room.watch_refusal(&user, &reply.answer);
+        }
+        if !request.uri.is_empty() {
+            room.log_decision(EntryPoint::Portal, &user, &wanted, &reply);
+        }
+        let mut proof = Proof {
+            made_s: request.unix_s,
+            token: reply.answer.token_of(&user).cloned().unwrap_or_default(),
+            ..Proof::default()
+        };
+        let verdict = match &reply.answer {
+            Answer::Status(status, _) if status.state.is_in() => {
+                let at_work = match user.step {
+                    Some(Step::Work) => Some(true),
+                    Some(Step::EndOfWork) => Some(false),
+                    _ => call.last.at_work,
+                };
+                (proof.fresh_for_s, proof.kept_for_s) = times(front_end, status, &reply, at_work);
+                proof.at_work = at_work;
+                if !request.uri.is_empty() && reader.has_steps(target.host) {
+                    proof.fresh_for_s = 0;
+                }
+                if let Some(local) = &self.local {
+                    local.note_user(key, request.uri.is_empty());
+                }
+                CheckResponse {
+                    cache_s: proof.fresh_for_s,
+                    ends_in_s: status.left_s.filter(|_| status.state == State::Ending),
+                    ..passes()
+                }
+            }
+            // A gate that has restarted asks the cluster about a seat. Its user stays in meanwhile.
+            Answer::Status(status, _)
+                if status.state == State::Checking
+                    && call.last.is_kept(request.unix_s)
+                    && user.shows_seat() =>
+            {
+                return Ok(CheckResponse {
+                    proof: request.proof.clone(),
+                    ..passes()
+                });
+            }
+            _ if request.uri.is_empty() => CheckResponse::default(),
+            _ if wanted.is_speculation => return Ok(relay::verdict(refuse_speculation(), "").await),
+            _ if call.is_late_work(&wanted, &reply) && begins => passes(),
+            _ => {
+                let response = self.turn_away(front_end, &call, (&user, &wanted), &reply.answer);
+                let verdict = relay::verdict(response.ok_or_else(unsure)?, &request.base).await;
+                // The ended seat still has to let a form pass.
+                if !begins {
+                    return Ok(verdict);
+                }
+                verdict
+            }
+        };
+        Ok(call.with_proof(verdict, Some(proof), &user))
+    }
+
+    async fn ask(
+        &self,
+        front_end: &FrontEnd,
+        user: &mut User,
+        question: Question,
+    ) -> Result<Reply, Status> {
+        let (region, key) = (&self.room.region, user.key.ok_or_else(unsure)?);
+        // Only a request that may begin a session is a step in it.
+        user.step = user
+            .step
+            .filter(|_| !matches!(question, Question::Check(_)));
+        let reply = region.ask_by_key(front_end, key, user, question).await;
+        // The portal keeps its users in while no gate answers, so the only gate must say no.
+        let is_unsure = reply.answer.state_name() == State::Unreachable.name();
+        match is_unsure && region.is_shared() && !region.is_only_gate() {
+            true => Err(unsure()),
+            false => Ok(reply),
+        }
+    }
+
+    /// Returns the response for a user who isn't in; `None` if the gate has no random bytes.
+    fn turn_away(
+        &self,
+        front_end: &FrontEnd,
+        call: &Call<'_>,
+        (user, wanted): (&User, &PortalRequest),
+        answer: &Answer,
+    ) -> Option<Response> {
+        let room = &self.room;
+        if wanted.kind == RequestKind::Other || wanted.action == Some(Action::Background) {
+            // Without its token: an app would take that for one to send.
+            let status = match answer {
+                Answer::Status(status, _) => status.clone(),
+                Answer::Invitation(_) => UserStatus::new(State::Over),
+            };
+            return Some(responses::turn_away(&room.admission, &status.into()));
+        }
+        let portal = origin(call.caller.portal.url.as_deref());
+        let token = answer.token_of(user).filter(|_| !answer.is_gone()).cloned();
+        let link = Link::new(user.key?, token, user.class.clone(), portal);
+        if wanted.kind == RequestKind::Page {
+            let page = link.page(front_end, &wanted.path)?;
+            return Some(see_other(&format!("{}{page}", self.public_url)));
+        }
+        // The waiting page leads back with a GET, which a form's address may not take.
+        let home = format!("{}/", call.request.base);
+        if self.public_url.is_empty() {
+            let to = link.way_back(front_end, &home)?;
+            return Some(room.keep_form(answer, (user, wanted), &to, &call.head.headers));
+        }
+        let url = format!("{}{}", self.public_url, link.page(front_end, &home)?);
+        let page = KEPT_PAGE.replace("{url}", &url.replace('&', "&amp;"));
+        let mut response = (StatusCode::SERVICE_UNAVAILABLE, Html(page)).into_response();
+        if let Answer::Status(status, _) = answer {
+            set_retry_after(&mut response, status.ask_in_s);
+        }
+        Some(no_store(response))
+    }
+}
+
+/// Neither begins a session nor keeps one alive.
+const LOOK: Question = Question::Check(Activity::Background);
+
+impl Call<'_> {
+    /// Puts the portal's word in place of the cookies and the login that the gate would go by.
+    fn named(&self, user: User, key: UserKey) -> User {
+        let class = Some(self.request.class.clone()).filter(|it| !it.is_empty());
+        User {
+            key: Some(key),
+            tokens: Vec::from_iter(Some(self.last.token.clone()).filter(|it| !it.is_empty())),
+            class: class.or(user.class),
+            person: None,
+            credential: None,
+            skip_cookie: true,
+            ..user
+        }
+    }
+
+    /// Whether a request hands in the work of a session that has just ended.
+    fn is_late_work(&self, wanted: &PortalRequest, reply: &Reply) -> bool {
+        let had_seat = Kind::of(&self.last.token) == Some(Kind::Seat);
+        let was_in = had_seat || reply.was_just_in == Some(true);
+        // A start passes only if the questions after it would.
+        was_in && wanted.is_submission && !wanted.is_start && !wanted.is_login
+    }
+
+    fn with_proof(
+        &self,
+        mut to: CheckResponse,
+        proof: Option<Proof>,
+        user: &User,
+    ) -> CheckResponse {
+        let (signer, request) = (&self.caller.signer, self.request);
+        let names = (&*request.user, &*request.session);
+        to.proof = proof.map(|it| signer.sign(names, &it)).unwrap_or_default();
+        if !request.uri.is_empty() {
+            to.headers
+                .push(signer.set_cookie(&to.proof, user.over_https));
+        }
+        to
+    }
+}
+
+/// Returns for how long a user who is in passes without a call, and without any gate.
+fn times(
+    front_end: &FrontEnd,
+    status: &UserStatus,
+    reply: &Reply,
+    at_work: Option<bool>,
+) -> (u32, u32) {
+    let rules = front_end
+        .shared()
+        .inspect(|it| it.rules.session.with_defaults());
+    let left_s = status.left_s.unwrap_or(u32::MAX);
+    // Users who begin to wait can end the session after one warning.
+    let warning_s = Some(rules.warning_s).filter(|&it| it > 0);
+    let sure_s = reply
+        .covered_s
+        .min(left_s.min(warning_s.unwrap_or(u32::MAX)).into());
+    let fresh_s = match status.state {
+        State::Ending => 0,
+        _ => (sure_s / UNSEEN_PART).min(MAX_CACHE_S.into()) as u32,
+    };
+    let idle_s = rules.idle_s.filter(|_| at_work != Some(true));
+    let kept_s = idle_s.unwrap_or(TOKEN_LIFE_S).min(left_s) + MAX_CACHE_S;
+    (fresh_s, kept_s)
+}
+
+fn passes() -> CheckResponse {
+    CheckResponse {
+        passes: true,
+        ..CheckResponse::default()
+    }
+}

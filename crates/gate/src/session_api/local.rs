@@ -1,0 +1,209 @@
+//! The portals of a local gate: which of their processes live, and which users their holders have.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::http::HeaderMap;
+use client::{Terms, UserKey};
+use rustix::process::{Pid, test_kill_process};
+use tokio::net::UnixListener;
+use tokio::time::sleep;
+
+use crate::config::ConfigError;
+use crate::waiting_room::WaitingRoom;
+
+/// Time for which seats wait for a portal that restarts.
+const BACK_WITHIN: Duration = Duration::from_secs(60);
+/// The same for a gate that has no users.
+const EMPTY_FOR: Duration = Duration::from_secs(5);
+/// Holders ask for the status several times within this time.
+const LEFT_FOR: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Names the process that outlives the caller, if callers end between two requests.
+const MASTER: &str = "preau-master";
+
+/// The portals of a local gate.
+#[derive(Debug)]
+pub struct LocalPortals {
+    room: Arc<WaitingRoom>,
+    socket: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    processes: BTreeSet<i32>,
+    /// When the last of them was known to live.
+    needed: Instant,
+    /// When a holder last asked about each of its users. Nothing else would log them out.
+    held: HashMap<UserKey, Instant>,
+    /// The users who have just logged out. Other workers' holders may still have them.
+    left: VecDeque<(String, Instant)>,
+    /// The cluster's last answer, and its time.
+    terms: Option<(Terms, Instant)>,
+    is_deserted: bool,
+}
+
+impl LocalPortals {
+    pub fn new(room: &Arc<WaitingRoom>, socket: &Path) -> Self {
+        Self {
+            room: Arc::clone(room),
+            socket: socket.into(),
+            state: Mutex::new(State {
+                processes: BTreeSet::new(),
+                needed: Instant::now(),
+                held: HashMap::new(),
+                left: VecDeque::new(),
+                terms: None,
+                is_deserted: false,
+            }),
+        }
+    }
+
+    /// Opens the socket. The caller must be the only gate of its directory.
+    pub fn listen(&self) -> Result<UnixListener, ConfigError> {
+        let _ = std::fs::remove_file(&self.socket);
+        UnixListener::bind(&self.socket).map_err(|why| {
+            let given = format!("{:?} ({why})", self.socket);
+            ConfigError::new("socket", given, "a shorter path; set XDG_STATE_HOME")
+        })
+    }
+
+    pub fn note_process(&self, pid: i32) {
+        self.lock().note(pid);
+    }
+
+    /// Notes who has asked about a user who is in: a holder, or a middleware.
+    pub fn note_user(&self, key: UserKey, is_holder: bool) {
+        match is_holder {
+            true => self.lock().held.insert(key, Instant::now()),
+            false => self.lock().held.remove(&key),
+        };
+    }
+
+    pub fn note_logout(&self, user: String, key: UserKey) {
+        let mut state = self.lock();
+        if state.held.remove(&key).is_some() {
+            state.left.push_back((user, Instant::now()));
+        }
+    }
+
+    pub fn note_master(&self, headers: &HeaderMap) {
+        if let Some(pid) = headers
+            .get(MASTER)
+            .and_then(|it| it.to_str().ok()?.parse().ok())
+        {
+            self.note_process(pid);
+        }
+    }
+
+    /// Returns what a holder needs to know. Only the libraries read it.
+    pub fn status(&self) -> serde_json::Value {
+        let front_end = self.room.admission.front_end();
+        let queue = front_end.map(client::FrontEnd::status);
+        let lease = queue.as_ref().map(|it| it.lease).unwrap_or_default();
+        let terms = self.lock().terms;
+        let age = terms.map(|it| it.1.elapsed());
+        let reclaim_in = terms.and_then(|it| it.0.reclaim_in_ms).zip(age);
+        let failure = self.room.lease_failure.load();
+        let failure = failure.as_deref();
+        // The first renewals bring the spare slots, if the pool has any.
+        let has_settled = self.room.admission.open_for() > Some(Duration::from_secs(2));
+        let walks_in = queue
+            .as_ref()
+            .is_some_and(|it| it.walk_in && lease.slots > lease.in_use);
+        serde_json::json!({
+            "is_ready": has_settled || walks_in || lease.in_use > 0,
+            "failure": failure.map_or("", |it| &it.0),
+            "is_refused": failure.is_some_and(|it| it.1),
+            "name": front_end.map_or("", |it| it.name()),
+            "slots": lease.slots,
+            "target": lease.target,
+            "users": lease.in_use,
+            "refused": queue.map_or(0, |it| it.waiting),
+            "owed": terms.map_or(0, |it| it.0.owed),
+            "reclaim_in": reclaim_in.map(|(ms, age)| Duration::from_millis(ms).saturating_sub(age).as_secs_f64()),
+            "answer_age": age.or(self.room.admission.open_for()).map(|it| it.as_secs_f64()),
+            "superseded": lease.superseded,
+            "left": Vec::from_iter(self.lock().left.iter().map(|it| it.0.clone())),
+        })
+    }
+
+    /// Reads the terms, and frees the seats of users whose holder is gone, without end.
+    pub async fn keep(self: Arc<Self>) {
+        loop {
+            sleep(2 * LOOK_EVERY).await;
+            let Some(front_end) = self.room.admission.front_end() else {
+                continue;
+            };
+            self.lock().left.retain(|it| it.1.elapsed() < LEFT_FOR);
+            let is_orphan = |_: &UserKey, asked: &mut Instant| asked.elapsed() > BACK_WITHIN;
+            let orphans = Vec::from_iter(self.lock().held.extract_if(is_orphan));
+            let region = &self.room.region;
+            let releases = orphans.iter().map(|it| region.release(front_end, it.0));
+            futures_util::future::join_all(Vec::from_iter(releases)).await;
+            if let Ok(terms) = front_end.terms().await {
+                self.lock().terms = Some((terms, Instant::now()));
+            }
+        }
+    }
+
+    /// Waits until the portals have ended, and the gate can return its slots.
+    pub async fn deserted(&self) {
+        // Without its socket, no portal can find the gate, and the next one starts another.
+        while self.socket.exists() {
+            sleep(LOOK_EVERY).await;
+            let queue = self.room.admission.front_end().map(|it| it.status());
+            let is_stranded = queue.is_some_and(|it| !it.lease.connected && it.lease.slots > 0);
+            let patience = if self.has_users() {
+                BACK_WITHIN
+            } else {
+                EMPTY_FOR
+            };
+            let mut state = self.lock();
+            state.processes.retain(|&pid| is_alive(pid));
+            if !state.processes.is_empty() {
+                state.needed = Instant::now();
+            } else if state.needed.elapsed() > patience && !is_stranded {
+                break;
+            }
+        }
+        self.lock().is_deserted = true;
+    }
+
+    /// Whether a gate that stops leaves its lease to the next one, as when a service restarts.
+    pub fn should_keep_lease(&self) -> bool {
+        self.has_users() && !self.lock().is_deserted
+    }
+
+    fn has_users(&self) -> bool {
+        self.room.admission.front_end().is_some_and(|it| {
+            let (queue, awaits) = (
+                it.status(),
+                it.shared().inspect(|it| it.gate.awaits_seats()),
+            );
+            queue.lease.in_use + queue.waiting > 0 || awaits
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn note(&mut self, pid: i32) {
+        self.processes.insert(pid);
+        self.needed = Instant::now();
+    }
+}
+
+fn is_alive(pid: i32) -> bool {
+    // A master may be root's, and a process whose parent hasn't waited for it still takes signals.
+    let tested = Pid::from_raw(pid.max(0)).map(test_kill_process);
+    let exists = matches!(tested, Some(Ok(()) | Err(rustix::io::Errno::PERM)));
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    exists && !status.contains("\nState:\tZ")
+}
