@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The settings, programs and steps that `run` and `release` share.
 
-# The waiting room's proxies and browser; the wiki; SAML, CAS and OpenID Connect; the connectors'
+# The waiting room's proxies and browser; the wiki; SAML, CAS and OpenID Connect; the libraries'
 # packages and servers; their linters; stubs for Java and Go; a machine for the Debian package;
 # faults of disks and networks.
 PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
@@ -11,7 +11,6 @@ PACKAGES=(nginx haproxy caddy apache2-bin prometheus chromium curl
     lib{lemonldap-ng-portal,plack,io-string,xml-simple,gd-securityimage,image-magick}-perl
     libapache2-mod-auth-openidc lib{string-random,crypt-openssl-bignum}-perl
     default-jdk-headless maven libmaven-{compiler,jar,resources}-plugin-java junit5 tomcat10
-    libexec-maven-plugin-java
     libgoogle-gson-java composer php-curl php-zip
     checkstyle php-codesniffer shellcheck
     protobuf-compiler{,-grpc-java-plugin} protoc-gen-go{,-grpc}

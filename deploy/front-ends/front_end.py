@@ -1,126 +1,130 @@
-"""A front-end with made-up users, on the library in deploy/libraries/python.
+"""A front-end on plain gRPC, with made-up users. A portal needs none of this, but a library.
 
-`main` stands for a portal, and docs/src/how-to/front-end.md says how to run it. A new portal needs
-only `preau_lease.Holder`. `FrontEnd` adds one lock around the holder and the portal's sessions.
+The numbered rules are those of docs/src/reference/protocol.md, and docs/src/how-to/front-end.md
+says how to run this file. One loop does everything, so nothing needs a lock.
 """
 
-import logging
 import math
 import os
 import random
 import signal
 import socket
-import threading
+import sys
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
-from preau_lease import Holder
+import grpc
 
-SPARE = 16  # most slots that a quiet holder keeps for users to come
-log = logging.getLogger("preau")
+pb, services = grpc.protos_and_services("preau/v1/lease.proto")
+BURST_S = 3  # a region saves up its rate for this long
 
 
-@dataclass
-class Session:
-    """Times on the monotonic clock, in seconds."""
-
-    began: float
-    seen: float
+def now() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME)  # it goes on while the machine sleeps
 
 
 class FrontEnd:
-    """Keeps a lease in the background. Any thread may call `enter` and `leave`."""
+    def __init__(self) -> None:
+        self.nodes = os.environ["PREAU_NODES"].split(",")
+        pems = [Path(os.environ[f"PREAU_TLS_{it}"]).read_bytes() for it in ("CA", "KEY", "CERT")]
+        self.tls = grpc.ssl_channel_credentials(*pems)
+        self.connect()
+        self.epoch, self.seq = time.time_ns() // 1_000_000, 0
+        self.lease_id = self.slots = self.target = self.refused = self.unused = 0
+        self.deadline, self.next_turn, self.is_connected = 0.0, 0.0, False
+        self.terms = pb.GetTermsResponse()
+        self.users: list[tuple[float, float]] = []  # when each came and will leave, oldest first
 
-    def __init__(self, holder: str, end_session: Callable[[str], None]) -> None:
-        """`end_session` logs a user out whose slot or time is gone. It runs under `lock`."""
-        self.holder, self.end_session = holder, end_session
-        self.lock = threading.RLock()
-        self.users: dict[str, Session] = {}
-        self.stopping = threading.Event()
-        self._holder = Holder(name=holder, on_end=self._ended)
-        self.renewer = threading.Thread(target=self._await_stop, daemon=True)
-        self.renewer.start()
+    def connect(self) -> None:
+        self.nodes.append(self.nodes.pop(0))
+        self.node = services.LeaseServiceStub(grpc.secure_channel(self.nodes[0], self.tls))
 
-    def enter(self, user: str) -> bool:
-        """Admits a user if a slot is free. Call it for each request, or the session turns idle."""
-        with self.lock:
-            now = time.monotonic()
-            if self._holder.enter(user):
-                self.users.setdefault(user, Session(now, now)).seen = now
-            return user in self.users
+    def usable(self) -> int:
+        return self.slots if now() < self.deadline else 0  # rule 1
 
-    def leave(self, user: str) -> None:
-        """Frees a user's slot, after a logout."""
-        with self.lock:
-            self.users.pop(user, None)
-            self._holder.leave(user)
+    def serve(self) -> None:
+        """Ends sessions, and lets one user try to enter."""
+        rules, pace = self.terms.session, self.terms.pace_us / 1e6
+        is_full = self.refused or self.terms.others_wait
+        longest = (rules.when_waiting_s if is_full else 0) or rules.max_s or math.inf
+        stay = [it for it in self.users if now() < min(it[1], it[0] + longest)]
+        self.count(stay[: self.usable()])  # rule 5
+        # The cluster counts the slots that a lease gains, so under a rate each serves one user.
+        has_turn = not pace or self.unused or not self.is_connected and now() >= self.next_turn
+        if has_turn and len(self.users) < min(self.usable(), self.target):  # rules 2 and 4
+            self.unused, self.next_turn = max(0, self.unused - 1), now() + pace
+            self.count([*self.users, (now(), now() + random.uniform(2, 8))])
+        else:
+            self.refused += 1
 
-    def ends_in(self, user: str) -> float:
-        """Returns the seconds that a session has left, once it is time to warn its user."""
-        left = self._holder.ends_in(user)
-        return math.inf if left is None else left
+    def count(self, users: list[tuple[float, float]]) -> None:
+        if len(users) != len(self.users):
+            print("users", len(users), flush=True)
+        self.users = users
 
-    def reclaim_in(self) -> float:
-        """Returns the seconds until the cluster reclaims `terms.owed` slots, or infinity."""
-        left = self._holder.status().reclaim_in
-        return math.inf if left is None else left
+    def call(self, method: Any, request: Any) -> Any:
+        """Goes on serving until the answer has come."""
+        answer = method.future(request, timeout=2)
+        while not answer.done():
+            self.serve()
+            time.sleep(0.05)
+        return answer.result()
 
-    @property
-    def terms(self) -> Any:
-        return self._holder.terms
+    def renew(self) -> None:
+        self.seq += 1
+        sent, in_use, pace = now(), len(self.users), self.terms.pace_us / 1e6
+        wanted, self.refused = in_use + self.refused + min(16, self.terms.spare), 0
+        if pace:
+            self.unused = min(self.unused, int(BURST_S / pace))
+        needed = in_use + self.unused if pace and self.is_connected else wanted
+        kept = self.slots = min(self.usable(), max(in_use, min(self.target, needed)))  # rule 3
+        self.unused = max(0, min(self.unused, kept - in_use))
+        numbers = {"seq": self.seq, "kept": kept, "wanted": wanted}
+        if self.lease_id:
+            renew = pb.RenewRequest(lease_id=self.lease_id, **numbers)
+            grant = self.call(self.node.Renew, renew).grant
+        else:
+            place = {"pool": os.environ["PREAU_POOL"], "region": os.environ["PREAU_REGION"]}
+            name = socket.gethostname()  # each running front-end needs its own
+            take = pb.LeaseRequest(holder=name, epoch=self.epoch, **place, **numbers)
+            grant = self.call(self.node.Lease, take).grant
+        self.unused += max(0, grant.slots - kept)
+        self.lease_id, self.slots, self.target = grant.lease_id, grant.slots, grant.target
+        self.deadline = sent + grant.ttl_ms / 1000 * (1 - grant.drift_ppm / 1e6)
+        self.is_connected = True
+        self.terms = self.call(self.node.GetTerms, pb.GetTermsRequest(lease_id=self.lease_id))
 
-    @property
-    def slots(self) -> int:
-        return self._holder.status().slots
-
-    @property
-    def target(self) -> int:
-        return self._holder.status().target
-
-    def close(self) -> None:
-        """Ends all sessions, and returns the lease."""
-        self.stopping.set()
-        self.renewer.join()
-        self._holder.close()
-
-    def _ended(self, user: str) -> None:
-        with self.lock:
-            # The user may have left, and even come back, while this waited for the lock.
-            if user in self.users and self._holder.ends_in(user) == 0:
-                self.leave(user)
-                self.end_session(user)
-
-    def _await_stop(self) -> None:
-        while not self.stopping.wait(0.05):
-            if self._holder.status().superseded:
-                self.stopping.set()
+    def failed(self, error: grpc.RpcError) -> None:
+        trailers = error.trailing_metadata() or ()
+        reason = next((it.value for it in trailers if it.key == "preau-reason"), "")
+        print(reason or error.code().name, error.details(), file=sys.stderr)
+        self.is_connected = False
+        if reason in ("LEASE_ENDED", "NOT_OWNER"):
+            self.lease_id = self.slots = 0
+        elif reason in ("LEASE_CLOSING", "NO_SUCH_LEASE"):
+            self.lease_id = 0
+        else:
+            self.connect()
 
 
 def main() -> None:
-    """Stands for a portal: 20 users arrive each second, and stay for 2 to 8 s."""
-    sessions: dict[str, float] = {}
-
-    def end_session(user: str) -> None:
-        del sessions[user]
-        print("users", len(sessions), flush=True)
-
-    # Each running front-end needs a name of its own, which no other machine uses.
-    front_end = FrontEnd(f"{os.environ['PREAU_REGION']}-{socket.gethostname()}", end_session)
-    for stop in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(stop, lambda *_: front_end.stopping.set())
-    while front_end.renewer.is_alive():
-        with front_end.lock:
-            now = time.monotonic()
-            for user in [user for user, end in sessions.items() if end < now]:
-                end_session(user)
-                front_end.leave(user)
-            if front_end.enter(user := f"pupil-{now}"):
-                sessions[user] = now + random.uniform(2, 8)
-                print("users", len(sessions), flush=True)
-        time.sleep(0.05)
-    front_end.close()
+    front_end, due = FrontEnd(), 0.0
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    try:
+        while True:
+            if now() >= due:
+                try:
+                    due = now() + 0.5
+                    front_end.renew()
+                except grpc.RpcError as error:
+                    front_end.failed(error)
+            front_end.serve()
+            time.sleep(0.05)
+    finally:
+        front_end.count([])
+        last = pb.ReturnRequest(lease_id=front_end.lease_id, seq=front_end.seq + 1)
+        front_end.node.Return(last, timeout=5)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-//! The example portals of `tests/connectors`, as processes, and the gates' settings for them.
+//! The example portals of `tests/libraries`, as processes, and the gates' settings for them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -39,16 +39,16 @@ pub fn is_installed(programs: &[&str]) -> bool {
 }
 
 fn script(name: &str) -> PathBuf {
-    let scripts = repository().join("tests/connectors");
+    let scripts = repository().join("tests/libraries");
     scripts.join(name)
 }
 
-/// Builds the connectors' packages and installs them, once. Returns the folder of the portals.
+/// Builds the libraries' packages and installs them, once. Returns the folder of the portals.
 pub async fn install() -> Option<PathBuf> {
     // The packages may change between runs. nextest starts a process for each test of a run.
     let this_run = std::env::var("NEXTEST_RUN_ID").unwrap_or(std::process::id().to_string());
     let install = move || {
-        let dir = testkit::paths::cache("connectors");
+        let dir = testkit::paths::cache("libraries");
         let build = || run(Command::new(script("install.sh")).arg(&dir)).map(drop);
         needs::install_once(&dir, &this_run, build).unwrap()
     };
@@ -56,37 +56,47 @@ pub async fn install() -> Option<PathBuf> {
     Some(tokio::task::spawn_blocking(install).await.unwrap())
 }
 
-/// Starts a portal that calls all gates of a site, and waits until it answers.
-pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Process {
-    let gates = Vec::from_iter(site.gates().iter().map(|gate| gate.api_port));
-    start_before(dir, &gates, |name| site.cluster.file(name), portal, policy).await
+/// Returns a folder whose portals have the snippets of a guide in place of their own guards.
+pub fn printed(installed: &Path, cluster: &Cluster, guide: &str) -> PathBuf {
+    let (dir, file) = (cluster.file("printed"), cluster.file("guide.md"));
+    std::fs::write(&file, guide).unwrap();
+    run(Command::new(script("printed.sh")).args([installed, &dir, &file])).unwrap();
+    dir
 }
 
-/// Like [`start`], with the ports of the session API. `file` locates the secret and the log.
-pub async fn start_before(
-    dir: &Path,
-    gates: &[u16],
-    file: impl Fn(&str) -> PathBuf,
-    (name, port): (&str, u16),
-    policy: &str,
-) -> Process {
+/// Starts a portal that calls all gates of a site, and waits until it answers.
+pub async fn start(dir: &Path, site: &Site, portal: (&str, u16), policy: &str) -> Process {
+    let file = |name: &str| site.cluster.file(name);
     let ca = Some(file("certs/ca.pem")).filter(|ca| ca.exists());
     let scheme = if ca.is_some() { "https" } else { "http" };
-    let gates = gates.iter().map(|it| format!("{scheme}://127.0.0.1:{it}"));
-    let log = file(&format!("{name}.log"));
-    let mut command = Command::new(script("run.sh"));
+    let gates = site.gates().iter();
+    let gates = gates.map(|it| format!("{scheme}://127.0.0.1:{}", it.api_port));
+    let mut command = portal_command(dir, portal, policy);
     command
-        .arg(dir)
-        .args([name, &port.to_string()])
         .env("PREAU_GATES", Vec::from_iter(gates).join(","))
-        .env("PREAU_SECRET_FILE", file(&format!("{name}.secret")))
-        .env("PREAU_WHEN_UNAVAILABLE", policy)
+        .env("PREAU_SECRET_FILE", file(&format!("{}.secret", portal.0)))
         .envs(ca.map(|ca| ("PREAU_CA_FILE", ca)));
-    let server = Process::start(&mut command, &log).unwrap();
+    launch(command, portal, &file(&format!("{}.log", portal.0))).await
+}
+
+/// Returns the command that runs a portal. `policy` says what it does while no gate answers.
+pub fn portal_command(dir: &Path, (name, port): (&str, u16), policy: &str) -> Command {
+    let mut command = Command::new(script("run.sh"));
+    command.arg(dir).args([name, &port.to_string()]);
+    command.env("PREAU_WHEN_UNAVAILABLE", policy);
+    command
+}
+
+/// Runs a portal, and waits until it answers.
+pub async fn launch(mut command: Command, (name, port): (&str, u16), log: &Path) -> Process {
+    let server = Process::start(&mut command, log).unwrap();
     eventually(&format!("{name} answers"), || async {
         let answer = User::new(port).get("/health", &[]).await;
-        answer.map_err(|_| std::fs::read_to_string(&log).unwrap())
+        answer.map_err(|_| std::fs::read_to_string(log).unwrap())
     })
     .await;
-    server
+    match name {
+        "wsgi" => server.with_workers(),
+        _ => server,
+    }
 }

@@ -19,7 +19,7 @@ use crate::site::Site;
 use crate::turnover::{EVERY, queue};
 use crate::user::{BROWSER, User};
 
-const PHP: &str = "deploy/connectors/php";
+const PHP: &str = "deploy/libraries/php";
 const LOG_IN: &str = "/login/index.php";
 const JOURNEY: [(Method, &str); 10] = [
     (Method::GET, "/"),
@@ -58,7 +58,7 @@ async fn work_arrives_once_even_if_the_session_ends_during_the_quiz() {
 #[ignore = "long: waits for a session to end"]
 async fn portal_that_marks_no_start_takes_a_late_hand_in_after_an_earlier_result() {
     let guide = releases::file("0.3.0", "docs/src/how-to/connect.md");
-    let old = releases::file("0.3.0", &format!("{PHP}/src/Connector.php"));
+    let old = releases::file("0.3.0", "deploy/connectors/php/src/Connector.php");
     let Some((guide, old)) = guide.zip(old).filter(|_| is_installed(&["php"])) else {
         return;
     };
@@ -94,7 +94,6 @@ async fn hand_in_after_an_earlier_result(files: [String; 2]) {
         status(&mut User::new(port), QUIZ, &next).await == 200
     })
     .await;
-    // Only the first one passes by the connector's own memory.
     for _ in 0..2 {
         assert_eq!(
             send(Method::POST, "/mod/quiz/processattempt.php").await,

@@ -1,6 +1,6 @@
 <?php
 
-// The names of Moodle that deploy/connectors/php/moodle.php uses.
+// The names of Moodle that deploy/libraries/php/moodle.php uses.
 
 const CLI_SCRIPT = false;
 const NO_MOODLE_COOKIES = false;

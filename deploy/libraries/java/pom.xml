@@ -5,75 +5,54 @@
   <groupId>preau</groupId>
   <artifactId>preau-lease</artifactId>
   <version>0.6.0</version>
-  <name>Préau lease</name>
-  <description>Leases slots from a Préau cluster, and admits users from them</description>
+  <name>Préau</name>
+  <description>Servlet filter, client and holder that ask Préau's gates who may enter a portal</description>
   <licenses>
     <license>
       <name>MIT OR Apache-2.0</name>
     </license>
   </licenses>
 
-  <!-- The versions of Debian 12. Protobuf must be at least as new as the protoc on the PATH. -->
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>17</maven.compiler.release>
-    <grpc.version>1.41.3</grpc.version>
-    <protobuf.version>3.21.12</protobuf.version>
-    <stubs>${project.build.directory}/generated-sources/protobuf</stubs>
+    <gson.version>2.10</gson.version>
+    <servlet.version>10.1.34</servlet.version>
   </properties>
+
+  <profiles>
+    <!-- Debian's Maven repository has its own names for versions. -->
+    <profile>
+      <id>debian</id>
+      <activation>
+        <file>
+          <exists>${maven.repo.local}/org/apache/tomcat/tomcat-servlet-api/10.x</exists>
+        </file>
+      </activation>
+      <properties>
+        <gson.version>debian</gson.version>
+        <servlet.version>10.x</servlet.version>
+      </properties>
+    </profile>
+  </profiles>
 
   <dependencies>
     <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-netty</artifactId>
-      <version>${grpc.version}</version>
-      <!-- Debian's gRPC names these annotations without depending on their package. -->
-      <exclusions>
-        <exclusion>
-          <groupId>org.codehaus.mojo</groupId>
-          <artifactId>animal-sniffer-annotations</artifactId>
-        </exclusion>
-      </exclusions>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+      <version>${gson.version}</version>
     </dependency>
+    <!-- Only the filter and the listener need it, so Vert.x runs without. -->
     <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-stub</artifactId>
-      <version>${grpc.version}</version>
-    </dependency>
-    <dependency>
-      <groupId>com.google.protobuf</groupId>
-      <artifactId>protobuf-java</artifactId>
-      <version>${protobuf.version}</version>
+      <groupId>org.apache.tomcat</groupId>
+      <artifactId>tomcat-servlet-api</artifactId>
+      <version>${servlet.version}</version>
+      <scope>provided</scope>
     </dependency>
   </dependencies>
 
   <build>
     <plugins>
-      <plugin>
-        <groupId>org.codehaus.mojo</groupId>
-        <artifactId>exec-maven-plugin</artifactId>
-        <version>3.1.0</version>
-        <executions>
-          <execution>
-            <phase>generate-sources</phase>
-            <goals>
-              <goal>exec</goal>
-            </goals>
-            <configuration>
-              <executable>protoc</executable>
-              <!-- The plugin creates this directory. -->
-              <workingDirectory>${stubs}</workingDirectory>
-              <sourceRoot>${stubs}</sourceRoot>
-              <arguments>
-                <argument>--proto_path=${project.basedir}/proto</argument>
-                <argument>--java_out=.</argument>
-                <argument>preau/v1/lease.proto</argument>
-                <argument>preau/v1/restart.proto</argument>
-              </arguments>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
         <version>3.3.0</version>

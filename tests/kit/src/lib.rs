@@ -20,6 +20,7 @@ pub mod golden;
 pub mod http;
 pub mod http2;
 pub mod jwt;
+pub mod local_gates;
 pub mod network;
 pub mod node;
 pub mod paths;

@@ -31,7 +31,7 @@ use pages::pages;
 fn generate(name: &str) -> Option<String> {
     Some(match name {
         "commands" => command_reference::text(),
-        "moodle-connector" => excerpt("php", "deploy/connectors/php/moodle.php", "connect"),
+        "moodle-connector" => excerpt("php", "deploy/libraries/php/moodle.php", "connect"),
         "node-settings" => node_settings::table_of_settings(),
         "budget-limits" => budget_limits::table_of_limits(),
         "pool-settings" => budget_file::table_of_pools(),

@@ -1,5 +1,7 @@
-"""Leases slots from a Préau cluster, and admits a portal's users from them without a call."""
+"""Asks Préau's gates who may enter a portal."""
 
-from ._holder import ConnectError, Holder, Status
+from ._gates import ConnectError
+from ._guards import ASGIGuard, WSGIGuard
+from ._holder import Holder, Status
 
-__all__ = ["ConnectError", "Holder", "Status"]
+__all__ = ["ASGIGuard", "ConnectError", "Holder", "Status", "WSGIGuard"]

@@ -1,19 +1,20 @@
-//! `preau-chaos front-end` passes the libraries, and names the rule that a spoilt one breaks.
+//! `preau-chaos front-end` passes the examples, and names the rule that a spoilt one breaks.
 #![allow(missing_docs, clippy::unwrap_used)]
 
+mod holders;
 mod installed;
-mod libraries;
 
 use std::path::Path;
 
 use installed::{CHAOS, Tree, printed};
 
-/// The start of the verdict, a part of the Python library, and a likely mistake in its place.
-const MISTAKES: [[&str; 3]; 12] = [
+const EXAMPLE: &str = "deploy/front-ends/front_end.py";
+/// The start of the verdict, a part of the Python example, and a likely mistake in its place.
+const MISTAKES: [[&str; 3]; 11] = [
     [
         "FAILED: rule 1, \"Stop in time\"",
-        "self._lease.granted(sent,",
-        "self._lease.granted(time.monotonic(),",
+        "self.deadline = sent +",
+        "self.deadline = now() +",
     ],
     [
         "FAILED: rule 2, \"Never use more than slots\"",
@@ -22,65 +23,64 @@ const MISTAKES: [[&str; 3]; 12] = [
     ],
     [
         "FAILED: rule 3, \"Slots above kept are gone\"",
-        "kept = self.slots = min(self.usable(now), max(in_use, needed))",
-        "kept = min(self.usable(now), self.target)",
+        "kept = self.slots = min(self.usable(), max(in_use, min(self.target, needed)))",
+        "kept = min(self.usable(), self.target)",
     ],
     ["FAILED: rule 3", "kept = self.slots = min", "kept = min"],
     [
         "FAILED: rule 4, \"Come down to target\"",
-        "< min(self.usable(now), self.target)",
-        "< self.usable(now)",
+        "< min(self.usable(), self.target)",
+        "< self.usable()",
     ],
     [
         "FAILED: rule 5, \"Sessions end with the lease\"",
-        "return self.usable(now) + sum",
-        "return self.slots + 99 + sum",
-    ],
-    [
-        "FAILED: rule 5",
-        "grant.slots, self.deadline))",
-        "grant.slots, self.deadline + 9))",
+        "stay[: self.usable()]",
+        "stay",
     ],
     [
         "WARNING: it takes over three times",
-        "wanted = self._wanted(sent)",
-        "wanted = 500",
+        "in_use + self.refused + min(16, self.terms.spare), 0",
+        "500, 0",
     ],
     [
         "FAILED: \"Keep the rate\"",
-        "set_pace(terms.pace_us / 1_000_000)",
-        "set_pace(0)",
+        "has_turn = not pace",
+        "has_turn = True",
     ],
     [
         "FAILED: \"Keep the rate\"",
-        "(self.is_connected or now < self.next_turn)",
-        "self.is_connected",
+        " and now() >= self.next_turn",
+        "",
     ],
     [
         "FAILED: \"Keep the session limits\"",
-        "longest = rules.max_s or math.inf",
-        "longest = math.inf",
+        " or rules.max_s or",
+        " or",
     ],
     [
         "FAILED: \"Keep the session limits\"",
-        "shortened = rules.when_waiting_s or longest",
-        "shortened = longest",
+        "rules.when_waiting_s if is_full",
+        "0 if is_full",
     ],
 ];
+
+fn with_grpc() -> Tree {
+    let tree = Tree::new();
+    tree.run(&printed("front-end", "grpcio-tools")).ok();
+    tree
+}
 
 #[test]
 #[ignore = "long: each check takes 150 s"]
 fn examples_pass_as_the_guide_runs_them() {
     let rust = Path::new(CHAOS).with_file_name("examples/front_end");
-    let tree = &Tree::with_python();
+    let tree = &with_grpc();
     let all = [
-        Some(printed("front-end", "front_end.py")),
-        tree.add_java()
-            .then(|| printed("front-end", "FrontEnd.java")),
-        Some(format!("preau-chaos front-end -- '{}'", rust.display())),
+        printed("front-end", EXAMPLE),
+        format!("preau-chaos front-end -- '{}'", rust.display()),
     ];
     std::thread::scope(|scope| {
-        for commands in all.iter().flatten() {
+        for commands in &all {
             scope.spawn(move || {
                 let ran = tree.run(commands);
                 assert_eq!(
@@ -96,23 +96,15 @@ fn examples_pass_as_the_guide_runs_them() {
 #[test]
 #[ignore = "long: the last checks come after two minutes"]
 fn each_broken_rule_is_named() {
-    let (tree, check) = (&Tree::with_python(), &printed("front-end", "front_end.py"));
+    let (tree, check) = (&with_grpc(), &printed("front-end", EXAMPLE));
+    let example = &std::fs::read_to_string(tree.0.path().join(EXAMPLE)).unwrap();
     std::thread::scope(|scope| {
         for (nth, [verdict, right, wrong]) in (1..).zip(MISTAKES) {
             scope.spawn(move || {
-                let library = "target/python/lib/*/site-packages/preau_lease";
-                tree.run(&format!("mkdir {nth}; cp -R {library} {nth}"))
-                    .ok();
-                let files = tree.0.path().join(format!("{nth}/preau_lease")).read_dir();
-                let mut found = 0;
-                for file in files.unwrap().map(|it| it.unwrap().path()) {
-                    if let Ok(text) = std::fs::read_to_string(&file) {
-                        found += text.matches(right).count();
-                        std::fs::write(file, text.replace(right, wrong)).unwrap();
-                    }
-                }
-                assert_eq!(found, 1, "{right}");
-                let ran = tree.run(&format!("PYTHONPATH={nth} {check}"));
+                assert_eq!(example.matches(right).count(), 1, "{right}");
+                let file = format!("mistake_{nth}.py");
+                std::fs::write(tree.0.path().join(&file), example.replace(right, wrong)).unwrap();
+                let ran = tree.run(&check.replace(EXAMPLE, &file));
                 let code = i32::from(verdict.starts_with("FAILED"));
                 assert!(
                     ran.code == code && ran.out.starts_with(verdict),

@@ -1,40 +1,80 @@
 package preau.lease;
 
-import java.lang.System.Logger.Level;
+import com.google.gson.JsonElement;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonPrimitive;
 import java.time.Duration;
-import java.util.List;
-import java.util.Objects;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
-import preau.v1.Lease.GetTermsResponse;
+import preau.connector.Gates;
+import preau.connector.Gates.Patience;
+import preau.connector.UnavailableException;
 
 /**
- * A lease on slots of a pool, kept in the background.
+ * Admits a portal's users through the gate of its machine, and follows their sessions.
  *
- * <p>Any thread may call any method. Only {@link #close} waits, so an event loop may call all
- * others.
+ * <p>Any thread may call any method. None waits for the network or for a slot.
  */
 public final class Holder implements AutoCloseable {
-  private static final double READY_WITHIN_S = 10;
+  private static final long LOOK_EVERY_MS = 250;
+  private static final long READY_WITHIN_NS = TimeUnit.SECONDS.toNanos(10);
+  private static final int MAX_REFUSED = 100_000;
 
-  private final State state = new State();
-  private final Consumer<String> onEnd;
-  private final Renewer renewer;
-  private final Thread renewing;
-  private final Thread ender;
+  /** A gate's last answer. Its times are on the wall clock, which goes on during a sleep. */
+  private static final class Seat {
+    final String user;
+    volatile String proof;
+    volatile long askedMs;
+    volatile long cacheMs;
+    volatile Long endsMs;
+    volatile boolean wasActive;
+    /** In another process. */
+    volatile boolean hasLeft;
 
-  Holder(Options.Checked options) {
-    onEnd = options.onEnd();
-    renewer = new Renewer(options, state);
-    // Two threads, because a call can hang past the lease's end, and so can onEnd.
-    ender = new Thread(this::endSessions, "preau-ends");
-    renewing = new Thread(renewer, "preau-lease");
-    for (Thread thread : List.of(renewing, ender)) {
-      thread.setDaemon(true);
-      thread.start();
+    Seat(String user, String proof) {
+      this.user = user;
+      this.proof = proof;
     }
+
+    boolean isFresh(long marginMs) {
+      long ageMs = System.currentTimeMillis() - askedMs;
+      return ageMs >= 0 && ageMs < cacheMs - marginMs;
+    }
+  }
+
+  private final Gates gates;
+  private final Consumer<String> onEnd;
+  private final Map<String, Seat> seats = new ConcurrentHashMap<>();
+  /** Their tickets outlast a crash of the gate. */
+  private final Map<String, String> refused = new ConcurrentHashMap<>();
+  private final Set<String> ending = ConcurrentHashMap.newKeySet();
+  private final CompletableFuture<Holder> ready = new CompletableFuture<>();
+  /** A thread of its own, because onEnd may hang. It has the portal's class loader. */
+  private final ExecutorService logouts;
+  private volatile JsonObject status = new JsonObject();
+  private volatile long statusNs;
+  private volatile boolean isClosed;
+
+  Holder(Gates gates, Consumer<String> onEnd) {
+    this.gates = gates;
+    this.onEnd = onEnd;
+    ClassLoader loader = Thread.currentThread().getContextClassLoader();
+    logouts = new ThreadPoolExecutor(0, 1, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), it -> {
+      Thread thread = Gates.daemon(it);
+      thread.setContextClassLoader(loader);
+      return thread;
+    });
+    readStatus();
+    Gates.daemon(this::followAll).start();
   }
 
   /** Returns the options of a new holder. */
@@ -47,17 +87,53 @@ public final class Holder implements AutoCloseable {
    * refused, or has not come 10 s after the start.
    */
   public CompletableFuture<Holder> ready() {
-    return renewer.ready().thenApply(unused -> this);
+    // The caller's stages must not run on the holder's thread.
+    return isSet("is_ready")
+        ? CompletableFuture.completedFuture(this)
+        : ready.whenCompleteAsync((holder, error) -> {});
   }
 
-  /** Admits a user if a slot is free. Call it for each request, or the session turns idle. */
+  /** Admits a user, or keeps their place in the queue. Call it for each request. */
   public boolean enter(String user) {
-    return state.enter(Objects.requireNonNull(user, "user"));
+    String key = Gates.userKey(user);
+    Seat seat = seats.get(key);
+    if (seat != null) {
+      seat.wasActive = true;
+      if (seat.isFresh(0) || follow(key, seat, Patience.NONE)) {
+        return true;
+      }
+    }
+    if (isClosed || ending.contains(key) || name().isEmpty()) {
+      return false;
+    }
+    seat = new Seat(user, Optional.ofNullable(refused.remove(key)).orElse(""));
+    try {
+      if (ask(key, seat, null, Patience.NONE)) {
+        seats.putIfAbsent(key, seat);
+        return true;
+      }
+    } catch (UnavailableException e) {
+      // No newcomer enters uncounted.
+    }
+    if (refused.size() >= MAX_REFUSED) {
+      refused.clear();
+    }
+    refused.put(key, seat.proof);
+    return false;
   }
 
-  /** Frees a user's slot, after a logout. */
+  /** Frees a user's slot or place, after a logout. */
   public void leave(String user) {
-    state.leave(user);
+    String key = Gates.userKey(user);
+    seats.remove(key);
+    refused.remove(key);
+    var request = new JsonObject();
+    request.addProperty("user", key);
+    try {
+      gates.call("Release", request, Patience.NONE);
+    } catch (UnavailableException e) {
+      // The gate frees a seat that no holder follows.
+    }
   }
 
   /**
@@ -65,62 +141,132 @@ public final class Holder implements AutoCloseable {
    * that, and zero for a user who is not in.
    */
   public Optional<Duration> endsIn(String user) {
-    return state.endsIn(user);
+    Seat seat = seats.get(Gates.userKey(user));
+    return Optional.ofNullable(seat == null ? Long.valueOf(0) : seat.endsMs)
+        .map(it -> Duration.ofMillis(Math.max(0, it - System.currentTimeMillis())));
   }
 
-  /** Returns the slots, the users and the age of the last answer. */
+  /** Returns the gate's slots and users, and the age of the cluster's last answer. */
   public Status status() {
-    return state.status(renewer.name);
+    return new Status(name(), count("slots"), count("target"), count("users"), count("refused"),
+        count("owed"), time("reclaim_in"),
+        time("answer_age").map(it -> it.plusNanos(System.nanoTime() - statusNs)),
+        isSet("superseded"));
   }
 
-  /** Returns the cluster's last terms, with the pool's limits of sessions. */
-  public GetTermsResponse terms() {
-    return state.terms();
-  }
-
-  /** Ends all sessions, and returns the lease. If no node answers, the lease expires. */
+  /** Does the same as close, which never waits. */
   public CompletableFuture<Void> closeAsync() {
-    state.close();
-    // The caller's stages must not run on a thread of the holder.
-    return renewer.stopped.thenRunAsync(() -> {});
+    close();
+    return CompletableFuture.completedFuture(null);
   }
 
-  /** Does the same as closeAsync, and waits for it. */
+  /** Stops following. The gate keeps the seats for the next process, for a minute. */
   @Override
   public void close() {
-    state.close();
+    isClosed = true;
+    seats.clear();
+    ready.completeExceptionally(new ConnectException("the holder is closed"));
+  }
+
+  private boolean ask(String key, Seat seat, Boolean wasActive, Patience patience) {
+    long nowMs = System.currentTimeMillis();
+    var request = new JsonObject();
+    request.addProperty("user", key);
+    request.addProperty("proof", seat.proof);
+    request.addProperty("unix_s", nowMs / 1000);
+    request.addProperty("was_active", wasActive);
+    JsonObject verdict = gates.call("Check", request, patience);
+    seat.proof = verdict.get("proof").getAsString();
+    seat.cacheMs = 1000 * verdict.get("cache_s").getAsLong();
+    seat.askedMs = nowMs;
+    seat.endsMs = verdict.get("ends_in_s") instanceof JsonPrimitive left
+        ? Long.valueOf(nowMs + 1000 * left.getAsLong())
+        : null;
+    return verdict.get("passes").getAsBoolean();
+  }
+
+  /** Returns whether a user is still in. While no gate answers, they are. */
+  private boolean follow(String key, Seat seat, Patience patience) {
+    boolean wasActive = seat.wasActive;
+    seat.wasActive = false;
     try {
-      if (Thread.currentThread() != ender) {
-        ender.join();
-        renewing.join();
+      if (ask(key, seat, wasActive, patience)) {
+        seat.hasLeft = false;
+        return true;
       }
-    } catch (InterruptedException error) {
-      Thread.currentThread().interrupt();
+    } catch (UnavailableException e) {
+      seat.wasActive |= wasActive;
+      return true;
+    }
+    if (seats.remove(key, seat) && !seat.hasLeft) {
+      ending.add(key);
+      logouts.execute(() -> logOut(key, seat.user));
+    }
+    return false;
+  }
+
+  private void followAll() {
+    long startNs = System.nanoTime();
+    while (!isClosed) {
+      if (isSet("is_ready")) {
+        ready.complete(this);
+      } else if (isSet("is_refused") || System.nanoTime() - startNs > READY_WITHIN_NS) {
+        String why = status.has("failure") ? status.get("failure").getAsString() : "";
+        ready.completeExceptionally(new ConnectException((why.isEmpty() ? "no node answered" : why)
+            + ". `preau status` with the same options may say more"));
+      }
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(ready.isDone() ? LOOK_EVERY_MS : 10));
+      readStatus();
+      seats.forEach((key, seat) -> {
+        // Early, so that no request has to wait for the answer.
+        if (!seat.isFresh(2 * LOOK_EVERY_MS)) {
+          follow(key, seat, Patience.WORKER);
+        }
+      });
     }
   }
 
-  private void endSessions() {
-    double late = Clock.now() + READY_WITHIN_S;
-    while (!state.isClosed()) {
-      if (Clock.now() > late) { // the JDK's own timer would outlive an application of Tomcat
-        renewer.decided.complete(null);
-      }
-      List<String> ending = state.ending();
-      ending.forEach(this::logOut);
-      Thread.interrupted(); // onEnd may have set the flag, and parking would then spin
-      LockSupport.parkNanos(ending.isEmpty() ? 50_000_000 : 0);
+  private void readStatus() {
+    try {
+      status = gates.call("LocalStatus", new JsonObject(), Patience.WORKER);
+      statusNs = System.nanoTime();
+    } catch (UnavailableException e) {
+      return;
     }
-    renewer.stop.countDown();
+    for (JsonElement key : status.getAsJsonArray("left")) {
+      Seat seat = seats.get(key.getAsString());
+      if (seat != null) {
+        seat.hasLeft = true;
+        seat.cacheMs = 0;
+      }
+    }
   }
 
-  private void logOut(String user) {
+  private void logOut(String key, String user) {
     try {
-      if (state.isEnding(user)) {
-        onEnd.accept(user);
-      }
-    } catch (Throwable error) { // without this thread, no session would ever end
-      Renewer.LOG.log(Level.ERROR, "onEnd has failed, but the user's slot is gone", error);
+      onEnd.accept(user);
+    } catch (Throwable error) { // the user could otherwise never enter again
+      System.getLogger("preau")
+          .log(System.Logger.Level.ERROR, "onEnd has failed, but the user's slot is gone", error);
     }
-    state.ended(user);
+    ending.remove(key);
+  }
+
+  private String name() {
+    return status.get("name") instanceof JsonPrimitive it ? it.getAsString() : "";
+  }
+
+  private boolean isSet(String field) {
+    return status.get(field) instanceof JsonPrimitive it && it.getAsBoolean();
+  }
+
+  private long count(String field) {
+    return status.get(field) instanceof JsonPrimitive it ? it.getAsLong() : 0;
+  }
+
+  private Optional<Duration> time(String field) {
+    return status.get(field) instanceof JsonPrimitive it
+        ? Optional.of(Duration.ofMillis((long) (1000 * it.getAsDouble())))
+        : Optional.empty();
   }
 }

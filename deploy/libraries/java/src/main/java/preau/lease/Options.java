@@ -1,24 +1,16 @@
 package preau.lease;
 
-import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
+import preau.connector.Client;
+import preau.connector.Gates;
+import preau.connector.UnavailableException;
 
 /** The builder of a holder. An option that is not given is read from its variable. */
 public final class Options {
-  private static final String ADDRESS = "([\\w.-]+|\\[[0-9a-fA-F:.]+\\]):\\d{1,5}";
-
-  /** Checked options. tls is empty, or has the authority, the certificate and the key. */
-  record Checked(List<String> nodes, String pool, String region, String name, List<Path> tls,
-      String tlsName, String cluster, Consumer<String> onEnd) {}
-
   private final Map<String, String> given = new HashMap<>();
-  private String name = "";
   private Consumer<String> onEnd = user -> {};
 
   Options() {}
@@ -38,10 +30,9 @@ public final class Options {
     return set("REGION", region);
   }
 
-  /** A name that no other process uses. Default: region, machine, service and a number. */
+  /** The name of the gate's lease, if this holder starts it. Default: from the machine. */
   public Options name(String name) {
-    this.name = Objects.requireNonNull(name, "name");
-    return this;
+    return set("HOLDER", Objects.requireNonNull(name, "name"));
   }
 
   /** PEM files, read again when they change. Default: PREAU_TLS_CA, _CERT and _KEY. */
@@ -59,51 +50,28 @@ public final class Options {
     return set("CLUSTER", name);
   }
 
-  /**
-   * Logs out a user whose time or slot is gone. A thread of the holder calls it, and the slot is
-   * free once it returns.
-   */
+  /** Logs out a user whose session has ended. A thread of the holder calls it. */
   public Options onEnd(Consumer<String> logOut) {
     onEnd = Objects.requireNonNull(logOut, "onEnd");
     return this;
   }
 
   /**
-   * Starts to lease, without any I/O on this thread.
+   * Starts this machine's gate if none runs. That takes a moment, but waits for no node.
    *
    * @throws IllegalArgumentException if an option is missing or wrong
+   * @throws ConnectException if the gate can't start
    */
   public Holder build() {
-    var nodes = Arrays.stream(required("nodes", "NODES").split(",")).map(String::strip).toList();
-    for (String address : nodes.isEmpty() ? List.of("") : nodes) {
-      if (!address.matches(ADDRESS)) {
-        throw new IllegalArgumentException("nodes: \"" + address + "\" given, expected host:port");
-      }
+    try {
+      return new Holder(new Gates(Client.builder().timeoutMs(1000), Map.copyOf(given)), onEnd);
+    } catch (UnavailableException e) {
+      throw new ConnectException(e.getMessage());
     }
-    var files = List.of("TLS_CA", "TLS_CERT", "TLS_KEY");
-    boolean hasTls = files.stream().anyMatch(it -> !get(it).isEmpty());
-    var tls = (hasTls ? files.stream() : Stream.<String>empty()).map(it -> required("tls", it));
-    return new Holder(new Checked(nodes, required("pool", "POOL"), required("region", "REGION"),
-        name, tls.map(Path::of).toList(), get("TLS_NAME"), get("CLUSTER"), onEnd));
   }
 
   private Options set(String variable, String value) {
-    given.put(variable, value);
+    given.compute("PREAU_" + variable, (name, before) -> value);
     return this;
-  }
-
-  private String get(String variable) {
-    String value = given.get(variable) == null
-        ? System.getenv("PREAU_" + variable)
-        : given.get(variable);
-    return value == null ? "" : value.strip();
-  }
-
-  private String required(String option, String variable) {
-    if (get(variable).isEmpty()) {
-      throw new IllegalArgumentException(
-          option + ": nothing given; pass it, or set PREAU_" + variable);
-    }
-    return get(variable);
   }
 }

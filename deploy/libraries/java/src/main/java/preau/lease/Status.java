@@ -4,17 +4,17 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * The state of a holder, for metrics and health checks. Later releases may add components.
+ * The state of this machine's gate, for metrics and health checks.
  *
- * @param name the holder's name; a default one is empty for the first moments
+ * @param name the name of its lease; empty before the first
  * @param slots slots that it may use now
  * @param target its share by the sharing rules
  * @param users users who are in
- * @param refused refused users who still count as demand
+ * @param refused users in its queue
  * @param owed slots that the cluster will reclaim
  * @param reclaimIn time until it does
- * @param answerAge time since the last grant; empty before the first
- * @param superseded whether a newer run has its name, so that it admits no user any more
+ * @param answerAge time since the cluster's last answer; empty before the first
+ * @param superseded whether another gate has its name, so that it admits no user any more
  */
 public record Status(String name, long slots, long target, long users, long refused, long owed,
     Optional<Duration> reclaimIn, Optional<Duration> answerAge, boolean superseded) {}

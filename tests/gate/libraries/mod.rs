@@ -1,0 +1,9 @@
+//! One suite for all libraries, in Tomcat, PHP, Node, gunicorn and uvicorn, against real gates with
+//! the shipped lease and limits. `tests/chaos` has that of the holders.
+
+mod local_gate;
+mod named_gates;
+mod pupil;
+
+/// The portals of `tests/libraries`. The first three have clients too.
+const KINDS: [&str; 5] = ["java", "php", "node", "wsgi", "asgi"];
