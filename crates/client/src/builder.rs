@@ -42,6 +42,7 @@ pub struct Builder {
     fencing: Option<Fencing>,
     takes_over: bool,
     comes_back: bool,
+    is_private: bool,
 }
 
 impl Holder {
@@ -76,6 +77,7 @@ impl Holder {
             fencing: None,
             takes_over: false,
             comes_back: false,
+            is_private: false,
         }
     }
 }
@@ -219,6 +221,13 @@ impl Builder {
         self
     }
 
+    /// States whether no other front-end has these keys. Its lease file then has its sessions.
+    #[must_use]
+    pub fn private(mut self, is_private: bool) -> Self {
+        self.is_private = is_private;
+        self
+    }
+
     /// Takes the first lease for a front-end with a queue.
     ///
     /// # Errors
@@ -236,9 +245,11 @@ impl Builder {
             (self.keys.clone(), self.connect_timeout, self.takes_over);
         let (lease_file, gate_address) = (self.lease_file.clone(), self.gate_address.clone());
         let (fencing, comes_back) = (self.fencing.clone(), self.comes_back);
+        let is_private = self.is_private;
         let (nodes, names, mut keeper) = self.prepare()?;
         let scope = Scope::new(&names.pool, &names.region);
         let queue = Arc::new(SharedQueue::new(scope, settings, keys)?);
+        queue.lock().gate.is_private = is_private;
         if let Some(address) = gate_address {
             let gate = &mut queue.lock().gate;
             gate.become_gate(address);

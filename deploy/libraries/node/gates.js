@@ -6,6 +6,7 @@ const { createHash, randomInt, X509Certificate } = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const http = require("node:http");
 const https = require("node:https");
+const { connect } = require("node:net");
 const { inspect, promisify } = require("node:util");
 
 /** How long calls fail at once after no gate has answered. */
@@ -97,6 +98,8 @@ class Gates {
         ({ stdout }) => {
           const found = JSON.parse(stdout);
           [this.#socket, this.secret] = [found.socket, readSecret(found.secret_file)];
+          // The gate stays for as long as a process lives that has connected.
+          connect(found.socket).on("error", () => {}).end();
         },
         ({ stderr, message }) => {
           const cure = "install Préau's package, or set PREAU_PROGRAM to the path of `preau`";

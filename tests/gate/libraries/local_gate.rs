@@ -165,7 +165,8 @@ async fn seats_and_places_outlast_a_reload_a_killed_gate_and_a_killed_leader() {
     assert_eq!(machine.signal_gate(Signal::KILL), 1);
     let leader = machine.cluster.leader().await;
     machine.cluster.kill(leader);
-    for pupil in &mut seated {
+    // The last one sends nothing before her logout.
+    for pupil in &mut seated[..4] {
         pupil.check_is_in().await;
         pupil.outwait_cache().await;
         pupil.check_is_in().await;
@@ -227,6 +228,21 @@ async fn link_of_a_lesson_passes_the_queue_at_each_portal_with_one_seat() {
     }
     until("the count", async || machine.sessions().await == [5]).await;
     assert_eq!(waiting[0].reload(ports[0]).await, Err("waiting".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts four portals, and outwaits an empty gate"]
+async fn gate_stays_for_a_portal_that_has_had_no_request() {
+    let Some(dir) = install().await else { return };
+    // PHP runs nothing before its first request.
+    let kinds = KINDS.into_iter().filter(|&it| it != "php");
+    join_all(kinds.map(async |kind| {
+        let machine = Machine::start(1).await;
+        let _portal = machine.portal(&dir, (kind, free_port()), "").await;
+        sleep(Duration::from_secs(8)).await;
+        assert_eq!(machine.signal_gate(Signal::CONT), 1, "{kind}");
+    }))
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -74,6 +74,8 @@ pub struct Gate {
     pub queue: Queue,
     /// Whether this gate is the portal's proxy, and can connect to it.
     pub reaches_portal: bool,
+    /// Whether no other front-end has its keys, so that none can take its users over.
+    pub is_private: bool,
     /// Address at which other gates reach this one.
     address: Option<String>,
     issuer: u32,

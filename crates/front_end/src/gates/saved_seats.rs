@@ -64,13 +64,17 @@ impl Gate {
     /// Returns the list of a running gate. It has none if it has readers: after a crash they may
     /// honour a newer seat on the slot of a listed one.
     pub fn saved_seats(&self, now: Duration) -> Option<SavedSeats> {
-        let is_alone = self.address.is_some() && self.queue.readers.all.is_empty();
+        let is_alone = self.lists_seats() && self.queue.readers.all.is_empty();
         is_alone.then(|| self.list_seats(now, MOST_RUNNING))
     }
 
     /// Whether this gate stops without handing over, so that its last list must be saved.
     pub fn keeps_lease(&self) -> bool {
-        self.stopping.is_some() && self.address.is_some() && !self.is_gone
+        self.stopping.is_some() && self.lists_seats() && !self.is_gone
+    }
+
+    const fn lists_seats(&self) -> bool {
+        self.address.is_some() || self.is_private
     }
 
     /// Returns the last list of this process, which gives out no seat from then on.
@@ -116,7 +120,7 @@ impl Gate {
         self.take_ends(now, self.issuer, &saved.ran_out, End::RanOut);
         let may_go_on = self.unconfirmed.is_some() || now < self.queue.slots.deadline;
         // Other kinds of front-end take users by claims, and this gate would not hear of it.
-        if !self.queue.claims.is_among_gates || !may_go_on {
+        if !(self.queue.claims.is_among_gates || self.is_private) || !may_go_on {
             return;
         }
         self.queue

@@ -152,6 +152,7 @@ async fn connect(
         .pool(&config.pool)
         .region(&config.region)
         .comes_back()
+        .private(config.is_private())
         .poll_timeout(Duration::from_secs(config.poll_timeout_s.into()))
         .fenced(config.fencing.then(|| Fencing {
             length_s: config.fence_s.try_into().unwrap_or(u16::MAX),

@@ -166,7 +166,9 @@ impl Calls {
         }
         let admission = &self.room.admission;
         match admission.front_end() {
-            None if admission.observer.is_none() => Err(no_lease()),
+            None if admission.observer.is_none() => {
+                Err(no_lease(self.room.lease_failure.load().as_deref()))
+            }
             front_end => Ok(front_end),
         }
     }
@@ -298,8 +300,11 @@ pub fn unsure() -> Status {
     )
 }
 
-fn no_lease() -> Status {
-    Status::unavailable("this gate has no lease from the cluster; call another one")
+fn no_lease(failure: Option<&(String, bool)>) -> Status {
+    let why = failure.map_or_else(String::new, |it| format!(" ({})", it.0));
+    Status::unavailable(format!(
+        "this gate has no lease from the cluster{why}; call another one"
+    ))
 }
 
 pub fn origin(url: Option<&str>) -> &str {

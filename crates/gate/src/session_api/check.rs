@@ -192,17 +192,6 @@ impl Calls {
                     ..passes()
                 }
             }
-            // A gate that has restarted asks the cluster about a seat. Its user stays in meanwhile.
-            Answer::Status(status, _)
-                if status.state == State::Checking
-                    && call.last.is_kept(request.unix_s)
-                    && user.shows_seat() =>
-            {
-                return Ok(CheckResponse {
-                    proof: request.proof.clone(),
-                    ..passes()
-                });
-            }
             _ if request.uri.is_empty() => CheckResponse::default(),
             _ if wanted.is_speculation => return Ok(relay::verdict(refuse_speculation(), "").await),
             _ if call.is_late_work(&wanted, &reply) && begins => passes(),

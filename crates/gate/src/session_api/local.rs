@@ -35,7 +35,7 @@ pub struct LocalPortals {
 #[derive(Debug)]
 struct State {
     processes: BTreeSet<i32>,
-    /// When the last of them was known to live.
+    /// The last time at which one of them lived.
     needed: Instant,
     /// When a holder last asked about each of its users. Nothing else would log them out.
     held: HashMap<UserKey, Instant>,

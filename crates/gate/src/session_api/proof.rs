@@ -7,7 +7,7 @@
 use aws_lc_rs::hmac::{self, HMAC_SHA256, Key};
 use client::tokens::TOKEN_LIFE_S;
 
-/// What a proof says.
+/// The content of a proof.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Proof {
     pub made_s: u32,
@@ -15,16 +15,9 @@ pub struct Proof {
     pub fresh_for_s: u32,
     /// The user stays in through an outage that begins within this time.
     pub kept_for_s: u32,
-    /// What the gate has last heard of the user's work.
+    /// The portal's last word on the user's work.
     pub at_work: Option<bool>,
     pub token: String,
-}
-
-impl Proof {
-    /// Whether the user may still have their session.
-    pub fn is_kept(&self, now_s: u32) -> bool {
-        now_s.saturating_sub(self.made_s) < self.kept_for_s
-    }
 }
 
 /// Signs the proofs of one portal.

@@ -46,7 +46,7 @@ pub struct Args {
     /// Region to lease sessions for.
     #[arg(long, env = "PREAU_REGION", value_name = "NAME")]
     region: Option<String>,
-    /// Name of the gate's lease, if this command starts it anew [default: host name and process id].
+    /// Name of the gate's lease, if this command starts the gate [default: host name and process id].
     #[arg(long, env = "PREAU_HOLDER", value_name = "NAME")]
     name: Option<String>,
     /// Certificate authority of the nodes (PEM).
@@ -72,7 +72,7 @@ pub struct Args {
     serve: bool,
 }
 
-/// What a library needs to call the gate.
+/// The files that a library needs to call the gate.
 #[derive(Debug, Serialize)]
 struct Found {
     socket: PathBuf,
@@ -241,6 +241,7 @@ fn given(option: &Option<String>) -> Option<String> {
 
 fn missing(option: &str) -> Failure {
     let variable = option.to_uppercase();
+    let option = option.trim_start_matches("tls_");
     Failure::usage(format!(
         "{option}: nothing given; pass it, or set PREAU_{variable}"
     ))

@@ -25,7 +25,8 @@ fn commands() -> Vec<Vec<String>> {
             path.push((*name).to_owned());
             walk(path, into);
         }
-        if names.is_empty() {
+        // `gate` is a command too.
+        if names.is_empty() || path == ["gate"] {
             into.push(path);
         }
     }

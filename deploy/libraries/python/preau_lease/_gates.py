@@ -12,6 +12,7 @@ import ssl
 import subprocess
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -117,6 +118,9 @@ class Gates:
             raise ValueError(why) if ran.returncode == 2 else ConnectError(why)
         found = json.loads(ran.stdout)
         self._addresses, self.secret = [found["socket"]], _secret(found["secret_file"])
+        # The gate stays for as long as a process lives that has connected.
+        with suppress(OSError):
+            self._connection(found["socket"]).close()
 
     def call(self, method: str, request: Json, may_start: bool = True) -> Json:
         """Tries each gate once, from the one that answered last. Raises ConnectError.

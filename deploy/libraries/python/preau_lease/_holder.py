@@ -13,7 +13,7 @@ from typing import Any, Self
 from ._gates import ConnectError, Gates, Json, Option, log, user_key
 
 LOOK_EVERY_S = 0.25
-TIMEOUT_S = 1
+TIMEOUT_S = 2  # a gate may take 1.5 s to confirm a seat
 MAX_REFUSED = 20_000
 
 

@@ -109,7 +109,11 @@ impl Bench<'_> {
     }
 
     fn signal_gate(&self, signal: Signal) {
-        assert_eq!(local_gates::signal(self.tree.0.path(), signal), 1);
+        assert_eq!(
+            local_gates::signal(self.tree.0.path(), signal),
+            1,
+            "{signal:?}"
+        );
     }
 
     async fn guide_and_wrong_options(&self) {
@@ -122,6 +126,12 @@ impl Bench<'_> {
             Ran::from(self.command(file).output().unwrap()).ok(),
             "come in\n"
         );
+        self.await_no_lease("ent").await;
+        let nodes = format!("[::1]:1,node_1.localhost:1,{}", self.cluster.address(1));
+        let name = self
+            .start_with("unusual", &[("PREAU_NODES", &nodes)])
+            .ask("ready");
+        assert_eq!(name, "unusual");
         self.await_no_lease("ent").await;
         for (variable, value, said) in [
             ("PREAU_NODES", "https://node", "https://node"),
@@ -178,7 +188,10 @@ impl Bench<'_> {
         );
         second.enter("early").await;
 
-        self.signal_gate(Signal::KILL);
+        for signal in [Signal::KILL, Signal::TERM].repeat(2) {
+            sleep(Duration::from_secs(3)).await;
+            self.signal_gate(signal);
+        }
         for _ in 0..20 {
             assert!(users[1..].iter().all(|it| first.ask(it) == "true"));
             assert_eq!(second.ask("enter late"), "false");
@@ -258,6 +271,10 @@ impl Bench<'_> {
         assert!((0..10).all(|it| first.ask(&format!("enter {it}")) == "true"));
 
         first.until("status", |it| age_s(it) >= 3).await;
+        // A reload amid the outage.
+        first.ask("close");
+        let (mut first, _) = self.start("");
+        assert!((0..10).all(|it| first.ask(&format!("enter {it}")) == "true"));
         self.cluster.signal(1, Signal::CONT);
         (0..10).for_each(|it| drop(first.ask(&format!("leave {it}"))));
     }

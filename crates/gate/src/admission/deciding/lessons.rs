@@ -72,7 +72,7 @@ fn pseudonym(code_hash: u64, of: &[u8]) -> u64 {
         .map_or(0, |it| u64::from_be_bytes(*it))
 }
 
-/// Returns the pseudonym of a user whom a login or a portal names.
+/// Returns a user's pseudonym, if a login or a portal names them.
 fn person(code_hash: u64, user: &User) -> Option<u64> {
     let by_portal = || Some(pseudonym(code_hash, &user.key?.number().to_be_bytes()));
     user.person
