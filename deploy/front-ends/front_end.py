@@ -30,7 +30,7 @@ class FrontEnd:
         pems = [Path(os.environ[f"PREAU_TLS_{it}"]).read_bytes() for it in ("CA", "KEY", "CERT")]
         self.tls = grpc.ssl_channel_credentials(*pems)
         self.connect()
-        self.epoch, self.seq = time.time_ns() // 1_000_000, 0
+        self.epoch, self.seq, self.timeout = time.time_ns() // 1_000_000, 0, 1.0
         self.lease_id = self.slots = self.target = self.refused = self.unused = 0
         self.deadline, self.next_turn, self.is_connected = 0.0, 0.0, False
         self.terms = pb.GetTermsResponse()
@@ -65,10 +65,12 @@ class FrontEnd:
 
     def call(self, method: Any, request: Any) -> Any:
         """Goes on serving until the answer has come."""
-        answer = method.future(request, timeout=2)
+        began, answer = now(), method.future(request, timeout=self.timeout)
         while not answer.done():
             self.serve()
             time.sleep(0.05)
+        # The node may be frozen, or far away: the timeout grows after silence.
+        self.timeout = min(max(1, 2 * (now() - began)), 12)
         return answer.result()
 
     def renew(self) -> None:

@@ -7,7 +7,9 @@ set -euo pipefail
 PREAU_PROGRAM=$(realpath "${1:?usage: run.sh PREAU}")
 cd "$(dirname "$0")"
 work=$(mktemp -d)
-trap 'kill "$cluster"; wait; rm -rf "$work"' EXIT
+# The gate would call the next cluster at the same ports.
+trap 'sed -n "s/.*pid=//p" "$work"/*/gate.log | xargs -r kill -9; kill "$cluster"; wait
+    rm -rf "$work"' EXIT
 "$PREAU_PROGRAM" dev --no-load >"$work/dev.log" 2>&1 &
 cluster=$!
 export PREAU_PROGRAM XDG_STATE_HOME=$work TMPDIR=$work PYTHONDONTWRITEBYTECODE=1

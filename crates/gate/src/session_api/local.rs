@@ -16,11 +16,12 @@ use crate::waiting_room::WaitingRoom;
 
 /// Time for which seats wait for a portal that restarts.
 const BACK_WITHIN: Duration = Duration::from_secs(60);
-/// The same for a gate that has no users.
-const EMPTY_FOR: Duration = Duration::from_secs(5);
+/// Time for which a gate without users waits for the call of a process that has connected.
+const CALL_WITHIN: Duration = Duration::from_secs(5);
 /// Holders ask for the status several times within this time.
 const LEFT_FOR: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+const READ_TERMS_EVERY: Duration = Duration::from_secs(1);
 /// Names the process that outlives the caller, if callers end between two requests.
 const MASTER: &str = "preau-master";
 
@@ -43,6 +44,8 @@ struct State {
     left: VecDeque<(String, Instant)>,
     /// The cluster's last answer, and its time.
     terms: Option<(Terms, Instant)>,
+    /// Whether the last process to connect has yet to call, as `preau gate attach` never does.
+    awaits_call: bool,
     is_deserted: bool,
 }
 
@@ -57,6 +60,7 @@ impl LocalPortals {
                 held: HashMap::new(),
                 left: VecDeque::new(),
                 terms: None,
+                awaits_call: true,
                 is_deserted: false,
             }),
         }
@@ -90,13 +94,15 @@ impl LocalPortals {
         }
     }
 
-    pub fn note_master(&self, headers: &HeaderMap) {
+    /// Notes a call with these headers.
+    pub fn note_call(&self, headers: &HeaderMap) {
         if let Some(pid) = headers
             .get(MASTER)
             .and_then(|it| it.to_str().ok()?.parse().ok())
         {
             self.note_process(pid);
         }
+        self.lock().awaits_call = false;
     }
 
     /// Returns what a holder needs to know. Only the libraries read it.
@@ -134,7 +140,7 @@ impl LocalPortals {
     /// Reads the terms, and frees the seats of users whose holder is gone, without end.
     pub async fn keep(self: Arc<Self>) {
         loop {
-            sleep(2 * LOOK_EVERY).await;
+            sleep(READ_TERMS_EVERY).await;
             let Some(front_end) = self.room.admission.front_end() else {
                 continue;
             };
@@ -157,12 +163,13 @@ impl LocalPortals {
             sleep(LOOK_EVERY).await;
             let queue = self.room.admission.front_end().map(|it| it.status());
             let is_stranded = queue.is_some_and(|it| !it.lease.connected && it.lease.slots > 0);
-            let patience = if self.has_users() {
-                BACK_WITHIN
-            } else {
-                EMPTY_FOR
-            };
+            let has_users = self.has_users();
             let mut state = self.lock();
+            let patience = match (has_users, state.awaits_call) {
+                (true, _) => BACK_WITHIN,
+                (false, true) => CALL_WITHIN,
+                (false, false) => Duration::ZERO,
+            };
             state.processes.retain(|&pid| is_alive(pid));
             if !state.processes.is_empty() {
                 state.needed = Instant::now();
@@ -197,6 +204,7 @@ impl State {
     fn note(&mut self, pid: i32) {
         self.processes.insert(pid);
         self.needed = Instant::now();
+        self.awaits_call = true;
     }
 }
 

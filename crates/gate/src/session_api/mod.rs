@@ -108,7 +108,7 @@ impl Handler for Server {
             }
         };
         if let Some(local) = &self.calls.local {
-            local.note_master(request.headers());
+            local.note_call(request.headers());
         }
         let mut request = request.map(|body| with_total_timeout(body, BODY_TIMEOUT));
         if !is_grpc {

@@ -31,7 +31,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// Find the gate of this machine's portals, and start it if none runs.
 ///
 /// The libraries run this command. The gate serves one account, on a Unix socket. It stops a
-/// minute after its last portal, or within seconds if it has no users.
+/// minute after its last portal, or at once if it has no users.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "\
 Example:

@@ -56,6 +56,8 @@ final class Connector
     /** @var list<string> */
     private readonly array $gates;
     private readonly bool $isLocal;
+    private readonly int $account;
+    private bool $isLoaded = false;
     private readonly string $caFile;
     /** In a closure, the secret shows in no stack trace. */
     private Closure $secret;
@@ -94,12 +96,15 @@ final class Connector
             throw self::badOption('gates', $gates, "give at least one gate's address");
         }
         $this->isLocal = $gates === null;
-        $this->gates = array_map(self::gateAddress(...), array_values($gates ?? ['http://local']));
+        $this->gates = $this->isLocal
+            ? ['http://local']
+            : array_map(self::gateAddress(...), array_values($gates));
         if (!in_array($whenUnavailable, ['admit', 'refuse'], true)) {
             $cure = 'choose "admit" or "refuse"';
             throw self::badOption('whenUnavailable', $whenUnavailable, $cure);
         }
-        foreach (compact('connectTimeoutMs', 'timeoutMs') as $field => $value) {
+        $timeouts = ['connectTimeoutMs' => $connectTimeoutMs, 'timeoutMs' => $timeoutMs];
+        foreach ($timeouts as $field => $value) {
             if ($value < 1 || $value > 60_000) {
                 throw self::badOption($field, $value, 'give 1 to 60000 milliseconds');
             }
@@ -109,21 +114,18 @@ final class Connector
         }
         $this->caFile = $caFile ?? (string) getenv('PREAU_CA_FILE');
         $this->log = ($log ?? 'error_log')(...);
-        $account = function_exists('posix_geteuid') ? posix_geteuid() : fstat(tmpfile())['uid'];
-        $isOwn = fn (string $file) => is_file($file) && @fileowner($file) === $account;
+        $hasPosix = function_exists('posix_geteuid');
+        $this->account = $hasPosix ? posix_geteuid() : fstat(tmpfile())['uid'];
         $place = $gates ?? array_map('getenv', self::NAMES_OF_GATE);
-        $name = md5(serialize([$place, $variables, $account]));
+        $name = md5(implode("\n", [...$place, ...$variables, $this->account]));
         $this->stateFile = ($stateDir ?? sys_get_temp_dir()) . "/preau-$name";
-        // In a shared temporary directory, another account could plant a pause or a socket.
-        if ($isOwn($this->stateFile)) {
-            $saved = json_decode((string) @file_get_contents($this->stateFile), true);
-            $this->state = (array) $saved + $this->state;
-        }
-        if (!$this->isLocal) {
-            $this->readSecret($secretFile ?? (string) getenv('PREAU_SECRET_FILE'));
-        } elseif ($isOwn($this->state['secret_file'] ?? '')) {
-            $this->readSecret($this->state['secret_file']);
+        // A request with a fresh verdict reads one file: the secret, or the state that has it.
+        if ($this->isLocal) {
+            $this->load();
         } else {
+            $this->readSecret($secretFile ?? (string) getenv('PREAU_SECRET_FILE'));
+        }
+        if (!isset($this->secret)) {
             $this->attach();
         }
         $pem = $this->caFile === '' ? null : self::readOption('caFile', $this->caFile);
@@ -151,7 +153,9 @@ final class Connector
         ?bool $startsWork = null,
     ): void {
         $id = $user() ?: '';
-        $this->watchUsers($id !== '');
+        if ($id === '') {
+            $this->countAnonymous();
+        }
         $proof = $_COOKIE[$this->cookie()] ?? '';
         $verdict = $this->decide($id, $_SERVER, is_string($proof) ? $proof : '', [
             'class' => $id && $userClass ? $userClass() : null,
@@ -326,6 +330,7 @@ final class Connector
      */
     private function call(string $method, array $request, bool $wait = true): array
     {
+        $this->load();
         $count = count($this->gates);
         $probeS = $count * $this->timeoutMs / 1000;
         $first = $this->state['gate'] ?? random_int(0, $count - 1);
@@ -348,7 +353,9 @@ final class Connector
                 $answer = json_decode($this->post($url, $body, $wait), true);
                 $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
                 if ($status === 200 && is_array($answer)) {
-                    $this->save(['gate' => $index, 'paused' => 0, 'down' => 0]);
+                    $seen = ['anonymous' => self::ANONYMOUS_REQUESTS];
+                    $seen = empty($request['user']) ? [] : $seen;
+                    $this->save(['gate' => $index, 'paused' => 0, 'down' => 0] + $seen);
                     return $answer;
                 }
                 $isRefused = $isRefused || $status < 500 || $method === 'Release';
@@ -367,6 +374,9 @@ final class Connector
 
     private function post(string $url, string $body, bool $wait, bool $mayRepeat = true): string
     {
+        if ($this->isLocal && !$this->isOwn($this->state['socket'])) {
+            $this->attach();
+        }
         // A pool's workers may end between two requests, so a local gate watches their master.
         $isPooled = in_array(PHP_SAPI, ['fpm-fcgi', 'apache2handler'], true);
         $master = $isPooled && function_exists('posix_getppid') ? posix_getppid() : '';
@@ -425,8 +435,10 @@ final class Connector
             $why = "preau: can't start this machine's gate: " . ($code > 2 ? $cure : trim($why));
             throw $code === 2 ? new InvalidArgumentException($why) : new RuntimeException($why);
         }
-        $this->save(json_decode($found, true));
-        $this->readSecret($this->state['secret_file']);
+        $found = json_decode($found, true);
+        $this->readSecret($found['secret_file']);
+        // The time makes it a change, also if only the secret is new.
+        $this->save($found + ['attached' => microtime(true)]);
     }
 
     private function readSecret(string $file): void
@@ -449,14 +461,34 @@ final class Connector
     }
 
     /** Logs once if the first requests all lack a user: the guard then protects nothing. */
-    private function watchUsers(bool $hasUser): void
+    private function countAnonymous(): void
     {
+        $this->load();
         $count = $this->state['anonymous'] + 1;
-        $last = self::ANONYMOUS_REQUESTS;
-        $this->save(['anonymous' => $hasUser ? $last : min($count, $last)]);
-        if (!$hasUser && $count === $last) {
+        $this->save(['anonymous' => min($count, self::ANONYMOUS_REQUESTS)]);
+        if ($count === self::ANONYMOUS_REQUESTS) {
             ($this->log)("preau: no user in the first $count requests; check the callback `user`");
         }
+    }
+
+    private function load(): void
+    {
+        // In a shared temporary directory, another account could plant a pause or a socket.
+        if (!$this->isLoaded && $this->isOwn($this->stateFile)) {
+            $saved = (array) json_decode((string) @file_get_contents($this->stateFile), true);
+            $secret = $saved['secret'] ?? null;
+            if ($secret !== null) {
+                $this->secret = static fn () => $secret;
+            }
+            unset($saved['secret']);
+            $this->state = $saved + $this->state;
+        }
+        $this->isLoaded = true;
+    }
+
+    private function isOwn(string $file): bool
+    {
+        return @fileowner($file) === $this->account;
     }
 
     /** @param array<string, mixed> $changes */
@@ -469,7 +501,8 @@ final class Connector
         $this->state = $state;
         // A rename is atomic for readers, and follows no symbolic link. The draft has mode 0600.
         $draft = (string) @tempnam(dirname($this->stateFile), 'preau-');
-        $isWritten = $draft && @file_put_contents($draft, json_encode($state));
+        $secret = $this->isLocal ? ['secret' => ($this->secret)()] : [];
+        $isWritten = $draft && @file_put_contents($draft, json_encode($state + $secret));
         if (!$isWritten || !@rename($draft, $this->stateFile)) {
             ($this->log)("preau: can't write {$this->stateFile}; set the option stateDir");
             @unlink($draft);

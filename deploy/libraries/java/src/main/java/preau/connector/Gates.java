@@ -108,11 +108,15 @@ public final class Gates {
       JsonObject gate = JsonParser.parseString(found).getAsJsonObject();
       secret = Options.readSecret(gate.get("secret_file").getAsString());
       addresses = List.of(gate.get("socket").getAsString());
-      // The gate stays for as long as a process lives that has connected.
-      new Connection(addresses.get(0), null, 0).close();
     } catch (IOException e) {
       throw new UnavailableException("can't start this machine's gate: " + e.getMessage()
           + "; install Préau's package, or set PREAU_PROGRAM to the path of `preau`", false);
+    }
+    try {
+      // The gate stays for as long as a process lives that has connected.
+      new Connection(addresses.get(0), null, 0).close();
+    } catch (IOException e) {
+      // It has just stopped, and the next call starts another.
     }
   }
 
