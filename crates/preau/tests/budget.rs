@@ -538,7 +538,9 @@ async fn new_hours_are_in_force_at_once_and_leave_a_pause_alone() {
     );
     run("pool pause ent --region a --reason repairs");
     for national in ["pool open ent --everyone", "pool reset ent"] {
-        assert!(run(national).contains("region \"a\" of pool \"ent\" is still paused"));
+        let said = run(national);
+        assert!(said.contains("\"ent\" is paused, by an override"), "{said}");
+        assert!(said.contains("preau pool reset ent --region a"), "{said}");
         assert_eq!(shown("regions")[0]["mode"], "paused");
     }
     run("pool reset ent --all");

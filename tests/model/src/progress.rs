@@ -19,7 +19,11 @@ pub fn comes_free(bounds: &Bounds, state: &State) -> bool {
         seq: 1,
         kind,
     };
-    let reply = later.coordinator.apply(0, request, bounds);
+    // Only the last holder is on no host.
+    let taker = bounds
+        .host
+        .map_or(0, |_| later.coordinator.leases.len() - 1);
+    let reply = later.coordinator.apply(taker, request, bounds);
     free && matches!(reply, Reply::Granted { slots, .. } if slots == later.coordinator.capacity)
 }
 

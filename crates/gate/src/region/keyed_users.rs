@@ -133,14 +133,14 @@ impl Region {
             came_s = None;
         }
         self.admission.has_news.notify_waiters();
-        // A worker would wait for the disk, only so that a crash right now costs no idle slot.
-        if !self.is_shared() {
-            return true;
-        }
         let user = User {
             key: Some(key),
             ..User::default()
         };
+        // A worker would wait for the disk, only so that a crash right now costs no idle slot.
+        if !self.is_shared() {
+            return true;
+        }
         let lacks_answer = loop {
             let (answered, places) = self.search(front_end, &user).await;
             for (place, _) in places {

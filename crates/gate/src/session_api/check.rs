@@ -28,6 +28,8 @@ use crate::user_status::{State, UserStatus};
 /// Longest time for which a user passes without a call, in seconds. A logout on another device
 /// goes unnoticed for as long.
 const MAX_CACHE_S: u32 = 15;
+/// Time for late work, from the first refusal after a session, in seconds.
+const LATE_S: u32 = 600;
 const MAX_SESSION_BYTES: usize = 256;
 /// For a form whose waiting page is on another host. After a redirect, the browser would forget it.
 const KEPT_PAGE: &str = include_str!("../../templates/kept.html");
@@ -169,6 +171,7 @@ impl Calls {
         let mut proof = Proof {
             made_s: request.unix_s,
             token: reply.answer.token_of(&user).cloned().unwrap_or_default(),
+            late_until_s: call.late_until_s(),
             ..Proof::default()
         };
         let verdict = match &reply.answer {
@@ -179,7 +182,7 @@ impl Calls {
                     _ => call.last.at_work,
                 };
                 (proof.fresh_for_s, proof.kept_for_s) = times(front_end, status, &reply, at_work);
-                proof.at_work = at_work;
+                (proof.at_work, proof.late_until_s) = (at_work, 0);
                 if !request.uri.is_empty() && reader.has_steps(target.host) {
                     proof.fresh_for_s = 0;
                 }
@@ -286,10 +289,18 @@ impl Call<'_> {
         }
     }
 
+    /// Returns until when a user who isn't in may submit. Only the gate of their session knows that
+    /// otherwise, and their ticket may be another one's.
+    fn late_until_s(&self) -> u32 {
+        match Kind::of(&self.last.token) {
+            Some(Kind::Seat) => self.request.unix_s.saturating_add(LATE_S),
+            _ => self.last.late_until_s,
+        }
+    }
+
     /// Whether a request hands in the work of a session that has just ended.
     fn is_late_work(&self, wanted: &PortalRequest, reply: &Reply) -> bool {
-        let had_seat = Kind::of(&self.last.token) == Some(Kind::Seat);
-        let was_in = had_seat || reply.was_just_in == Some(true);
+        let was_in = self.request.unix_s < self.late_until_s() || reply.was_just_in == Some(true);
         // A start passes only if the questions after it would.
         was_in && wanted.is_submission && !wanted.is_start && !wanted.is_login
     }

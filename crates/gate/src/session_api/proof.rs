@@ -17,6 +17,8 @@ pub struct Proof {
     pub kept_for_s: u32,
     /// The portal's last word on the user's work.
     pub at_work: Option<bool>,
+    /// Until this time, the user may hand in the work of a session that has ended.
+    pub late_until_s: u32,
     pub token: String,
 }
 
@@ -38,14 +40,19 @@ impl Signer {
 
     /// Returns the text of a proof for a user and their session.
     pub fn sign(&self, (user, session): (&str, &str), proof: &Proof) -> String {
-        let Proof { made_s, token, .. } = proof;
+        let Proof {
+            made_s,
+            late_until_s,
+            token,
+            ..
+        } = proof;
         let fresh_s = made_s.saturating_add(proof.fresh_for_s);
         let kept_s = match proof.kept_for_s {
             0 => 0,
             kept_for_s => made_s.saturating_add(kept_for_s),
         };
         let work = proof.at_work.map_or("", |it| if it { "1" } else { "0" });
-        let rest = format!("{made_s}~{fresh_s}~{kept_s}~{work}~{token}");
+        let rest = format!("{made_s}~{fresh_s}~{kept_s}~{work}~{late_until_s}.{token}");
         let mac = hmac::sign(&self.key, format!("{user}~{session}~{rest}").as_bytes());
         format!("{}~{rest}", hex::encode(mac))
     }
@@ -58,6 +65,7 @@ impl Signer {
         let [made, fresh, kept, work, token] = Vec::from_iter(rest.split('~'))[..] else {
             return None;
         };
+        let (late, token) = token.split_once('.')?;
         let made_s: u32 = made.parse().ok()?;
         let after = |time: &str| Some(time.parse::<u32>().ok()?.saturating_sub(made_s));
         let proof = Proof {
@@ -65,6 +73,7 @@ impl Signer {
             fresh_for_s: after(fresh)?,
             kept_for_s: after(kept)?,
             at_work: (!work.is_empty()).then_some(work == "1"),
+            late_until_s: late.parse().ok()?,
             token: token.into(),
         };
         (now_s.saturating_sub(made_s) < TOKEN_LIFE_S).then_some(proof)
@@ -94,6 +103,7 @@ mod tests {
             fresh_for_s: 15,
             kept_for_s: 900,
             at_work: Some(true),
+            late_until_s: 7,
             token: "seat".into(),
         }
     }
@@ -102,7 +112,7 @@ mod tests {
     fn proof_holds_for_one_user_session_and_secret_and_not_for_ever() {
         let signer = Signer::new("secret");
         let text = signer.sign(MARIE, &proof());
-        assert!(text.ends_with("~1000~1015~1900~1~seat"), "{text}");
+        assert!(text.ends_with("~1000~1015~1900~1~7.seat"), "{text}");
         assert_eq!(signer.open(MARIE, &text, 1_000), Some(proof()));
         assert_eq!(signer.open(("paul", "1"), &text, 1_000), None);
         assert_eq!(signer.open(("marie", "2"), &text, 1_000), None);

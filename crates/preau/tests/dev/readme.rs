@@ -46,6 +46,9 @@ fn python_program_works_as_printed() {
     let session = block("pip install");
     let (commands, output): (Vec<_>, Vec<_>) = session.lines().partition(|it| it.starts_with("$ "));
     let commands = Vec::from_iter(commands.iter().map(|it| &it[2..]));
-    let printed = run(&commands.join("\n"));
+    let state = dir.path().display();
+    let variables = format!("export PATH='{path}':$PATH XDG_STATE_HOME='{state}'");
+    let printed = run(&format!("{variables}\n{}", commands.join("\n")));
+    testkit::local_gates::signal(dir.path(), rustix::process::Signal::KILL);
     assert_eq!(Vec::from_iter(printed.lines()), output);
 }

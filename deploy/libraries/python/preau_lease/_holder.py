@@ -44,7 +44,7 @@ class _Seat:
     was_active: bool = False
     has_left: bool = False  # in another worker
 
-    def is_fresh(self, margin_s: float = 0) -> bool:
+    def is_fresh(self, margin_s: float) -> bool:
         return 0 <= time.time() - self.asked < self.cache_s - margin_s
 
 
@@ -97,7 +97,8 @@ class Holder:
         key = user_key(user)
         if seat := self._seats.get(key):
             seat.was_active = True
-            if seat.is_fresh() or self._follow(key, seat, may_start=False):
+            # The thread falls this far behind only after a sleep or a freeze.
+            if seat.is_fresh(-TIMEOUT_S - 1) or self._follow(key, seat, may_start=False):
                 return True
         if key in self._ending or self._closed.is_set() or not self.name:
             return False

@@ -25,6 +25,8 @@ import preau.connector.UnavailableException;
  * <p>Any thread may call any method. None waits for the network or for a slot.
  */
 public final class Holder implements AutoCloseable {
+  /** A gate may take 1.5 s to confirm a seat. */
+  static final long TIMEOUT_MS = 2000;
   private static final long LOOK_EVERY_MS = 250;
   private static final long READY_WITHIN_NS = TimeUnit.SECONDS.toNanos(10);
   private static final int MAX_REFUSED = 100_000;
@@ -99,7 +101,8 @@ public final class Holder implements AutoCloseable {
     Seat seat = seats.get(key);
     if (seat != null) {
       seat.wasActive = true;
-      if (seat.isFresh(0) || follow(key, seat, Patience.NONE)) {
+      // The thread falls this far behind only after a sleep or a freeze.
+      if (seat.isFresh(-TIMEOUT_MS - 1000) || follow(key, seat, Patience.NONE)) {
         return true;
       }
     }

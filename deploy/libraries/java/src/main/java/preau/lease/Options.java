@@ -64,8 +64,8 @@ public final class Options {
    */
   public Holder build() {
     try {
-      // A gate may take 1.5 s to confirm a seat.
-      return new Holder(new Gates(Client.builder().timeoutMs(2000), Map.copyOf(given)), onEnd);
+      var options = Client.builder().timeoutMs(Holder.TIMEOUT_MS);
+      return new Holder(new Gates(options, Map.copyOf(given)), onEnd);
     } catch (UnavailableException e) {
       throw new ConnectException(e.getMessage());
     }
