@@ -52,7 +52,7 @@ pub struct ClassView {
     pub oldest_s: u32,
     /// Expected admissions in the next minute, in thousandths of a user per second; 0 if they are not known.
     pub rate: u64,
-    /// Expected wait of a user who arrives now.
+    /// Expected wait of a user who arrives now. Unknown while the class can't enter.
     pub wait: Option<Wait>,
 }
 
@@ -105,7 +105,11 @@ impl State {
         let next_s = self.now.second().saturating_add(1);
         let ahead_s = region.queue.newest_complete_s().saturating_sub(next_s);
         let classes = (0..).zip(region.queue.classes.iter().zip(region.queue.terms()));
+        // The forecast is some seconds old, and may be from before a pause.
+        let unknown = Forecast::default();
         let classes = classes.filter_map(|(class, (queue, terms))| {
+            let is_open = region.admits && !terms.is_shut;
+            let forecast = if is_open { forecast } else { &unknown };
             Some(ClassView {
                 class,
                 is_shut: terms.is_shut,

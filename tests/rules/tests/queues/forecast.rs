@@ -125,6 +125,33 @@ fn nobody_is_told_a_wait_while_the_region_is_closed() {
 }
 
 #[test]
+fn a_forecast_from_before_a_stop_promises_no_wait() {
+    let modes = [Mode::Paused, Mode::Closed, Mode::Draining, Mode::Frozen];
+    let places = [(None, None), (Some("corse"), None)];
+    let stops = modes.iter().flat_map(|&mode| places.map(|it| (mode, it)));
+    for (mode, (name, class)) in stops.chain([(Mode::Paused, (None, Some("everyone")))]) {
+        let mut region = Region::full();
+        region.queue_up();
+        let forecast = region.state.forecast("ent");
+        let told = |state: &State| {
+            let class = &state.queues("ent", &forecast)[0].classes[0];
+            (class.wait.is_some(), class.rate > 0)
+        };
+        assert_eq!(told(&region.state), (true, true));
+        let stop = Change::SetMode {
+            pool: "ent".into(),
+            region: name.map(Into::into),
+            class: class.map(Into::into),
+            mode,
+            reason: "repairs".into(),
+        };
+        let stop = configure("stop", vec![stop]);
+        run(&mut region.state, region.now_ms, stop).unwrap();
+        assert_eq!(told(&region.state), (false, false), "{mode:?} {name:?}");
+    }
+}
+
+#[test]
 fn a_planned_capacity_shortens_the_wait() {
     let mut region = Region::full();
     region.queue_up();
