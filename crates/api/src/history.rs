@@ -38,6 +38,34 @@ impl v1::HistoryDay {
     }
 }
 
+impl v1::PoolMinute {
+    /// Removes all other regions. Returns the position that this one had.
+    pub fn narrow(&mut self, region: &str) -> Option<usize> {
+        let at = self.regions.iter().position(|it| it.name == region);
+        self.other_regions += keep_only(&mut self.regions, at);
+        at
+    }
+}
+
+impl v1::SharingMinute {
+    /// Removes all regions but one, whose position in the `PoolMinute` was `at`.
+    pub fn narrow(&mut self, region: &str, at: Option<usize>) {
+        keep_only(&mut self.regions, at);
+        self.returned.retain(|it| it.region == region);
+        self.copied_returned.retain(|it| it.region == region);
+    }
+}
+
+/// Removes all items but that at a position. Returns how many it has removed.
+pub fn keep_only<T>(items: &mut Vec<T>, at: Option<usize>) -> u64 {
+    let mut all = std::mem::take(items);
+    items.extend(
+        at.filter(|&at| at < all.len())
+            .map(|at| all.swap_remove(at)),
+    );
+    all.len() as u64
+}
+
 /// Returns the starts of the days that a node keeps, if it has all of these.
 pub fn kept_days<'a>(days: impl IntoIterator<Item = &'a v1::HistoryDay>) -> BTreeSet<i64> {
     let all = BTreeSet::from_iter(days.into_iter().map(|it| it.unix_s));

@@ -81,6 +81,7 @@ async fn report_says_when_a_region_was_short_and_why() {
     let [page, csv] = [page, csv].map(|it| std::fs::read_to_string(it).unwrap());
     assert!(page.contains("<h3>r001") && !page.contains("<h3>r000"));
     assert!(page.contains("garantie, demande, places utilisées"));
+    assert!(page.contains("pour une garantie de 100") && !page.contains("capacité"));
     assert!(csv.starts_with("\u{feff}heure;région;"));
     assert!(csv.contains(";dues par;fuseau horaire;heure UTC\r\n"));
     assert_eq!(csv.matches("T08:00:00Z\r\n").count(), 2);
@@ -95,6 +96,33 @@ async fn report_says_when_a_region_was_short_and_why() {
             .err
             .contains("error: --region")
     );
+}
+
+#[tokio::test]
+async fn every_role_counts_the_users_of_a_new_pools_first_minute() {
+    let cluster = Cluster::start_secure(1).await;
+    let roles = "access = [{ name = 'admin', role = 'admin' }, { name = 'paul', role = 'viewer' }, \
+                 { name = 'lucie', role = 'operator', regions = ['r001'] }]\n";
+    // A record of the future is the pool's first, without a wait for the end of the minute.
+    let day = Timestamp::now().as_second() / DAY_S + 2;
+    recorded_days::write(&cluster.data(1), day..day + 1, 2);
+    cluster
+        .preau_with(&["apply", "-f", "-"], &[roles, POOL, REGIONS].concat())
+        .ok();
+    let end = Timestamp::from_second(day * DAY_S).unwrap();
+    let line = format!("report --from 1h --to {end} --region r001 --output json");
+    for name in ["admin", "lucie", "paul"] {
+        if name != "admin" {
+            cluster.new_cert(&[name]);
+        }
+        let report = cluster.preau_as(name, &Vec::from_iter(line.split(' ')));
+        // Each minute since 1970 has added 4, 5 and 6 users to the region's classes.
+        assert_eq!(
+            report.json()["total"]["admitted"],
+            day * 1_440 * 15,
+            "{name}"
+        );
+    }
 }
 
 #[tokio::test]

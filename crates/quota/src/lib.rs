@@ -131,7 +131,7 @@ pub use plan::limit::Limit;
 pub use plan::live::{LivePool, Override};
 pub use state::State;
 pub use state::revisions::Revision;
-pub use view::audit::AuditFilter;
+pub use view::audit::{AuditFilter, Starts};
 pub use view::health::{GateView, RegionHealth, StuckLease};
 pub use view::hosts::HostView;
 pub use view::layers::ModeLayers;

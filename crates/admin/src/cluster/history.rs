@@ -32,6 +32,8 @@ struct Head {
 /// The minutes of a period, one after the other. A month of a large pool fits into no memory.
 pub struct Minutes {
     nodes: Vec<Reader>,
+    /// The only region to read.
+    region: Option<String>,
     /// The pools' records of one time, the next one last.
     ready: Vec<(v1::PoolMinute, v1::SharingMinute)>,
     _reads: JoinSet<()>,
@@ -101,13 +103,17 @@ impl Minutes {
         let mut all = Vec::from_iter(self.nodes.iter_mut().map(|it| it.take(unix_s)));
         all.sort_by_key(|it| it.first().map(|it| it.head.applied_index));
         for (at, best) in all.pop().unwrap_or_default().into_iter().enumerate().rev() {
-            let figures = v1::PoolMinute::decode(best.figures).map_err(damaged)?;
+            let mut figures = v1::PoolMinute::decode(best.figures).map_err(damaged)?;
             let mut sharing = best.sharing;
             let others = all.iter().filter_map(|it| Some(&it.get(at)?.sharing));
             sharing.returned = returned_users(others.chain([&sharing]));
             sharing.copied_returned.clear();
             if sharing.regions.len() != figures.regions.len() {
                 sharing.regions = figures.regions.iter().map(estimate).collect();
+            }
+            // A node of release 0.6.0 sends all regions.
+            if let Some(region) = &self.region {
+                sharing.narrow(region, figures.narrow(region));
             }
             self.ready.push((figures, sharing));
         }
@@ -134,7 +140,7 @@ impl Cluster {
     /// Returns the recorded minutes of one pool, or of every pool if `pool` is empty, by time. `until_s` is the last
     /// minute, in seconds since 1970, or 0 for the newest.
     ///
-    /// Each node lacks the time when it did not run, and recorded old figures while it was cut off. This asks all nodes, takes
+    /// Each node lacks the time when it did not run or was cut off. This asks all nodes, takes
     /// each minute from the node that had applied most, and fails only if none answers.
     pub async fn history(
         &self,
@@ -142,20 +148,27 @@ impl Cluster {
         from_s: i64,
         until_s: i64,
     ) -> Result<Vec<v1::PoolMinute>, Failure> {
-        let (mut minutes, mut all) = (self.minutes(pool, from_s, until_s).await?, Vec::new());
+        let (mut minutes, mut all) = (self.minutes(pool, None, from_s, until_s).await?, Vec::new());
         while let Some((figures, _)) = minutes.next().await? {
             all.push(figures);
         }
         Ok(all)
     }
 
-    /// Begins to read one pool's [history](Cluster::history), with its sharing.
-    pub async fn minutes(&self, pool: &str, from_s: i64, until_s: i64) -> Result<Minutes, Failure> {
+    /// Begins to read the [history](Cluster::history) of a pool or of one region, with its sharing.
+    pub async fn minutes(
+        &self,
+        pool: &str,
+        region: Option<&str>,
+        from_s: i64,
+        until_s: i64,
+    ) -> Result<Minutes, Failure> {
         let request = v1::ListHistoryRequest {
             pool: pool.into(),
             from_unix_s: from_s,
             until_unix_s: until_s,
             page_token: String::new(),
+            region: region.unwrap_or_default().into(),
         };
         let (mut reads, mut nodes) = (JoinSet::new(), Vec::new());
         for member in self.status().await?.members {
@@ -173,6 +186,7 @@ impl Cluster {
         }
         Ok(Minutes {
             nodes,
+            region: region.map(Into::into),
             ready: Vec::new(),
             _reads: reads,
         })
@@ -183,7 +197,11 @@ impl Cluster {
         &self,
         with_days: bool,
     ) -> Result<v1::DescribeHistoryResponse, Failure> {
-        self.ask(&v1::DescribeHistoryRequest { with_days }).await
+        let request = v1::DescribeHistoryRequest {
+            with_days,
+            ..Default::default()
+        };
+        self.ask(&request).await
     }
 
     async fn send_pages(self, mut range: v1::ListHistoryRequest, to: mpsc::Sender<Page>) {

@@ -4,43 +4,34 @@
 //! therefore the difference to an earlier record, from before the report.
 
 use api::v1;
-use api::v1::audit_record::Event;
-use api::v1::members_changed::Change;
-
-use super::events::created_pool;
 
 /// How far each read goes back, in seconds. Short reads come first: a month has 31 MB.
 const LOOK_BACK_S: [i64; 5] = [60, 3_600, 86_400, 4 * 86_400, 31 * 86_400];
 
 /// Returns the record to put before `first`, the first one from `from_s` on.
 ///
+/// `starts` has the pool's creation and the first election, from the minute of `from_s` on.
 /// `history` reads the records between two times. Returns `None` if `first` needs none, or if
 /// none is left. Counting from 0 then would add all users since the pool was created.
 pub async fn baseline<E>(
     first: &v1::PoolMinute,
     from_s: i64,
-    trail: &[v1::AuditRecord],
+    starts: &v1::DescribeHistoryResponse,
     history: impl AsyncFn(i64, i64) -> Result<Vec<v1::PoolMinute>, E>,
 ) -> Result<Option<v1::PoolMinute>, E> {
     if first.unix_s <= from_s {
         return Ok(None);
     }
     let mut until_s = from_s - 1;
-    let mut earlier = trail
-        .iter()
-        .filter(|record| i64::try_from(record.unix_ms / 1_000).is_ok_and(|at| at <= first.unix_s));
-    let mut created = earlier.clone().filter_map(created_pool);
-    if created.any(|pool| pool == first.pool) {
+    let is_earlier = |at_s: Option<i64>| at_s.is_some_and(|it| it <= first.unix_s);
+    if is_earlier(starts.created_unix_s) {
         return Ok(Some(v1::PoolMinute {
             unix_s: until_s,
             ..v1::PoolMinute::default()
         }));
     }
     // If the cluster ran on without records, an old one would add the users of the whole gap.
-    let was_down = earlier.any(|record| {
-        matches!(&record.event, Some(Event::MembersChanged(members))
-            if matches!(members.change, Some(Change::NewLeader(_))))
-    });
+    let was_down = is_earlier(starts.elected_unix_s);
     let reads = if was_down { LOOK_BACK_S.len() } else { 1 };
     for back_s in &LOOK_BACK_S[..reads] {
         // To a node, an end of 0 means the newest record.

@@ -75,6 +75,10 @@ impl Charts {
                 line("capacité", "capacity", BLACK, |m| Some(m.limit()? as f64)),
             );
         }
+        if most > 0 && minutes.iter().any(|m| m.guarantee > Some(0)) {
+            let guarantee = |m: &Minute| Some(m.guarantee? as f64);
+            sessions.insert(0, line("garantie", "guarantee", BLACK, guarantee));
+        }
         Ok(Self {
             sessions: draw("sessions", sessions)?,
             waiting: draw(

@@ -42,7 +42,7 @@ struct Waits {
     told: (f64, f64),
     /// Users who got in, and the sum of their waits.
     waited: (f64, f64),
-    /// Queues in which some of them still wait.
+    /// Queues in which some of them still wait, or got in during a gap in the record.
     unfinished: u32,
 }
 
@@ -71,7 +71,9 @@ impl Figures {
             .or(recorded.first())
             .map(Counter::after)
             .unwrap_or_default();
-        recorded.iter().for_each(|it| counter.add(it, &[]));
+        recorded
+            .iter()
+            .for_each(|it| counter.add(it, &Default::default()));
         counter.finish(pool, (from_s, until_s))
     }
 }
@@ -88,12 +90,14 @@ impl Counter {
         this
     }
 
-    /// Adds the next minute, in which some users have come back to their places.
-    pub fn add(&mut self, now: &v1::PoolMinute, returned: &[v1::ReturnedUsers]) {
-        let nth = self.minutes.len();
+    /// Adds the next minute.
+    pub fn add(&mut self, now: &v1::PoolMinute, sharing: &v1::SharingMinute) {
+        let (nth, returned) = (self.minutes.len(), &sharing.returned);
+        let guarantee = sharing.regions.first().map_or(0, |it| it.guarantee);
         let minute = Minute {
             unix_s: now.unix_s,
             capacity: now.capacity,
+            guarantee: (now.other_regions > 0).then_some(guarantee),
             ..Minute::default()
         };
         self.minutes.push((minute, Waits::default()));
@@ -184,13 +188,15 @@ impl Queue {
     ) {
         let nth = minutes.len() - 1;
         let now_s = minutes[nth].0.unix_s;
+        // Users who got in during a gap have waited for an unknown time.
+        let is_after_gap = nth > 0 && now_s - minutes[nth - 1].0.unix_s > 60;
         while let Some(&(at, users)) = self.open.front()
             && let (then, waits) = &mut minutes[at]
             && (now.waiting == 0 || now.longest_wait_s < now_s.abs_diff(then.unix_s))
         {
             waits.waited.0 += users;
             waits.waited.1 += users * (now_s - then.unix_s) as f64;
-            waits.unfinished -= 1;
+            waits.unfinished -= u32::from(!is_after_gap);
             self.open.pop_front();
         }
         if now.waiting > 0 {

@@ -40,23 +40,28 @@ pub struct Users {
     pub longest_wait_s: u64,
 }
 
-/// One minute of the whole pool.
+/// One minute of the pool, or of the report's region.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Minute {
     pub unix_s: i64,
+    /// That of the whole pool.
     pub capacity: u64,
+    /// The region's guaranteed slots, if the report leaves out other regions.
+    #[serde(skip)]
+    pub guarantee: Option<u64>,
     pub in_use: u64,
     pub waiting: u64,
     /// Mean wait that the gates told the users of this minute, in seconds. Null if no user had to wait.
     pub told_s: Option<f64>,
-    /// Mean wait that came true for them, in seconds, to the minute. Null if it was not over at the end of the report.
+    /// Mean wait that came true for them, in seconds, to the minute. Null if no reading shows its end.
     pub waited_s: Option<f64>,
 }
 
 impl Minute {
-    /// Returns the capacity, unless it is so high that every user gets in.
+    /// Returns the capacity, unless it is so high that every user gets in, or regions beyond the
+    /// report share it.
     pub(crate) fn limit(&self) -> Option<u64> {
-        Some(self.capacity).filter(|&slots| slots < MAX_SLOTS)
+        Some(self.capacity).filter(|&slots| slots < MAX_SLOTS && self.guarantee.is_none())
     }
 }
 

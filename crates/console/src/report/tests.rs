@@ -224,20 +224,19 @@ async fn the_first_minute_counts_but_no_earlier_user_does() {
         unix_s,
         ..minutes(&[(admitted, 0, 5, 10, 60)]).remove(0)
     };
-    let created = [record(200_020, None, pool(100))];
-    let change = Some(v1::members_changed::Change::NewLeader(1));
-    let started = [v1::AuditRecord {
-        event: Some(v1::audit_record::Event::MembersChanged(
-            v1::MembersChanged { change },
-        )),
-        ..created[0].clone()
-    }];
+    let starts = |created_unix_s, elected_unix_s| v1::DescribeHistoryResponse {
+        created_unix_s,
+        elected_unix_s,
+        ..Default::default()
+    };
+    let (created, started) = (starts(Some(200_020), None), starts(None, Some(200_020)));
+    let (none, later) = (starts(None, None), starts(Some(200_050), Some(200_050)));
     for (case, earlier_s, trail, from_s, admitted) in [
-        ("a new pool", None, &created[..], FROM_S, 100),
-        ("within a minute", Some(FIRST_S - 60), &[], FROM_S, 30),
+        ("a new pool", None, &created, FROM_S, 100),
+        ("within a minute", Some(FIRST_S - 60), &none, FROM_S, 30),
         ("after a weekend off", Some(600), &started, FROM_S, 30),
-        ("after lost records", Some(600), &[], FROM_S, 0),
-        ("on the minute", Some(FIRST_S - 60), &[], FIRST_S, 0),
+        ("after lost records", Some(600), &later, FROM_S, 0),
+        ("on the minute", Some(FIRST_S - 60), &none, FIRST_S, 0),
         ("older records deleted", None, &started, FROM_S, 0),
     ] {
         let history = async |since_s, until_s| {
@@ -252,6 +251,15 @@ async fn the_first_minute_counts_but_no_earlier_user_does() {
         assert_eq!(figures.minutes.len(), 1, "{case}");
         assert_eq!(figures.minutes[0].told_s.is_some(), admitted > 0, "{case}");
     }
+}
+
+#[test]
+fn a_wait_that_ends_in_a_gap_is_unknown() {
+    let mut recorded = minutes(&[(0, 0, 0, 0, 0), (10, 0, 20, 50, 60), (30, 0, 0, 0, 0)]);
+    let waited_s = |recorded: &[_]| Figures::new("ent", (0, 900), recorded).minutes[1].waited_s;
+    assert_eq!(waited_s(&recorded), Some(60.0));
+    recorded[2].unix_s = 900;
+    assert_eq!(waited_s(&recorded), None);
 }
 
 #[test]

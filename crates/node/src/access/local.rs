@@ -23,6 +23,13 @@ const READS: [&str; 13] = [
     "/preau.v1.MaintenanceService/Probe",
 ];
 
+/// Whether a call comes from an account that may change nothing.
+pub(crate) fn only_looks<T>(request: &tonic::Request<T>) -> bool {
+    let identity = request.extensions().get::<Identity>();
+    let account = identity.and_then(|it| it.account.as_ref());
+    account.is_some_and(|it| !it.is_admin)
+}
+
 /// Returns why the caller's account may not make a call.
 pub(crate) fn refuse_account<B>(request: &http::Request<B>) -> Option<Status> {
     let account = request.extensions().get::<Identity>()?.account.as_ref()?;

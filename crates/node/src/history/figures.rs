@@ -65,6 +65,7 @@ fn pool(state: &State, forecasts: &Forecasts, name: &str, unix_s: i64) -> Option
         mode: v1::Mode::from(pool.mode).into(),
         pool: pool.name,
         applied_index: 0,
+        other_regions: 0,
     };
     Some((figures, sharing))
 }

@@ -16,6 +16,7 @@ use text_file::Readers;
 use tokio::sync::Mutex;
 
 use super::day_file::{Minute, frame, frames, read_frame};
+use super::one_region::narrow;
 use super::room::{max_bytes, too_few_days};
 use crate::raft::blocking;
 
@@ -52,6 +53,8 @@ struct DayFile {
 pub(crate) struct Range {
     /// The pool; `None` for all.
     pub pool: Option<String>,
+    /// The region; `None` for all.
+    pub region: Option<String>,
     /// First minute, in seconds since 1970.
     pub from_s: i64,
     /// Last minute, in seconds since 1970.
@@ -288,8 +291,13 @@ fn read(dir: &Path, range: &Range) -> io::Result<(Vec<v1::RecordedMinute>, Optio
             if bytes > PAGE_BYTES {
                 return Ok((minutes, Some(frame.unix_s)));
             }
-            for pool in frame.pools(range.pool.as_deref())? {
-                bytes += pool.encoded_len();
+            for mut pool in frame.pools(range.pool.as_deref())? {
+                // All regions count, so that a page of one region takes no longer to read.
+                let read = pool.figures.len();
+                if let Some(region) = &range.region {
+                    narrow(&mut pool, region)?;
+                }
+                bytes += pool.encoded_len().max(read);
                 minutes.push(pool);
             }
         }
@@ -330,6 +338,7 @@ mod tests {
     fn all() -> Range {
         Range {
             pool: None,
+            region: None,
             from_s: 0,
             until_s: i64::MAX,
         }
@@ -354,6 +363,7 @@ mod tests {
         assert_eq!(next, None);
         let one = Range {
             pool: Some("exam".into()),
+            region: None,
             from_s: DAY_S,
             until_s: DAY_S,
         };

@@ -9,6 +9,7 @@ mod copier;
 mod day_file;
 mod figures;
 mod files;
+mod one_region;
 mod past_days;
 mod recorder;
 mod room;

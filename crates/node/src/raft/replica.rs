@@ -12,6 +12,7 @@ use quota::{Outcome, Proposal, State};
 use store::{OpenError, Options, Store};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
 use super::blocking::blocking;
@@ -73,6 +74,8 @@ pub(super) struct Inner {
     pub rollbacks: Rollbacks,
     pub is_stalled: AtomicBool,
     pub applied: AppliedState,
+    /// When this node had applied the log on its disk.
+    loaded: Instant,
     forecasts: Forecasts,
     proposer: Proposer,
     read_barrier: ReadBarrier,
@@ -147,6 +150,7 @@ impl Replica {
             ReplicaError::Load(failure.unwrap_or_else(|| fatal.to_string()))
         })?;
         peers.set_metrics(raft.metrics());
+        let loaded = Instant::now();
 
         let leader = watch::Sender::new(None);
         let size = |limit: u64| usize::try_from(limit).unwrap_or(usize::MAX);
@@ -175,6 +179,7 @@ impl Replica {
         Ok(Self {
             inner: Arc::new(Inner {
                 applied,
+                loaded,
                 forecasts: Forecasts::default(),
                 proposer,
                 read_barrier,
@@ -299,9 +304,16 @@ impl Replica {
         self.inner.applied.time_ms(state)
     }
 
-    /// Returns the time since this node last applied a batch.
+    /// Returns the time since this node last applied a batch. Those that it has replayed at its
+    /// start don't count: they can have any age.
     pub fn last_batch_age(&self) -> Option<Duration> {
-        self.inner.applied.batch_age()
+        let running = self.inner.loaded.elapsed();
+        self.inner.applied.batch_age().filter(|age| *age < running)
+    }
+
+    /// Whether this node's state is known to be at most this old.
+    pub async fn is_current(&self, max_age: Duration) -> bool {
+        self.last_batch_age().is_some_and(|age| age < max_age) || self.read_barrier().await.is_ok()
     }
 
     /// Returns the index of the last entry applied, 0 for none.

@@ -190,6 +190,8 @@ impl Context {
             moved_to: self.gossip.moved_to().unwrap_or_default().into(),
             claimed_by: self.replica.members().claimed_by().unwrap_or_default(),
             stalled: self.replica.is_stalled(),
+            applied_ago_ms: (self.replica.last_batch_age())
+                .and_then(|it| it.as_millis().try_into().ok()),
             lost_entries: self.replica.lost_entries(),
             disk_sync_ms: self
                 .replica

@@ -86,6 +86,7 @@ pub(super) async fn list_history(
     }
     let range = Range {
         pool: Some(request.pool.clone()).filter(|pool| !pool.is_empty()),
+        region: Some(request.region.clone()).filter(|region| !region.is_empty()),
         from_s: next_s.unwrap_or(from_s).clamp(0, LATEST_S),
         until_s: if until_s == 0 { i64::MAX } else { until_s },
     };

@@ -80,7 +80,14 @@ impl MaintenanceService for Maintenance {
             response.releases.truncate(MAX_LISTED);
             Ok(response)
         };
-        self.0.at_leader(request, here).await
+        // Only this node knows the account, and the leader may be another.
+        let is_viewer = crate::access::only_looks(&request);
+        let mut response = self.0.at_leader(request, here).await?;
+        if is_viewer {
+            let caller = response.get_mut().caller.insert(Default::default());
+            caller.set_role(v1::Role::Viewer);
+        }
+        Ok(response)
     }
 
     async fn ask_gates(
@@ -139,6 +146,16 @@ impl MaintenanceService for Maintenance {
         context.read(&context.caller(&request)?, |_| Ok(()))?;
         let describe = async {
             let mut response = context.history_losses().await;
+            let v1::DescribeHistoryRequest {
+                pool, since_unix_s, ..
+            } = request.get_ref();
+            if !pool.is_empty() {
+                let starts = context
+                    .replica
+                    .with_state(|it| it.starts(pool, *since_unix_s));
+                (response.created_unix_s, response.elected_unix_s) =
+                    (starts.created_s, starts.elected_s);
+            }
             if request.get_ref().with_days {
                 response.days = context.history_days().await?;
             }

@@ -267,7 +267,7 @@ async fn invalid_changes_of_the_members_change_nothing() {
     for status in [&mut before, &mut after] {
         // These change by themselves.
         (status.uptime_ms, status.cluster_time_ms, status.disk_bytes) = (0, 0, 0);
-        status.unix_ms = 0;
+        (status.unix_ms, status.applied_ago_ms) = (0, None);
         (
             status.last_log_index,
             status.committed_index,

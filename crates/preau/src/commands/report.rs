@@ -115,7 +115,8 @@ fn gaps(figures: &Figures) -> Option<String> {
     let count = (to_s - from_s) / 60 + 1 - known.range(from_s..=to_s).count() as i64;
     Some(format!(
         "the report lacks {} between {} and {}. That is normal before the pool's first minute, \
-         and more than 30 days ago. Other minutes are lost. {FORMER_NODE}",
+         while the nodes had no majority, and more than 30 days ago. Other minutes are lost. \
+         {FORMER_NODE}",
         counted(count.unsigned_abs(), "minute"),
         zoned_text(from_s),
         zoned_text(to_s)
@@ -161,13 +162,14 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         None => only_pool(&cluster).await?,
     };
     let period = (args.from.unix_s(), args.to.unix_s());
-    let mut minutes = cluster.minutes(&pool, period.0, period.1).await?;
+    let region = match &args.region {
+        Some(given) => Some(find_region(&cluster, &pool, period, given).await?),
+        None => None,
+    };
+    let minutes = cluster.minutes(&pool, region.as_deref(), period.0, period.1);
+    let mut minutes = minutes.await?;
     let Some(first) = minutes.next().await? else {
         return Err(no_figures(&cluster, &minutes, &pool).await);
-    };
-    let region = match &args.region {
-        Some(given) => Some(find_region(&cluster, &first.0, given).await?),
-        None => None,
     };
     let trail = cluster.audit(v1::ListAuditRequest {
         // The figures cover the whole of the first minute.
@@ -187,11 +189,17 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
         Vec::from_iter(in_time.cloned())
     });
     let history = async |from_s, until_s| cluster.history(&pool, from_s, until_s).await;
-    let records = trail.as_deref().unwrap_or_default();
-    let before = baseline(&first.0, period.0, records, history).await?;
+    let starts = v1::DescribeHistoryRequest {
+        pool: pool.clone(),
+        since_unix_s: period.0.div_euclid(60) * 60,
+        with_days: false,
+    };
+    let starts = cluster.ask(&starts).await?;
+    let before = baseline(&first.0, period.0, &starts, history).await?;
     let mut before = before.unwrap_or_else(|| first.0.clone());
-    let is_meant = |it: &v1::RegionMinute| region.as_ref().is_none_or(|name| *name == it.name);
-    before.regions.retain(is_meant);
+    if let Some(region) = &region {
+        before.narrow(region);
+    }
 
     let csv_failed = |why| unwritable(&args.csv.clone().unwrap_or_default(), &why);
     let csv = args.csv.as_ref().map(|path| {
@@ -201,14 +209,9 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let mut csv = csv.transpose().map_err(csv_failed)?;
     let (mut counter, mut sharing) = (Counter::after(&before), Sharing::default());
     let (mut next, mut has_one_region) = (Some(first), true);
-    while let Some((mut now, mut shared)) = next {
-        has_one_region &= now.regions.len() <= 1;
-        let mut regions = now.regions.iter();
-        shared
-            .regions
-            .retain(|_| regions.next().is_some_and(is_meant));
-        now.regions.retain(is_meant);
-        counter.add(&now, &shared.returned);
+    while let Some((now, shared)) = next {
+        has_one_region &= now.regions.len() <= 1 && now.other_regions == 0;
+        counter.add(&now, &shared);
         sharing.add(&now, &shared.regions);
         if let Some(csv) = &mut csv {
             csv.add(&now, &shared.regions).map_err(csv_failed)?;
@@ -225,15 +228,11 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     csv.map(Spreadsheet::finish)
         .transpose()
         .map_err(csv_failed)?;
-    let mut figures = counter.finish(&pool, period);
+    let figures = counter.finish(&pool, period);
     if let Some(gaps) = gaps(&figures) {
         warn(&gaps);
         warn_of_losses(&cluster, &minutes).await;
     }
-    // One region's sessions say nothing of the pool's use.
-    figures
-        .used_while_waiting_percent
-        .take_if(|_| region.is_some() && !has_one_region);
     let events = trail.map(|it| events(&it, (&pool, has_one_region), args.language));
     let mut sharing = sharing.finish();
     let regions = cluster.pools(&pool, true).await.unwrap_or_default().regions;
@@ -300,16 +299,19 @@ fn show(args: &Args, report: &Report, output: Output) -> Result<(), Failure> {
 /// Returns the name of a region that exists, or did in the report's first minute.
 async fn find_region(
     cluster: &Cluster,
-    first: &v1::PoolMinute,
+    pool: &str,
+    (from_s, until_s): (i64, i64),
     given: &str,
 ) -> Result<String, Failure> {
-    let pools = cluster
-        .pools(&first.pool, true)
-        .await
-        .unwrap_or_default()
-        .pools;
-    let mut known = BTreeSet::from_iter(first.regions.iter().map(|it| &*it.name));
-    known.extend(pools.iter().flat_map(|it| &it.regions).map(|it| &*it.name));
+    let pools = cluster.pools(pool, true).await.unwrap_or_default().pools;
+    let mut known =
+        BTreeSet::from_iter(pools.iter().flat_map(|it| &it.regions).map(|it| &*it.name));
+    if let Some(name) = input::name::find(given, known.iter().copied()) {
+        return Ok(name.into());
+    }
+    let mut minutes = cluster.minutes(pool, None, from_s, until_s).await?;
+    let (first, _) = minutes.next().await?.unwrap_or_default();
+    known.extend(first.regions.iter().map(|it| &*it.name));
     let found = input::name::find(given, known.iter().copied()).map(Into::into);
     found.ok_or_else(|| {
         let near = input::name::suggestion(given, known.iter().copied());

@@ -85,7 +85,9 @@ pub async fn run(
     let pool = file.pools[0].clone();
     let mut trials = [cluster.live(&pool.name).await?.budget(), file].map(Trial::new);
     let until_s = to.map_or(0, TypedTime::unix_s);
-    let mut recorded = cluster.minutes(&pool.name, from.unix_s(), until_s).await?;
+    let mut recorded = cluster
+        .minutes(&pool.name, None, from.unix_s(), until_s)
+        .await?;
     let (mut demands, mut minutes) = (BTreeMap::<String, Demand>::new(), 0);
     while let Some((now, mut sharing)) = recorded.next().await? {
         minutes += 1;

@@ -1,7 +1,9 @@
 //! Reads the audit trail, for operators.
 
-use crate::messages::audit::AuditRecord;
+use crate::messages::audit::{AuditEvent, AuditRecord};
+use crate::messages::command::MemberChange;
 use crate::messages::settings::access::{AccessEntry, Role};
+use crate::messages::settings::change::Change;
 use crate::messages::settings::region::RegionSetting;
 use crate::state::State;
 
@@ -25,7 +27,40 @@ pub struct AuditFilter<'a> {
     pub visible_to: Option<&'a AccessEntry>,
 }
 
+/// When a pool's figures may have begun anew, in seconds since 1970. Any role may know this.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Starts {
+    /// When the pool was created.
+    pub created_s: Option<i64>,
+    /// When a node became the leader.
+    pub elected_s: Option<i64>,
+}
+
 impl State {
+    /// Returns the first start of each kind from a time on.
+    pub fn starts(&self, pool: &str, since_s: i64) -> Starts {
+        let first = |is_meant: &dyn Fn(&AuditEvent) -> bool| {
+            let records = self.audit_after(0).filter(|it| is_meant(&it.event));
+            let times = records.filter_map(|it| i64::try_from(it.origin.unix_ms / 1_000).ok());
+            times.filter(|&at_s| at_s >= since_s).min()
+        };
+        Starts {
+            created_s: first(&|event| match event {
+                AuditEvent::Set { before, after, .. } => {
+                    before.is_empty() && after.pool == pool && after.place.region.is_none()
+                }
+                AuditEvent::Changed {
+                    before,
+                    after: Change::SetPool(it),
+                } => before.is_empty() && it.name == pool,
+                _ => false,
+            }),
+            elected_s: first(&|event| {
+                matches!(event, AuditEvent::MembersChanged(MemberChange::Lead { .. }))
+            }),
+        }
+    }
+
     /// Returns at most `limit` records of the audit trail, newest first.
     pub fn audit(&self, filter: &AuditFilter<'_>, limit: usize) -> Vec<&AuditRecord> {
         let records = self.audit.records().into_iter().rev();

@@ -195,6 +195,32 @@ async fn a_cluster_whose_members_are_all_killed_goes_on_where_it_was() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_state_without_a_majority_is_not_current_and_a_restart_makes_it_no_newer() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let mut cluster = Cluster::founded(3, |_| {}).await;
+    assert!(cluster.propose(budget()).await.is_ok());
+    cluster.agree().await;
+    let id = cluster.leader().await;
+    assert!(cluster.replica(id % 3 + 1).is_current(HOUR).await);
+    let is_idle_leader_current = || async {
+        let leader = cluster.replica(cluster.leader().await);
+        leader.is_current(Duration::ZERO).await.then_some(())
+    };
+    eventually("a current leader", is_idle_leader_current).await;
+
+    for other in (1..=3).filter(|&it| it != id) {
+        cluster.take(other).kill().await;
+    }
+    assert!(!cluster.replica(id).is_current(Duration::ZERO).await);
+    let config = cluster.take(id).stop().await;
+    cluster.start(config).await;
+    let replica = cluster.replica(id);
+    assert!(replica.with_state(|state| state.pool("ent").is_some()));
+    assert!(!replica.is_current(HOUR).await);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_a_damaged_log_entry_does_not_start() {
     let dir = TempDir::new().unwrap();
     let store = Store::open(dir.path(), 1, Options::default()).unwrap();
