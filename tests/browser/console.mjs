@@ -2,8 +2,8 @@
 //
 //   node console.mjs ADDRESS [SCREENSHOTS]
 //
-// The pool `ent` must have the regions of France. In Normandie, 30 users must wait. When this script prints "kill", its
-// parent kills a node and answers with a line.
+// The pool `ent` must have the regions of France. In Normandie, 30 users must wait. When this script prints an order such
+// as "kill", its parent in `tests/cluster/console.rs` carries it out and answers with a line.
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -33,7 +33,7 @@ async function open(browser, options, url = address) {
   page.on('pageerror', (error) => complaints.push(error.message));
   page.on('console', (message) => { if (message.type() === 'error') complaints.push(message.text()); });
   page.on('request', (request) => {
-    if (!request.url().startsWith(new URL(address).origin)) complaints.push(`requests ${request.url()}`);
+    if (!request.url().startsWith(new URL(url).origin)) complaints.push(`requests ${request.url()}`);
   });
   await page.goto(url);
   return page;
@@ -93,7 +93,7 @@ async function headlinesOfDemo() {
   return [['portal', 'here'], ['ent', 'corse']].map(([pool, region]) => {
     const full = { kind: 'full', pool, regions: [{ region, waiting: 1, longest_wait_s: 120 }] };
     const picture = { reports: [], problems: [full], demo: { speed: 60 } };
-    showProblems(problemsOf(picture, []), '', 'ent');
+    showProblems(problemsOf(picture, []), 'ent');
     return document.querySelector('h1').textContent.replace(/\s/g, ' ');
   });
 }
@@ -108,9 +108,118 @@ async function deadlines() {
   });
 }
 
-async function kill() {
-  console.log('kill');
-  await lines.next();
+async function order(what) {
+  console.log(what);
+  return (await lines.next()).value;
+}
+
+// Starts the console of another caller, and opens it on a telephone.
+const openAs = async (browser, name, locale) =>
+  open(browser, { locale, viewport: SIZES.narrow }, await order(`console ${name}`));
+
+async function lacks(page, selector, pattern) {
+  const text = await page.locator(selector).innerText();
+  expect(!pattern.test(text), `${selector}: expected no ${pattern}, found: ${text}`);
+}
+
+// Types a wrong value into the dialog's nth field.
+async function refuses(page, nth, value, pattern) {
+  const refusal = page.waitForEvent('console', (message) => message.text().includes('400'));
+  await page.fill(`#change label:nth-of-type(${nth}) input`, value);
+  await says(page, '.error', pattern);
+  // The browser logs this refusal as an error.
+  complaints.splice(complaints.indexOf((await refusal).text()), 1);
+  expect(await page.inputValue('#change [aria-invalid]') === value, 'another field is marked');
+}
+
+async function rolesGetTheirButtons(browser) {
+  const viewer = await openAs(browser, 'paul', 'en-GB');
+  await says(viewer, '#place-text', /may look here, but not make changes/);
+  await viewer.click(NORMANDIE);
+  await says(viewer, '#place-title', /Normandie/);
+  await lacks(viewer, 'main', /Pause|Change capacity/);
+  await viewer.context().close();
+  const regional = await openAs(browser, 'lucie', 'fr-FR');
+  await says(regional, '#place-text', /consulter, mais pas modifier/);
+  await lacks(regional, '#actions', /\S/);
+  await regional.click('#map li[data-key="corse"] button');
+  await says(regional, '#actions', /Mettre en pause/);
+  await regional.context().close();
+  step('a viewer gets no button, and the operator of Corse only those of Corse');
+}
+
+// Checks that every section with figures is grey, and says their age.
+async function looksStale(page, age) {
+  for (const id of ['country', 'place', 'hosting']) {
+    await says(page, `#${id}.stale .age`, age);
+    expect(await page.isVisible(`#${id} .age`), `the age of #${id} is hidden`);
+  }
+  await lacks(page, '#headline', /Tout continue|Everything goes on|attendent|people wait|All is well/);
+  expect(!await page.locator('[data-kind]').count(), 'a button offers a change');
+}
+
+async function consoleFreezes(page) {
+  await page.click('#map li[data-key=""] button');
+  await says(page, '#lessons', /latin/);
+  await order('freeze');
+  await says(page, 'h1', /La console ne répond plus/);
+  await looksStale(page, /Périmé\. Chiffres de \d\d:\d\d:\d\d, il y a \d+\sseconde/);
+  for (const id of ['servers', 'gateways', 'week', 'booked']) await says(page, `#${id}.stale .age`, /Périmé/);
+  await check(page, 'frozen');
+  await order('thaw');
+  await says(page, 'h1', /complet/);
+  await page.waitForSelector('.stale', { state: 'detached' });
+  step('the console freezes: the page says so, and its figures show their age');
+}
+
+async function majorityIsLost(browser, page) {
+  await order('kill');
+  await says(page, '#headline', /Le nœud \d ne répond pas\. Tout continue/);
+  await check(page, 'node-down');
+  step('a node dies');
+  await order('kill');
+  await page.setViewportSize(SIZES.narrow);
+  await says(page, 'h1', /PAS DE MAJORITÉ\s: 1 nœud répond sur 3, il en faut 2/);
+  await says(page, '#leases', /commencent à se terminer à \d\d:\d\d, dans 2[34]\sminutes/);
+  await says(page, NORMANDIE, /20 en file/);
+  await looksStale(page, /Périmé.*il y a/);
+  const [tile, age] = [await page.textContent(NORMANDIE), await page.textContent('#age')];
+  await check(page, 'no-majority');
+  step('so does a second one: the page says so first, and keeps the last figures');
+
+  const late = await openAs(browser, 'marie', 'en-GB');
+  await says(late, 'h1', /NO MAJORITY/);
+  await says(late, '#leases', /begin to end at \d\d:\d\d, in 2[34]\sminutes/);
+  await looksStale(late, /Out of date\. Figures of \d\d:\d\d:\d\d, .* ago/);
+  await check(late, 'opened-without-majority');
+  // The test can't wait for the leases, so the pictures get older on their way.
+  for (const [minutes, expected] of [[10, /in 1[34]\sminutes/], [25, /have been ending since/]]) {
+    await late.route('**/api/picture', async (route) => {
+      const json = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...json, unix_ms: json.unix_ms + minutes * 60_000 } });
+    });
+    await says(late, '#leases', expected);
+  }
+  await late.unrouteAll({ behavior: 'ignoreErrors' });
+  await late.context().close();
+  step('a console that starts now knows the age too, and the leases count down');
+
+  await order('restart');
+  const ignorant = await openAs(browser, 'marie', 'en-GB');
+  await looksStale(ignorant, /Figures of unknown age/);
+  await says(ignorant, '#leases', /24\sminutes after the start of the outage/);
+  await ignorant.context().close();
+  expect(await page.textContent(NORMANDIE) === tile, `the wait has counted on from: ${tile}`);
+  expect(await page.textContent('#age') !== age, `the age has stood still at: ${age}`);
+  step('a restarted node knows no age, and no wait has grown meanwhile');
+
+  await order('revive');
+  await says(page, '#actions', /Mettre en pause/);
+  await page.waitForSelector('.stale', { state: 'detached' });
+  await lacks(page, 'main', /Périmé|Sans les nœuds/);
+  await page.waitForFunction(() => /M.+M/.test(document.querySelector('#lines .line').getAttribute('d')));
+  await check(page, 'majority-again');
+  step('the majority is back, and the lines have a gap');
 }
 
 async function operate(browser) {
@@ -146,6 +255,8 @@ async function operate(browser) {
   }
   step('the page is accessible, narrow and wide, light and dark, in French and English');
 
+  await rolesGetTheirButtons(browser);
+
   await page.focus(NORMANDIE);
   await page.keyboard.press('Enter');
   await says(page, '#place-title', /Normandie/);
@@ -154,10 +265,10 @@ async function operate(browser) {
   await says(page, '.effects', /30 personnes attendent\s: elles gardent leur place/);
   await check(page, 'pause');
   await page.keyboard.press('Enter');
-  await says(page, '.error', /Écrivez une phrase/);
+  await says(page, '.error', /^«\sMessage aux personnes qui attendent\s»\s: Écrivez une phrase/);
   await page.fill('#change input', 'é'.repeat(200));
   await page.keyboard.press('Enter');
-  await says(page, '.error', /trop long/);
+  await says(page, '.error', /trop long.*256/);
   await page.fill('#change input', '');
   await page.keyboard.type('Le portail est en réparation');
   await page.keyboard.press('Enter');
@@ -166,19 +277,24 @@ async function operate(browser) {
   step('the operator pauses Normandie with the keyboard');
 
   await page.click('#actions button');
-  await says(page, '.effects', /Les entrées reprennent/);
+  await says(page, '.effects', /Personne n’entre pour l’instant\s: 50 sessions sont ouvertes/);
   await page.fill('#change input', 'Réparé');
   await page.click('#change [type="submit"]');
   await says(page, NORMANDIE, /30 en file/);
   step('the operator reopens it');
 
   await page.click('#actions button:nth-child(2)');
-  const refusal = page.waitForEvent('console', (message) => message.text().includes('400'));
-  await page.fill('#change input', '2 000 000 000 000');
-  await says(page, '.error', /^Ce changement est impossible/);
-  // The browser logs this refusal as an error.
-  complaints.splice(complaints.indexOf((await refusal).text()), 1);
+  await refuses(page, 1, '2 000 000 000 000', /^«\sNombre maximal.*«\s2 000 000 000 000\s».* de 0 à 1\s000\s000\s000\s000\.$/);
   await check(page, 'refused');
+  // With a reason and a number, Enter shows the effects and changes nothing. The audit trail proves it.
+  await page.fill('#change label:nth-of-type(2) input', 'Sans aperçu');
+  const held = Promise.withResolvers();
+  await page.route('**/api/forecast', (route) => held.promise.then(() => route.continue()));
+  await page.fill('#change input', '55');
+  for (let presses = 0; presses < 2; presses += 1) await page.keyboard.press('Enter');
+  held.resolve();
+  await says(page, '.effects', /Normandie5055/);
+  await page.press('#change input', 'Enter');
   await page.fill('#change input', '60');
   await says(page, '.effects', /1 région aura plus de places.*Normandie5060/);
   await check(page, 'capacity');
@@ -197,23 +313,19 @@ async function operate(browser) {
     await check(page, `card-${kind}`);
     await page.click('#change [type="submit"]');
   };
+  await page.click('#actions [data-kind="pause"]');
+  await refuses(page, 2, '0', /^«\sDurée, en minutes\s».* de 1 à 10\s080\.$/);
+  await page.keyboard.press('Escape');
   await act('pause', /Plus personne/, 'Réparation', '20');
   await says(page, NORMANDIE, /En pause/);
-  await act('step', /Les entrées reprennent/, '60', 'Par paliers');
+  await act('step', /limite est de 90 sessions.*plus basse ne permet que 60 sessions/, '90', 'Par paliers');
   await says(page, '#headline', /limites d’urgence/);
   await act('reset', /horaires habituels/, 'Réparé');
   await page.waitForSelector('[data-kind="reset"]', { state: 'detached' });
   step('the operator pauses for 20 minutes, reopens step by step, and goes back to normal');
 
-  await kill();
-  await says(page, '#headline', /Le nœud \d ne répond pas/);
-  await check(page, 'node-down');
-  step('a node dies');
-  await kill();
-  await says(page, 'h1', /PAS DE MAJORITÉ\s: 1 nœud répond sur 3, il en faut 2/);
-  await says(page, NORMANDIE, /Normandie/);
-  await check(page, 'no-majority');
-  step('so does a second one: the page says so first, and keeps the last state');
+  await consoleFreezes(page);
+  await majorityIsLost(browser, page);
 }
 
 if (screenshots) mkdirSync(screenshots, { recursive: true });

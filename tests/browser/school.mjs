@@ -1,4 +1,4 @@
-// A school's technician at the console of `preau run`: observe, enforce, pause, and a dead portal.
+// A school's technician at the console of `preau run`: observe, enforce, freeze, pause, a dead portal.
 //
 //   node school.mjs PREAU FOLDER NODE_PORT CONSOLE_PORT
 //
@@ -93,6 +93,12 @@ try {
   await says('#cards', /portail2pour 2 placesEn attente1/);
   await says('#week', 'fermeture');
   await check('full');
+
+  running.kill('SIGSTOP');
+  await says('#portal.stale', /Périmé\. Chiffres de .*, il y a/);
+  await look('frozen', 320);
+  expect(!/Rapide|Mettre en pause/.test(await page.innerText('main')), 'the page vouches for it');
+  running.kill('SIGCONT');
 
   await act('Mettre en pause', 'Message', 'Travaux\u202e');
   await says('#headline', 'Le portail est en pause');

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use client::{FrontEnd, Holder, Nodes, QueueAnswer};
+use rustix::process::Signal;
 use testkit::paths::program;
 use testkit::{Cluster, Process, free_port};
 use tokio::time::sleep;
@@ -26,12 +27,15 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
     let mut cluster = Cluster::start_secure(3).await;
     std::fs::write(cluster.file("budget.toml"), budget()).unwrap();
     cluster.run(&["apply", "-f", cluster.file("budget.toml").to_str().unwrap()]);
-    for name in ["gate", "marie"] {
+    let day = (jiff::Timestamp::now() + Duration::from_hours(72)).strftime("%F");
+    let booking = format!("booking set ent corse latin --slots 5 --at {day}T08:00Z --ends 23h");
+    cluster.run(&Vec::from_iter(booking.split(' ')));
+    for name in ["gate", "marie", "lucie", "paul"] {
         cluster.new_cert(&[name]);
     }
     let users = tokio::spawn(fill(connect(&cluster).await));
 
-    let (console, address) = start_console(&cluster);
+    let (console, address) = start_console(&cluster, "marie");
     let mut browser = Command::new("node")
         .arg(scripts.join("console.mjs"))
         .arg(address)
@@ -40,21 +44,37 @@ async fn an_operator_sees_what_is_wrong_and_acts() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut audit = serde_json::Value::Null;
+    let (mut audit, mut others) = (serde_json::Value::Null, Vec::new());
     for line in BufReader::new(browser.stdout.take().unwrap()).lines() {
-        let line = line.unwrap();
+        let (line, mut answer) = (line.unwrap(), String::new());
         println!("{line}");
-        if line == "kill" {
-            if audit.is_null() {
-                audit = cluster.json(&["audit", "--who", "marie"]);
+        let first = cluster.running()[0];
+        match &*line {
+            "kill" => {
+                if audit.is_null() {
+                    audit = cluster.json(&["audit", "--who", "marie"]);
+                }
+                cluster.kill(first);
             }
-            let leader = cluster.running()[0];
-            cluster.kill(leader);
-            writeln!(browser.stdin.as_mut().unwrap()).unwrap();
+            "restart" => {
+                cluster.kill(first);
+                cluster.spawn(first);
+                cluster.wait_until_up(first).await;
+            }
+            "revive" => cluster.spawn(1),
+            "freeze" => console.signal(Signal::STOP).unwrap(),
+            "thaw" => console.signal(Signal::CONT).unwrap(),
+            _ if let Some(name) = line.strip_prefix("console ") => {
+                let (other, address) = start_console(&cluster, name);
+                others.push(other);
+                answer = address;
+            }
+            _ => continue,
         }
+        writeln!(browser.stdin.as_mut().unwrap(), "{answer}").unwrap();
     }
     let status = browser.wait().unwrap();
-    drop(console);
+    drop((console, others));
     users.abort();
     assert!(status.success(), "the steps are above");
     let records = audit["records"].as_array().unwrap();
@@ -100,14 +120,16 @@ fn budget() -> String {
         };
         budget += &format!("[[pool.region]]\nname = \"{name}\"\n{terms}\n");
     }
+    budget += "[[pool.host]]\nname = \"sud\"\nregions = [\"corse\"]\ncapacity = 90\n";
     for (name, role) in [
         ("admin", "admin"),
         ("gate", "front-end"),
         ("marie", "operator"),
+        ("paul", "viewer"),
     ] {
         budget += &format!("[[access]]\nname = \"{name}\"\nrole = \"{role}\"\n");
     }
-    budget
+    budget + "[[access]]\nname = \"lucie\"\nrole = \"operator\"\nregions = [\"corse\"]\n"
 }
 
 async fn connect(cluster: &Cluster) -> FrontEnd {
@@ -134,13 +156,13 @@ async fn fill(front_end: FrontEnd) {
     }
 }
 
-/// Starts the console of the operator marie, and returns its address.
-fn start_console(cluster: &Cluster) -> (Process, String) {
+/// Starts a caller's console, and returns its address.
+fn start_console(cluster: &Cluster, name: &str) -> (Process, String) {
     let mut console = testkit::command();
     console
         .args(["console", "--port", "0", "--nodes"])
         .arg(cluster.addresses().join(","))
-        .args(cluster.tls_flags("marie"))
+        .args(cluster.tls_flags(name))
         .stdin(Stdio::null())
         .stdout(Stdio::piped());
     let mut process = Process::spawn(&mut console).unwrap();

@@ -145,6 +145,30 @@ async fn another_account_with_the_secret_changes_nothing() {
     curl.args(["--oauth2-bearer", &console.secret]);
     let answer = needs::run(curl.arg(format!("{origin}/api/change"))).unwrap();
     assert!(answer.contains("not_admin"), "{answer}");
+
+    let mut curl = testkit::as_nobody("curl").unwrap();
+    curl.args([
+        "--silent",
+        "--noproxy",
+        "*",
+        "--oauth2-bearer",
+        &console.secret,
+    ]);
+    let answer = needs::run(curl.arg(format!("{origin}/api/account"))).unwrap();
+    assert_eq!(answer.trim(), r#"{"is_admin":false}"#);
+}
+
+#[tokio::test]
+async fn node_tells_an_account_that_may_only_look_that_it_has_no_role_to_act() {
+    let (cluster, _) = start().await;
+    cluster.run(&["pool", "pause", "ent", "--reason", "Test"]);
+    let Some(other) = testkit::preau_as_nobody(&["doctor", "--nodes", cluster.address(1)]) else {
+        return;
+    };
+    // The console's buttons follow from the same answer.
+    for (ran, is_told) in [(other, true), (cluster.preau(&["doctor"]), false)] {
+        assert_eq!(ran.to_string().contains("Ask an admin"), is_told, "{ran}");
+    }
 }
 
 #[tokio::test]
@@ -168,6 +192,27 @@ async fn preview_follows_the_clusters_own_rules_and_ends_no_emergency() {
     assert_eq!(capacity(), 40);
     run("pool reset ent");
     assert_eq!(capacity(), 140);
+}
+
+#[tokio::test]
+async fn preview_of_a_step_has_the_limit_that_binds_and_the_slots_that_are_free_now() {
+    let (cluster, console) = start().await;
+    let run = |line: &str| cluster.run(&Vec::from_iter(line.split(' ')));
+    run("region set ent corse --ceiling 45");
+    run("pool pause ent --region corse --reason Test");
+    run("lease take ent normandie portal --wanted 90");
+    for (region, step, limit, free) in [
+        (Some("corse"), 30, 30, 10),
+        (Some("corse"), 70, 45, 10),
+        (None, 50, 50, 0),
+        (None, 500, 100, 10),
+    ] {
+        let order = json!({ "pool": "ent", "region": region, "action": { "step": step } });
+        let forecast = console.post("/api/forecast", &order).await;
+        let forecast: Value = serde_json::from_str(forecast.text()).unwrap();
+        let found = ["slots", "limit", "free"].map(|it| forecast[it].clone());
+        assert_eq!(found, [step, limit, free], "{region:?}: {forecast}");
+    }
 }
 
 #[tokio::test]
@@ -227,7 +272,8 @@ async fn a_change_does_what_was_previewed_and_is_in_the_audit_trail() {
     let unreadable = console
         .post("/api/change", &order(json!({ "capacity": "2.5" }), 0))
         .await;
-    assert_eq!(unreadable.status, 422, "{}", unreadable.text());
+    let named = "capacity: 2.5 given, expected a whole number, 0 to 1000000000000";
+    assert!(unreadable.text().contains(named), "{}", unreadable.text());
 
     let too_much = json!({ "capacity": 1_000_000_000_001_u64 });
     let refused = console.post("/api/change", &order(too_much, 0)).await;

@@ -28,6 +28,8 @@ pub(super) struct Answer {
     pub address: String,
     pub status: v1::StatusResponse,
     pub clock_ahead_ms: i64,
+    /// When the node last applied an entry, by this machine's clock.
+    pub applied_unix_ms: Option<i64>,
 }
 
 impl Answers {

@@ -156,7 +156,6 @@ impl Problem {
                 answering,
                 voters,
                 needed,
-                ..
             } => (
                 format!(
                     "Only {answering} of {voters} voters answer, and {needed} are needed. No \

@@ -23,12 +23,10 @@ fn answering(status: &Status) -> impl Iterator<Item = (u64, &Node)> {
 pub fn consensus(status: &Status) -> Option<Problem> {
     let needed = status.majority();
     if status.reachable_voters < needed && !status.commits {
-        let pools = status.budget.iter().flat_map(|budget| &budget.pools);
         return Some(Problem::NoMajority {
             answering: status.reachable_voters,
             voters: status.voters,
             needed,
-            lease_s: pools.map(|pool| pool.ttl_ms / 1_000).min(),
         });
     }
     match (status.leader_id, status.commits) {
@@ -57,7 +55,9 @@ pub fn members(status: &Status) -> Vec<Problem> {
         } else if !own.reachable && (own.node_id.is_some() || status.voters == 0) {
             found.push(Problem::NodeDown {
                 node: own.node_id.map_or(own.address.clone(), |id| id.to_string()),
-                left: status.reachable_voters.saturating_sub(status.majority()),
+                left: status
+                    .commits
+                    .then(|| status.reachable_voters.saturating_sub(status.majority())),
                 address: own.address.clone(),
                 error: own.error.clone().unwrap_or_else(|| "no answer".into()),
             });

@@ -15,8 +15,6 @@ pub enum Problem {
         answering: usize,
         voters: usize,
         needed: usize,
-        /// How long front-ends go on alone. Null without a pool.
-        lease_s: Option<u64>,
     },
     /// The nodes are electing a leader.
     NoLeader,
@@ -45,10 +43,10 @@ pub enum Problem {
         free_in_s: u64,
         restarted: bool,
     },
-    /// A node does not answer. `left` more may fail.
+    /// A node does not answer. `left` more may fail; null if the cluster has stopped already.
     NodeDown {
         node: String,
-        left: usize,
+        left: Option<usize>,
         address: String,
         error: String,
     },

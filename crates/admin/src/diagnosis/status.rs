@@ -27,6 +27,9 @@ pub struct Status {
     pub budget: Option<Pools>,
     /// Whether `budget` is from a single node without the leader, and may be out of date.
     pub stale: bool,
+    /// When the nodes last applied an entry, by this machine's clock, if they know.
+    #[serde(skip)]
+    pub applied_unix_ms: Option<i64>,
     /// The newest that a node has applied. Null if no node answers.
     pub cluster_version: Option<u32>,
     /// Whether the cluster has just committed an entry.
@@ -119,6 +122,11 @@ impl From<v1::GateStatus> for Gate {
 }
 
 impl Status {
+    /// Whether `budget` has the figures of now.
+    pub fn is_current(&self) -> bool {
+        self.budget.is_some() && !self.stale && self.commits
+    }
+
     /// Returns how many voters must run.
     pub fn majority(&self) -> usize {
         self.voters / 2 + 1

@@ -95,6 +95,9 @@ impl Survey {
         let committed = committed.max().unwrap_or(0);
         let versions = answers.nodes.values().map(|a| a.status.cluster_version);
         let cluster_version = versions.max();
+        let furthest = answers.nodes.values();
+        let furthest = furthest.map(|it| (it.status.cluster_time_ms, it.applied_unix_ms));
+        let (applied_time_ms, applied_unix_ms) = furthest.max().unwrap_or_default();
         // The default addresses are only a guess: `preau run` has no node at two of them.
         let given = self.cluster.addresses();
         let is_given = |guess| given.iter().any(|it| host_port(it) == guess);
@@ -158,13 +161,20 @@ impl Survey {
             match cluster_id.is_empty() {
                 true => (None, false),
                 false => match self.own.pools("", false).await {
-                    Ok(budget) => (Some(budget.into()), false),
-                    Err(_) => (self.own.pools("", true).await.ok().map(Pools::from), true),
+                    Ok(budget) => (Some(budget), false),
+                    Err(_) => (self.own.pools("", true).await.ok(), true),
                 },
             }
         };
         let (probed, (budget, stale)) = tokio::join!(probe, budget);
         let (commits, probed) = (probed.is_some(), probed.unwrap_or_default());
+        let budget = budget.map(|mut it| {
+            // A node's clock runs on without entries, but its users may have got in since.
+            if stale || !commits {
+                it.cluster_time_ms = it.cluster_time_ms.min(applied_time_ms);
+            }
+            Pools::from(it)
+        });
         Ok(Status {
             cluster_id,
             leader_id: (leader_id != 0).then_some(leader_id),
@@ -173,6 +183,7 @@ impl Survey {
             nodes,
             budget,
             stale,
+            applied_unix_ms,
             cluster_version,
             commits,
             gates: probed.gates.into_iter().map(Into::into).collect(),
@@ -272,7 +283,9 @@ impl Survey {
                     answers.quickest.get_or_insert(began.elapsed());
                     // The node has read its clock at some moment of the call.
                     let its_time = i64::try_from(status.unix_ms).unwrap_or(i64::MAX);
+                    let ago_ms = status.applied_ago_ms;
                     round.push(Answer {
+                        applied_unix_ms: ago_ms.map(|it| call.end().saturating_sub_unsigned(it)),
                         clock_ahead_ms: its_time - its_time.clamp(*call.start(), *call.end()),
                         address,
                         status,

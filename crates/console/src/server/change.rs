@@ -8,30 +8,29 @@ use admin::output::modes::mode_name;
 use admin::output::pools::Pool;
 use admin::zone::now_s;
 use calendar::plan;
-use input::number;
 use quota::limits::{MAX_REASON_BYTES, MAX_SLOTS};
-use quota::{Edit, Layer, LivePool, Mode, Place};
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use quota::{Edit, Layer, LivePool, Mode, Place, Setting};
+use serde::{Deserialize, Serialize};
+
+use super::typed::{OutOfRange, Typed};
 
 /// Longest pause with an end: a week.
 const MAX_MINUTES: u64 = 7 * 24 * 60;
 
-/// A change of a pool or region.
+/// A change of a pool or region. The page sends its numbers as they were [`Typed`].
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Order {
+pub struct Order<N: Default = Option<u64>> {
     pool: String,
     /// A region, or `host:NAME` for a host. The whole pool if there is none.
     region: Option<String>,
-    action: Action,
+    action: Action<N>,
     /// Why, for the audit trail. Users read it during a pause.
     #[serde(default)]
     reason: String,
     /// Time after which a pause ends by itself.
-    #[serde(default, deserialize_with = "typed_slots")]
-    minutes: Option<u64>,
+    #[serde(default)]
+    minutes: N,
     /// The budget's revision that the operator has seen. 0 for any.
     #[serde(default)]
     revision: u64,
@@ -39,29 +38,35 @@ pub struct Order {
 
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Action {
+enum Action<N> {
     Pause,
     Open,
     /// Sets how many slots the pool or region may hold. `None`: no limit.
-    #[serde(deserialize_with = "typed_slots")]
-    Capacity(Option<u64>),
+    Capacity(N),
     /// Opens up to this many slots, until a reset.
-    #[serde(deserialize_with = "typed_slots")]
-    Step(Option<u64>),
+    Step(N),
     Reset,
 }
 
-/// Reads a number, or the text that the operator has typed.
-fn typed_slots<'de, D: Deserializer<'de>>(field: D) -> Result<Option<u64>, D::Error> {
-    let typed = match Value::deserialize(field)? {
-        Value::Null => return Ok(None),
-        Value::String(text) => text,
-        other => other.to_string(),
-    };
-    // Here `1.500` counts as thousands: the operator sees its effect before they confirm.
-    let slots = number::whole(&typed.replace('.', ","));
-    let why = "capacity: expected a whole number, such as 2,600,000";
-    slots.map(Some).ok_or_else(|| D::Error::custom(why))
+impl Order<Typed> {
+    /// Reads the numbers.
+    pub fn parse(self) -> Result<Order, OutOfRange> {
+        let slots = |typed: Typed| typed.read("capacity", 0..=MAX_SLOTS);
+        Ok(Order {
+            action: match self.action {
+                Action::Pause => Action::Pause,
+                Action::Open => Action::Open,
+                Action::Capacity(typed) => Action::Capacity(slots(typed)?),
+                Action::Step(typed) => Action::Step(slots(typed)?),
+                Action::Reset => Action::Reset,
+            },
+            minutes: self.minutes.read("minutes", 1..=MAX_MINUTES)?,
+            pool: self.pool,
+            region: self.region,
+            reason: self.reason,
+            revision: self.revision,
+        })
+    }
 }
 
 /// Effects of a change.
@@ -73,6 +78,13 @@ pub struct Forecast {
     mode: &'static str,
     /// Slots held above the new capacity.
     over_by: u64,
+    /// The number that the operator has given.
+    slots: Option<u64>,
+    /// The lowest limit on the place's sessions after the change, which may be another one.
+    limit: Option<u64>,
+    /// Slots without a session after the change, in the pool and in the place's host. A region gets
+    /// the rest of its share only as other regions' sessions end.
+    free: u64,
     /// The regions that the change concerns.
     regions: Vec<Effect>,
     /// The regions that keep an override of their own.
@@ -137,7 +149,24 @@ impl Order {
             None => true,
         };
         let kept = now.of_regions().filter(|_| self.region.is_none());
+        let place = Place::new(self.region.clone(), None);
+        let free = |capacity: u64, host: Option<&Place>| {
+            let is_within =
+                |name| host.is_none() || after.host_of(&Place::region(name)).as_ref() == host;
+            let within = before.regions.iter().filter(|it| is_within(&it.name));
+            capacity.saturating_sub(within.map(|it| it.in_use + it.reserved).sum())
+        };
+        let free_in_host = after.host_of(&place).and_then(|host| {
+            let capacity = after.value(Setting::HostCapacity, &host).number()?;
+            Some(free(capacity, Some(&host)))
+        });
         Ok(Forecast {
+            slots: match self.action {
+                Action::Capacity(slots) | Action::Step(slots) => slots,
+                _ => None,
+            },
+            limit: after.binding(&place, None).and_then(|it| it.value.number()),
+            free: free(after.in_force.capacity, None).min(free_in_host.unwrap_or(u64::MAX)),
             revision: live.revision,
             mode: mode_name(after.mode(&Place::default())),
             over_by: before
@@ -196,17 +225,6 @@ impl Order {
         if given > MAX_REASON_BYTES {
             return Err(Failure::usage(format!(
                 "reason: {given} bytes given, expected at most {MAX_REASON_BYTES}"
-            )));
-        }
-        if let Some(minutes) = self.minutes.filter(|it| !(1..=MAX_MINUTES).contains(it)) {
-            let why = format!("minutes: {minutes} given, expected 1 to {MAX_MINUTES}");
-            return Err(Failure::usage(why));
-        }
-        if let Action::Capacity(Some(slots)) | Action::Step(Some(slots)) = self.action
-            && slots > MAX_SLOTS
-        {
-            return Err(Failure::usage(format!(
-                "capacity: {slots} given, expected at most {MAX_SLOTS}"
             )));
         }
         Ok(())

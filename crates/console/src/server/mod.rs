@@ -11,10 +11,12 @@ mod demo;
 mod feed;
 mod lessons;
 mod marks;
+mod rights;
 mod routes;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod typed;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -36,7 +38,8 @@ const PORT: u16 = 4_500;
 /// Settings of a console.
 #[derive(Debug, Default)]
 pub struct Settings {
-    pub port: Option<u16>,
+    /// The port that the operator has chosen, after the name of its flag.
+    pub port: Option<(&'static str, u16)>,
     pub demo: Option<Demo>,
     /// An earlier [`Console::address`] to serve again, so that bookmarks keep working.
     pub last_address: Option<String>,
@@ -96,19 +99,19 @@ impl Console {
     }
 }
 
-async fn listen(port: Option<u16>, usual: u16) -> Result<TcpListener, Failure> {
+async fn listen(port: Option<(&str, u16)>, usual: u16) -> Result<TcpListener, Failure> {
     let on = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let listener = match port {
-        Some(port) => on(port).await,
+        Some((_, port)) => on(port).await,
         None => match on(usual).await {
             Err(_) => on(0).await,
             listener => listener,
         },
     };
     listener.map_err(|e| {
-        let port = port.unwrap_or(0);
+        let (flag, port) = port.unwrap_or(("the console", 0));
         Failure::operation(format!(
-            "--port: can't listen on 127.0.0.1:{port}, expected a free port: {e}"
+            "{flag}: can't listen on 127.0.0.1:{port}, expected a free port: {e}"
         ))
     })
 }

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router, middleware};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use super::access::{Access, guard};
@@ -19,6 +20,7 @@ use super::change::{Forecast, Order};
 use super::feed::Feed;
 use super::lessons::{Coming, Filter};
 use super::timeline::Lines;
+use super::typed::{OutOfRange, Typed};
 
 /// Largest request, in bytes. A change is far smaller.
 const MAX_REQUEST_BYTES: usize = 4 << 10;
@@ -32,6 +34,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("server.js", JS, include_str!("page/server.js")),
     ("dom.js", JS, include_str!("page/dom.js")),
     ("headline.js", JS, include_str!("page/headline.js")),
+    ("age.js", JS, include_str!("page/age.js")),
     ("map.js", JS, include_str!("page/map.js")),
     ("lines.js", JS, include_str!("page/lines.js")),
     ("portal.js", JS, include_str!("page/portal.js")),
@@ -54,6 +57,7 @@ struct Refused {
     error: String,
     /// Key of the page's own words for the error.
     cause: &'static str,
+    range: Option<OutOfRange>,
 }
 
 /// Whose lines to show.
@@ -77,7 +81,9 @@ pub fn router(access: Access, feed: Arc<Feed>, restriction: Restriction) -> Rout
         .route("/api/lines", get(lines))
         .route("/api/lessons", get(lessons))
         .route("/api/forecast", post(forecast))
-        .route("/api/change", post(change).layer(Extension(restriction)))
+        .route("/api/account", get(account))
+        .route("/api/change", post(change))
+        .layer(Extension(restriction))
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES))
         .layer(middleware::from_fn_with_state(access, guard))
         .with_state(feed)
@@ -94,9 +100,12 @@ fn file(name: &str) -> Response {
 }
 
 async fn picture(State(feed): State<Arc<Feed>>) -> Result<Response, Failed> {
-    let picture = feed.picture().await?.to_string();
-    let kind = [(header::CONTENT_TYPE, "application/json")];
-    Ok((kind, picture).into_response())
+    let (picture, age) = feed.picture().await?;
+    let headers = [
+        (header::CONTENT_TYPE, "application/json".into()),
+        (header::AGE, age.as_secs().to_string()),
+    ];
+    Ok((headers, picture.to_string()).into_response())
 }
 
 async fn lines(State(feed): State<Arc<Feed>>, Query(shown): Query<Shown>) -> Json<Lines> {
@@ -112,45 +121,72 @@ async fn lessons(
 
 async fn forecast(
     State(feed): State<Arc<Feed>>,
-    Json(order): Json<Order>,
+    Json(order): Json<Order<Typed>>,
 ) -> Result<Json<Forecast>, Failed> {
-    Ok(Json(order.forecast(&feed.cluster).await?))
+    Ok(Json(order.parse()?.forecast(&feed.cluster).await?))
+}
+
+/// Returns the name of the browser's account if accounts count, and refuses one that may only look.
+async fn admin(restriction: Restriction, browser: SocketAddr) -> Result<Option<String>, Failed> {
+    let Some((admins, server)) = restriction else {
+        return Ok(None);
+    };
+    let error = format!("only these accounts may make changes: {admins}");
+    match spawn_blocking(move || admins.identify(browser, server)).await {
+        Ok(Ok(account)) if account.is_admin => Ok(Some(account.name)),
+        _ => Err(Failed::new(StatusCode::FORBIDDEN, "not_admin", error)),
+    }
+}
+
+async fn account(
+    Extension(restriction): Extension<Restriction>,
+    ConnectInfo(browser): ConnectInfo<SocketAddr>,
+) -> Json<Value> {
+    Json(json!({ "is_admin": admin(restriction, browser).await.is_ok() }))
 }
 
 async fn change(
     State(feed): State<Arc<Feed>>,
     Extension(restriction): Extension<Restriction>,
     ConnectInfo(browser): ConnectInfo<SocketAddr>,
-    Json(order): Json<Order>,
+    Json(order): Json<Order<Typed>>,
 ) -> Result<Response, Failed> {
-    let mut cluster = feed.cluster.clone();
-    if let Some((admins, server)) = restriction {
-        let error = format!("only these accounts may make changes: {admins}");
-        match spawn_blocking(move || admins.identify(browser, server)).await {
-            Ok(Ok(account)) if account.is_admin => cluster = cluster.with_account(&account.name)?,
-            _ => {
-                let cause = "not_admin";
-                return Ok((StatusCode::FORBIDDEN, Json(Refused { error, cause })).into_response());
-            }
-        }
-    }
-    let changed = order.carry_out(&cluster).await?;
-    feed.expire().await;
+    let cluster = match admin(restriction, browser).await? {
+        Some(name) => feed.cluster.clone().with_account(&name)?,
+        None => feed.cluster.clone(),
+    };
+    let changed = order.parse()?.carry_out(&cluster).await?;
+    feed.expire();
     Ok(Json(changed).into_response())
 }
 
 /// A failure, as the page gets it.
-struct Failed(Failure);
+struct Failed(StatusCode, Refused);
 
-impl From<Failure> for Failed {
-    fn from(failure: Failure) -> Self {
-        Self(failure)
+impl Failed {
+    fn new(status: StatusCode, cause: &'static str, error: String) -> Self {
+        let range = None;
+        Self(
+            status,
+            Refused {
+                error,
+                cause,
+                range,
+            },
+        )
     }
 }
 
-impl IntoResponse for Failed {
-    fn into_response(self) -> Response {
-        let Self(failure) = self;
+impl From<OutOfRange> for Failed {
+    fn from(range: OutOfRange) -> Self {
+        let mut it = Self::new(StatusCode::BAD_REQUEST, "invalid", range.to_string());
+        it.1.range = Some(range);
+        it
+    }
+}
+
+impl From<Failure> for Failed {
+    fn from(failure: Failure) -> Self {
         let status = if failure.is(Reason::RevisionMismatch) {
             StatusCode::CONFLICT
         } else if failure.is_usage() {
@@ -169,7 +205,12 @@ impl IntoResponse for Failed {
         } else {
             "failed"
         };
-        let error = failure.to_string();
-        (status, Json(Refused { error, cause })).into_response()
+        Self::new(status, cause, failure.to_string())
+    }
+}
+
+impl IntoResponse for Failed {
+    fn into_response(self) -> Response {
+        (self.0, Json(self.1)).into_response()
     }
 }

@@ -12,6 +12,8 @@ const POINTS: i64 = 600;
 const SHORTEST_PART: i64 = 12;
 /// A longer time without a point is a gap, in milliseconds. The nodes have a point for each minute.
 const GAP_MS: i64 = 60_000;
+/// A line breaks between points that are further apart, in milliseconds: a minute is missing.
+const BREAK_MS: i64 = 90_000;
 
 /// Figures and events of the last hours.
 pub struct Timeline {
@@ -21,12 +23,16 @@ pub struct Timeline {
     points: Vec<Point>,
     /// When a gap among the points began: no page was open, or the console was not running.
     gap_unix_ms: Option<i64>,
+    /// Whether a poll has got no current figures since the last point.
+    is_interrupted: bool,
     pub marks: Vec<Mark>,
 }
 
 /// Figures of all pools at one time.
 struct Point {
     unix_ms: i64,
+    /// Whether the figures were unknown just before.
+    follows_outage: bool,
     pools: Vec<PoolPoint>,
 }
 
@@ -51,6 +57,8 @@ pub struct Lines {
     from_unix_ms: i64,
     until_unix_ms: i64,
     unix_ms: Vec<i64>,
+    /// Whether the figures since the point before are unknown, so that no line may join the two.
+    breaks: Vec<bool>,
     /// Capacity of the pool, or slots guaranteed to the region.
     limit: Vec<u64>,
     in_use: Vec<u64>,
@@ -64,6 +72,7 @@ impl Timeline {
             length_ms,
             points: Vec::new(),
             gap_unix_ms: Some(0),
+            is_interrupted: false,
             marks: Vec::new(),
         }
     }
@@ -85,14 +94,21 @@ impl Timeline {
         }
         if let [.., before, last] = self.points.as_slice()
             && last.unix_ms - before.unix_ms < step
+            && !(last.follows_outage || self.is_interrupted)
         {
             self.points.pop();
         }
         self.points.retain(|point| point.unix_ms >= begin);
         self.points.push(Point {
             unix_ms: now,
+            follows_outage: std::mem::take(&mut self.is_interrupted),
             pools: budget.pools.iter().map(PoolPoint::from).collect(),
         });
+    }
+
+    /// Notes that the figures of now are unknown.
+    pub fn interrupt(&mut self) {
+        self.is_interrupted = true;
     }
 
     /// Returns when a gap began that [`Timeline::fill`] has not filled yet.
@@ -105,6 +121,7 @@ impl Timeline {
         let minutes = minutes.chunk_by(|one, next| one.unix_s == next.unix_s);
         self.points.extend(minutes.map(|pools| Point {
             unix_ms: pools.first().map_or(0, |pool| pool.unix_s * 1_000),
+            follows_outage: false,
             pools: pools.iter().map(PoolPoint::from).collect(),
         }));
         self.points.sort_by_key(|point| point.unix_ms);
@@ -128,6 +145,11 @@ impl Timeline {
             };
             let is_meant = |name: &str| region.is_none_or(|region| region == name);
             let regions = pool.regions.iter().filter(|found| is_meant(&found.name));
+            let is_late = lines
+                .unix_ms
+                .last()
+                .is_some_and(|it| point.unix_ms - it > BREAK_MS);
+            lines.breaks.push(is_late || point.follows_outage);
             lines.unix_ms.push(point.unix_ms);
             lines.limit.push(match region {
                 Some(_) => regions.clone().map(|r| r.nominal).sum(),
@@ -198,6 +220,24 @@ mod tests {
             regions: vec![region],
             ..v1::PoolMinute::default()
         }
+    }
+
+    #[test]
+    fn lines_break_at_a_missing_minute_and_at_a_short_outage() {
+        let mut timeline = Timeline::new(600 * MINUTE_MS);
+        timeline.fill(&[minute(990), minute(991), minute(993)]);
+        let mut pools = Pools::from(v1::ListPoolsResponse::default());
+        pools.pools.push(Pool::new(v1::Pool::default(), 0));
+        pools.pools[0].name = "ent".into();
+        let at = |second: i64| 993 * MINUTE_MS + second * 1_000;
+        timeline.add(at(1), &pools);
+        timeline.interrupt();
+        for second in [20, 21, 22] {
+            timeline.add(at(second), &pools);
+        }
+        let lines = timeline.lines(at(22), "ent", None);
+        assert_eq!(lines.unix_ms[2..], [0, 1, 20, 22].map(at));
+        assert_eq!(lines.breaks, [false, false, true, false, true, false]);
     }
 
     #[test]

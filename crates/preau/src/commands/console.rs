@@ -41,7 +41,7 @@ struct Started {
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     let mut signals = Signals::new()?;
     let settings = preau_console::Settings {
-        port: args.port,
+        port: args.port.map(|it| ("--port", it)),
         admins: console_admins(args.restrict.as_deref())?,
         ..Default::default()
     };

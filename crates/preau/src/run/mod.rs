@@ -257,11 +257,10 @@ async fn start_console(
     data: &Data,
 ) -> Result<Console, Failure> {
     let mut settings = preau_console::Settings::default();
-    (settings.port, settings.admins) = (port, Some(admins));
+    settings.port = port.map(|it| ("--console-port", it));
+    settings.admins = Some(admins);
     settings.last_address = data.console();
-    let console = Console::start(cluster.with_timeout(Duration::from_secs(5)), settings).await;
-    let own_flag = |why: Failure| why.to_string().replacen("--port", "--console-port", 1);
-    let console = console.map_err(|why| Failure::operation(own_flag(why)))?;
+    let console = Console::start(cluster.with_timeout(Duration::from_secs(5)), settings).await?;
     data.save_console(console.address())?;
     Ok(console)
 }

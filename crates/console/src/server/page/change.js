@@ -1,4 +1,4 @@
-// The dialog in which operators pause, open and change capacity. It previews the effects before they confirm.
+// The dialog in which operators pause, open and change capacity. They can confirm only what it has previewed.
 import { create, each, get, say, set } from './dom.js';
 import { modeOf, named, wholeName } from './map.js';
 import { call } from './server.js';
@@ -10,8 +10,6 @@ const TYPING_MS = 300;
 // A step begins a little above the slots in use.
 const FIRST_STEP = 1.1;
 const CONFLICT = 409;
-// The server reads the number that the operator has typed, and answers so if it is none.
-const UNREADABLE = 422;
 
 // Opens the dialog. `kind` is one of the `actions`, `region` is null for the whole pool, and
 // `done` is called after a change.
@@ -32,10 +30,11 @@ export function openChange(kind, pool, region, done) {
     : [t.f.number(Math.floor(held * FIRST_STEP) + 1), t.stepHint(held)];
   const capacity = (isCapacity || kind === 'step') && field(t.capacityLabel, value, hint);
   const minutes = kind === 'pause' && field(t.minutesLabel, '', t.minutesHint);
-  if (capacity || minutes) set((capacity || minutes).input, 'inputmode', 'numeric');
+  const number = capacity || minutes;
+  if (number) set(number.input, 'inputmode', 'numeric');
   const reason = field(kind === 'pause' ? t.whyUsers : t.whyAudit, '', kind === 'pause' ? t.whyUsersHint : t.whyAuditHint);
   set(reason.input, 'maxlength', MAX_REASON);
-  const effects = create('div', { class: 'effects', 'aria-live': 'polite' }, create('ul', {}, create('li', {}, t.forecast)), create('table', { hidden: true }));
+  const effects = create('div', { class: 'effects', 'aria-live': 'polite' }, create('ul'), create('table', { hidden: true }));
   const error = create('p', { class: 'error', role: 'alert' });
   // The cluster's own message is in English, so it stays folded.
   const said = create('p', { lang: 'en' });
@@ -49,59 +48,80 @@ export function openChange(kind, pool, region, done) {
   if (minutes) reason.row.after(minutes.row);
   let revision = 0;
   let asked = 0;
+  // Whether the effects on the screen are those of the fields' values.
+  let isPreviewed = false;
 
-  function complain(text, message = '') {
-    say(error, text);
+  // Shows lines of effects. Without a `forecast`, they are none that the operator can confirm.
+  function preview(lines, forecast) {
+    isPreviewed = Boolean(forecast);
+    set(confirm, 'aria-disabled', String(!isPreviewed));
+    const [list, table] = effects.children;
+    effects.hidden = !lines.length;
+    each(list, [...new Set(lines)], (line) => line, () => create('li'), say);
+    const regions = capacity && !isOnePortal ? forecast?.regions ?? [] : [];
+    showTable(table, regions.filter(({ before, after }) => before !== after));
+  }
+
+  // Shows an error. `wrong` is the field that has caused it, if there is one.
+  function complain(text, wrong, message = '') {
+    say(error, wrong ? t.ofField(wrong.label, text) : text);
+    for (const it of [number, reason].filter(Boolean)) set(it.input, 'aria-invalid', it === wrong && 'true');
     say(said, message);
     detail.hidden = !message;
   }
 
-  function refuse({ status, why, message }) {
-    if (status === UNREADABLE) complain(minutes ? t.notMinutes : t.notANumber);
-    else if (status) complain(t.refused[why] ?? t.refused.failed, message);
+  function refuse({ status, why, range, message }, failed) {
+    if (range) complain(t.outOfRange(range), number);
+    else if (why === 'over_capacity') complain(t.refused[why], capacity, message);
+    else if (status) complain(t.refused[why] ?? failed, null, message);
     else complain(t.lost.join('. '));
   }
 
-  // Returns what the server needs, or null with a message if a field is wrong.
+  // Returns what the server needs. It refuses an empty text as a number, and reads null as none.
   function order() {
-    const slots = capacity && (capacity.input.value.trim() || null);
-    const isWrong = slots === null && !mayBeEmpty;
-    complain(isWrong ? t.notANumber : '');
-    if (isWrong) return null;
-    const action = capacity ? { [kind]: slots } : kind;
+    const typed = number ? number.input.value.trim() : '';
     return {
       pool: pool.name,
       region: region?.name ?? null,
-      action,
+      action: capacity ? { [kind]: typed || (mayBeEmpty ? null : '') } : kind,
       reason: reason.input.value.trim(),
-      minutes: (minutes && minutes.input.value.trim()) || null,
+      minutes: (minutes && typed) || null,
       revision,
     };
   }
 
-  async function forecast() {
-    const wanted = order();
-    if (!wanted) return;
+  // Withdraws the effects, and asks for those of the present values after a delay.
+  function forecast(delayMs = 0, complaint = '') {
     asked += 1;
     const mine = asked;
-    try {
-      const answer = await call('forecast', wanted);
-      // Only the newest answer counts.
+    preview([t.forecast]);
+    complain(complaint);
+    setTimeout(async () => {
+      // Only the newest question counts.
       if (mine !== asked) return;
-      ({ revision } = answer);
-      showEffects(effects, kind, answer, region, pool);
-    } catch (failure) {
-      if (mine === asked) refuse(failure);
-    }
+      try {
+        const answer = await call('forecast', { ...order(), reason: '' });
+        if (mine !== asked) return;
+        ({ revision } = answer);
+        preview(effectsOf(kind, answer, region, pool), answer);
+      } catch (failure) {
+        if (mine !== asked) return;
+        preview([]);
+        refuse(failure, t.noForecast);
+      }
+    }, delayMs);
   }
 
   async function submit(event) {
     event.preventDefault();
+    if (!isPreviewed) {
+      forecast();
+      return;
+    }
     const wanted = order();
-    if (!wanted) return;
     // `maxlength` counts letters, and an accented one has two bytes.
     if (!wanted.reason || new TextEncoder().encode(wanted.reason).length > MAX_REASON) {
-      complain(wanted.reason ? t.tooLong : t.required);
+      complain(wanted.reason ? t.tooLong(MAX_REASON) : t.required, reason);
       reason.input.focus();
       return;
     }
@@ -111,21 +131,21 @@ export function openChange(kind, pool, region, done) {
       dialog.close();
       done(t.done(title.textContent));
     } catch (failure) {
-      if (failure.status === CONFLICT) {
-        await forecast();
-        complain(t.changedMeanwhile);
-      } else {
-        refuse(failure);
-      }
+      if (failure.status === CONFLICT) forecast(0, t.changedMeanwhile);
+      else refuse(failure, t.unconfirmed);
     }
     confirm.disabled = false;
   }
 
-  let typing;
-  if (capacity) capacity.input.addEventListener('input', () => {
-    clearTimeout(typing);
-    typing = setTimeout(forecast, TYPING_MS);
-  });
+  if (number) {
+    number.input.addEventListener('input', () => forecast(TYPING_MS));
+    // Enter ends the number. The operator has yet to read its effects.
+    number.input.addEventListener('keydown', (event) => {
+      if (event.key !== 'Enter') return;
+      event.preventDefault();
+      reason.input.focus();
+    });
+  }
   dialog.replaceChildren(form);
   dialog.showModal();
   const [first] = dialog.querySelectorAll('input');
@@ -137,35 +157,34 @@ export function openChange(kind, pool, region, done) {
 function field(label, value, hint = '') {
   const input = create('input', { type: 'text', autocomplete: 'off' });
   input.value = value;
-  return { input, row: create('label', {}, create('span', {}, label), input, ...(hint ? [create('small', {}, hint)] : [])) };
+  return { label, input, row: create('label', {}, create('span', {}, label), input, ...(hint ? [create('small', {}, hint)] : [])) };
 }
 
-function showEffects(effects, kind, { regions, over_by: overBy, mode, kept }, region, pool) {
-  const [list, table] = effects.children;
+// Returns the effects of a change, in sentences.
+function effectsOf(kind, forecast, region, pool) {
+  const { regions, over_by: overBy, mode, kept, slots, limit, free } = forecast;
   // A change of one region gives slots to others, or takes them.
   const meant = region ? regions.filter(({ name }) => (region.regions ?? [region.name]).includes(name)) : regions;
   const sum = (value) => meant.reduce((sum, effect) => sum + value(effect), 0);
   const [inUse, people] = [sum((effect) => effect.in_use), sum((effect) => effect.waiting)];
-  let lines;
-  if (kind === 'pause') {
-    lines = t.pauseEffect(inUse, people);
-  } else if (kind !== 'capacity') {
-    const room = (effect) => Math.max(0, Math.min(effect.waiting, effect.after - effect.in_use));
-    const opens = mode === 'open' && meant.some((effect) => effect.mode === 'open');
-    lines = opens ? t.openEffect(people, sum(room)) : [];
-    if (kind === 'reset') lines.unshift(t.resetEffect);
-    if (kept.length) lines.push(t.kept(t.where(kept.map(named))));
-    // The stricter mode of a pool and its region counts.
-    if (mode !== 'open') lines.push(t.stillStopped(wholeName(pool), mode));
-    const stopped = meant.filter((effect) => effect.mode !== 'open');
-    if (stopped.length) lines.push(t.stillStopped(t.where(stopped.map(({ name }) => named(name))), stopped[0].mode));
-  } else {
-    const changed = regions.filter(({ before, after }) => before !== after);
-    const more = changed.filter(({ before, after }) => after > before).length;
-    lines = t.capacityEffect(more, changed.length - more, overBy);
-    showTable(table, isOnePortal ? [] : changed);
+  if (kind === 'pause') return t.pauseEffect(inUse, people);
+  const lower = limit !== null && limit < (slots ?? 0) ? [t.lowerLimit(limit, slots)] : [];
+  if (kind === 'capacity') {
+    const count = (has) => regions.filter(({ before, after }) => has(after - before)).length;
+    return [...lower, ...t.capacityEffect(count((more) => more > 0), count((more) => more < 0), overBy)];
   }
-  each(list, [...new Set(lines)], (line) => line, () => create('li'), say);
+  const lines = { reset: [t.resetEffect], step: [t.stepEffect(slots), ...lower], open: [] }[kind];
+  const stopped = meant.filter((effect) => effect.mode !== 'open');
+  if (mode === 'open' && stopped.length < meant.length) {
+    const room = (effect) => Math.max(0, Math.min(effect.waiting, effect.after - effect.in_use));
+    const isFull = limit !== null && inUse >= limit;
+    lines.push(...(isFull ? [t.staysFull(inUse, limit)] : t.openEffect(people, Math.min(sum(room), free))));
+  }
+  if (kept.length) lines.push(t.kept(t.where(kept.map(named))));
+  // The stricter mode of a pool and its region counts.
+  if (mode !== 'open') lines.push(t.stillStopped(wholeName(pool), mode));
+  if (stopped.length) lines.push(t.stillStopped(t.where(stopped.map(({ name }) => named(name))), stopped[0].mode));
+  return lines;
 }
 
 function showTable(table, changed) {

@@ -6,6 +6,7 @@ import { isOnePortal, t } from './texts/index.js';
 // How urgent each kind of problem is. Its colour, its sign and the words all say so.
 export const LEVELS = {
   unreachable: 'bad', no_cluster: 'bad', no_majority: 'bad', no_leader: 'bad', lost: 'bad', noSecret: 'bad',
+  no_news: 'busy',
   slow_portals: 'busy', full: 'busy', node_down: 'busy', node_behind: 'busy', certificate_expires: 'busy',
   no_commit: 'bad', gate_silent: 'bad', gates_missing: 'bad', state_differs: 'bad',
   slots_stuck: 'busy', node_moved: 'busy', node_cut_off: 'busy', node_stalled: 'busy',
@@ -108,8 +109,8 @@ function atDemoPortal(problem, { speed }) {
   return { ...problem, regions, place: DEMO_PORTAL.name };
 }
 
-// Shows problems, the first one large. `extra` is more advice for it. Regions of another pool than `shown` need its name.
-export function showProblems(problems, extra = '', shown = '') {
+// Shows problems, the first one large. Regions of another pool than `shown` need its name.
+export function showProblems(problems, shown = '') {
   const all = problems.length ? problems : [{ kind: 'fine' }];
   const worded = all.map((problem) => {
     const words = t[problem.kind];
@@ -126,7 +127,7 @@ export function showProblems(problems, extra = '', shown = '') {
   set(get('headline'), 'class', worst.level);
   set(get('worst'), 'data-sign', SIGNS[worst.level]);
   say(get('worst'), worst.title);
-  advise(get('advice'), [worst.advice, extra].filter(Boolean).join(' '), worst.command);
+  advise(get('advice'), worst.advice, worst.command);
   const make = () => create('li', {}, create('strong'), create('span'));
   each(get('others'), others, (_, at) => at, make, (item, problem) => {
     const { title, advice, command, level } = problem;
@@ -176,7 +177,7 @@ export function showGates(gates, releases) {
   });
 }
 
-export function showNodes({ nodes, cluster_version, holdbacks }) {
+export function showNodes({ nodes, cluster_version, holdbacks, commits }) {
   const reasons = holdbacks.map(t.holdback);
   say(get('version'), cluster_version ? t.clusterVersion(cluster_version, reasons) : '');
   const table = get('nodes');
@@ -185,7 +186,8 @@ export function showNodes({ nodes, cluster_version, holdbacks }) {
   each(table.tHead.rows[0], t.columns, (text) => text, () => create('th', { scope: 'col' }), say);
   const row = () => create('tr', {}, create('th', { scope: 'row' }), ...t.columns.slice(1).map(() => create('td')));
   each(table.tBodies[0], nodes, (node) => node.address, row, (cells, node) => {
-    const lag = node.lag > FEW_ENTRIES ? t.lag(node.lag) : t.upToDate;
+    // Without a majority, a silent node may have entries that all the others lack.
+    const lag = node.lag > FEW_ENTRIES ? t.lag(node.lag) : commits ? t.upToDate : '–';
     const role = t.roles[node.reachable || node.other_cluster ? node.role : 'unreachable'] ?? node.role;
     const values = [node.node_id ?? node.address, role, ...(node.reachable ? [lag, node.version, t.f.megabytes(node.disk_bytes)] : ['', '', ''])];
     set(cells, 'class', node.reachable ? null : 'bad');

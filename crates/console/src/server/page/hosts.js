@@ -1,6 +1,5 @@
 // @ts-check
 // The hosts of a pool: how full each is, and the buttons that pause, limit and open it.
-import { actions } from './change.js';
 import { create, each, get, say, set } from './dom.js';
 import { HOST, named } from './map.js';
 import { t } from './texts/index.js';
@@ -25,9 +24,10 @@ const asPlace = (pool, host) => ({
 /**
  * Shows a pool's hosts. `act` gets the kind of an action, and a host's name.
  * @param {Pool} pool
+ * @param {(pool: Pool, place: object) => string[]} actions returns those that a place offers
  * @param {(kind: string, host: string) => void} act
  */
-export function showHosts(pool, act) {
+export function showHosts(pool, actions, act) {
   set(get('hosting'), 'hidden', !pool.hosts.length);
   say(get('hosts-title'), t.hosts);
   const make = () => create('li', {}, create('h3'), create('p'), create('div', { role: 'group' }));

@@ -1,5 +1,6 @@
 // @ts-check
 // The lessons and other bookings of the coming week, with a filter by name.
+import { ageText, markStale } from './age.js';
 import { create, each, get, say, set } from './dom.js';
 import { named } from './map.js';
 import { call } from './server.js';
@@ -7,7 +8,7 @@ import { language, t } from './texts/index.js';
 
 /**
  * @typedef {{ region: string, zone: string, name: string, begins_unix_s: number, seats: number }} Lesson
- * @typedef {{ first: Lesson[], count: number }} Coming
+ * @typedef {{ first: Lesson[], count: number, query?: string, madeMs: number }} Coming
  */
 
 // A country has a hundred thousand, and they seldom change.
@@ -18,7 +19,9 @@ const field = /** @type {HTMLInputElement} */ (get('lesson-name'));
 let place = { pool: '', region: '' };
 let asked = { query: '', atMs: 0 };
 /** @type {Coming} */
-let coming = { first: [], count: 0 };
+let coming = { first: [], count: 0, madeMs: 0 };
+let isCurrent = true;
+let hasFailed = false;
 let typing = 0;
 
 field.addEventListener('input', () => {
@@ -26,9 +29,12 @@ field.addEventListener('input', () => {
   typing = setTimeout(read, TYPING_MS);
 });
 
-/** @type {(pool: string, region: string | undefined) => void} */
-export function showLessons(pool, region) {
+/** @type {(pool: string, region: string | undefined, nodesAnswer: boolean) => void} */
+export function showLessons(pool, region, nodesAnswer) {
   place = { pool, region: region ?? '' };
+  // After an outage, the list is read at once.
+  if (nodesAnswer && !isCurrent) asked.atMs = 0;
+  isCurrent = nodesAnswer;
   read();
   draw();
 }
@@ -38,18 +44,23 @@ async function read() {
   const query = new URLSearchParams(given).toString();
   if (query === asked.query && Date.now() - asked.atMs < READ_EVERY_MS) return;
   asked = { query, atMs: Date.now() };
-  const answer = await call(`lessons?${query}`).catch(() => coming);
+  const answer = await call(`lessons?${query}`).catch(() => null);
   if (query !== asked.query) return;
-  coming = answer;
+  hasFailed = !answer;
+  if (answer) coming = { ...answer, query };
   draw();
 }
 
 function draw() {
-  const { first, count } = coming;
-  set(get('booked'), 'hidden', !count && !field.value);
+  // The list of another region or filter must not stand in for this one.
+  const isUnknown = hasFailed && coming.query !== asked.query;
+  const { first, count } = isUnknown ? { first: [], count: 0 } : coming;
+  const isStale = count > 0 && (hasFailed || !isCurrent);
+  set(get('booked'), 'hidden', !coming.count && !field.value);
+  markStale('booked', isStale ? ageText(coming.madeMs, Date.now()) : '');
   say(get('lessons-title'), t.lessons);
   say(get('lesson-label'), t.lessonFilter);
-  say(get('lessons-count'), t.lessonCount(first.length, count));
+  say(get('lessons-count'), isUnknown ? t.lessonsUnknown : t.lessonCount(first.length, count));
   const table = /** @type {HTMLTableElement} */ (get('lessons'));
   set(table, 'hidden', !count);
   [...table.rows[0].cells].forEach((cell, at) => say(cell, t.lessonColumns[at]));

@@ -63,9 +63,11 @@ export function showLines(lines, marks, isRegion, clock) {
     const point = (value, at) => [part(lines.unix_ms[at]) * WIDTH, HEIGHT * (1 - value / top)];
     const points = values.map(point);
     const [area, , line, limit] = svg.children;
-    set(line, 'd', path(points));
-    set(area, 'd', points.length ? `${path(points)}L${points.at(-1)[0].toFixed(1)} ${HEIGHT}L${points[0][0].toFixed(1)} ${HEIGHT}z` : '');
-    set(limit, 'd', path(limits.map((slots, at) => t.f.hasLimit(slots) && point(slots, at))));
+    const filled = (run) => `${path([...run, [run.at(-1)[0], HEIGHT], [run[0][0], HEIGHT]])}z`;
+    const levels = limits.map((slots, at) => t.f.hasLimit(slots) && point(slots, at));
+    set(line, 'd', runs(points, lines.breaks).map(path).join(''));
+    set(area, 'd', runs(points, lines.breaks).map(filled).join(''));
+    set(limit, 'd', runs(levels, lines.breaks).map(path).join(''));
   }
   showAxis(root.children[PLOTS.length], lines, part, clock);
   showMarks(root.children[PLOTS.length + 1], marks.filter(({ unix_ms: at }) => at >= lines.from_unix_ms).slice(-MAX_MARKS), part, clock);
@@ -105,6 +107,13 @@ const path = (points) => points
   .map((point, at) => point && `${points[at - 1] ? 'L' : 'M'}${point.map((n) => n.toFixed(1))}`)
   .filter(Boolean)
   .join('');
+
+// Splits points where the figures between them are unknown.
+function runs(points, breaks) {
+  const all = [];
+  points.forEach((point, at) => (at && !breaks[at] ? all.at(-1).push(point) : all.push([point])));
+  return all;
+}
 
 function nearest(times, wanted) {
   let best = -1;

@@ -1,4 +1,5 @@
 // Polls the server and shows what it says.
+import { ageText, leasesText, markStale } from './age.js';
 import { actions, openChange } from './change.js';
 import { create, each, get, say, set, style } from './dom.js';
 import { DEMO_PORTAL, problemsOf, showGates, showNodes, showProblems } from './headline.js';
@@ -14,6 +15,10 @@ import { showWeek } from './week.js';
 const POLL_MS = 1_000;
 // A tab in the background only keeps its title up to date.
 const HIDDEN_POLL_MS = 10_000;
+// The server answers within a second, however slow the nodes are.
+const OVERDUE_MS = 2_500;
+// A poll of the nodes takes less, even over a slow link or with one of them frozen.
+const OLD_MS = 10_000;
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
@@ -21,11 +26,19 @@ let picture = null;
 let lines = null;
 // The pool and region that the page shows. The largest pool comes first, and the whole pool before its regions.
 let shown = { pool: null, region: null };
-let isLost = false;
+// Why the server sends no picture, as a kind of problem.
+let loss = null;
+// Whether the browser's account may make changes, once the server has said it.
+let account = null;
+let shownMs = 0;
 
 const pools = () => picture?.budget?.pools ?? [];
 const shownPool = () => pools().find(({ name }) => name === shown.pool)
   ?? pools().reduce((largest, pool) => (largest && largest.capacity >= pool.capacity ? largest : pool), null);
+// The server's time of now.
+const now = () => picture.unix_ms + Date.now() - picture.madeMs;
+const isOld = () => now() - picture.unix_ms > OLD_MS;
+const isCurrent = () => picture.is_current && !loss && !isOld();
 const isDemoPortal = (pool) => Boolean(picture.demo) && pool === DEMO_PORTAL.pool;
 
 // Returns the function that turns a server's time into the shown one. In the demo, that is the simulated time in Paris.
@@ -43,8 +56,8 @@ function clockOf(demo) {
 
 function show() {
   if (!picture) return;
+  shownMs = Date.now();
   const clock = clockOf(picture.demo);
-  const time = t.f.time(clock(picture.unix_ms));
   const { demo } = picture;
   setSpeed(demo?.speed ?? 1);
   const isAlone = pools().length === 1 && pools()[0].regions.length === 1;
@@ -56,10 +69,9 @@ function show() {
   const cluster = picture.cluster_id.replace(/-[^-]*$/, '');
   say(get('cluster'), cluster === 'preau' ? 'Préau' : `Préau ${cluster}`);
   const isSpedUp = demo && !isDemoPortal(shown.pool);
-  say(get('clock'), isSpedUp ? time : t.f.time(picture.unix_ms));
+  say(get('clock'), t.f.time(isSpedUp ? clock(now()) : now()));
   get('demo').hidden = !isSpedUp;
   say(get('demo'), demo ? t.demo(demo.speed, demo.scale) : '');
-  const stale = picture.fresh_unix_ms ? t.stale(t.f.time(clock(picture.fresh_unix_ms))) : '';
   const pool = shownPool();
   const problems = problemsOf(picture, pools());
   // A lone observer makes a pause or a limit meaningless, so it comes first but for a fault.
@@ -67,14 +79,15 @@ function show() {
   const observer = isOnePortal && picture.gates.every((it) => it.silent) ? observing[0] : undefined;
   const faults = picture.reports.filter((it) => it.urgent).length;
   problems.splice(observer ? faults : problems.length, 0, ...observing);
+  if (!problems.length && !picture.is_current) problems.push({ kind: 'no_news' });
   // Without a front-end, nothing shows that users can get in.
   if (!problems.length && pools().every(({ leases }) => !leases)) {
     problems.push({ kind: pools().length ? 'no_gates' : 'no_budget' });
   }
   if (!problems.length && !picture.is_checked) problems.push({ kind: 'not_checked' });
-  if (isLost) showProblems([{ kind: 'lost' }], stale);
-  else showProblems(problems, picture.stale ? stale : '', pool?.name);
-  set(document.body, 'class', isLost || picture.stale ? 'stale' : null);
+  if (loss || isOld()) showProblems([{ kind: loss ?? 'no_news' }]);
+  else showProblems(problems, pool?.name);
+  showAges();
   showNodes(picture);
   const labels = pools().map((it) => (isDemoPortal(it.name) ? DEMO_PORTAL.name : wholeName(it)));
   // The headline says it if a lone portal's only node or gate fails.
@@ -92,15 +105,34 @@ function show() {
   showPools(pool, demo ? labels : pools().map(({ name }) => name));
   const poolClock = isDemoPortal(pool.name) ? clockOf(null) : clock;
   setSpeed(poolClock.speed);
-  if (isOnePortal) showPortal(pool, observer, problems.some((it) => it.kind === 'portal_fails'));
+  if (isOnePortal) showPortal(pool, observer, problems.some((it) => it.kind === 'portal_fails'), isCurrent());
   const region = pool.regions.find(({ name }) => name === shown.region);
   const short = picture.limits.filter((it) => it.pool === pool.name && it.shortage);
   showMap(pool, short, region?.name ?? null, (name) => select(pool.name, name));
   showPlace(pool, region, poolClock);
-  showHosts(pool, (kind, host) => act(kind, hostPlace(shownPool(), host)));
+  showHosts(pool, offered, (kind, host) => act(kind, hostPlace(shownPool(), host)));
   showWeek(picture.weeks.find((week) => week.pool === pool.name), region?.name);
-  showLessons(pool.name, region?.name);
+  showLessons(pool.name, region?.name, isCurrent());
 }
+
+function showAges() {
+  const age = ageText(picture.figures_unix_ms, now());
+  say(get('age'), picture.budget ? age : '');
+  say(get('leases'), leasesText(picture, now()));
+  for (const id of ['country', 'portal', 'place', 'hosting', 'week', 'gateways']) {
+    markStale(id, isCurrent() ? '' : age);
+  }
+  // Each node describes itself, also without a majority.
+  markStale('servers', loss || isOld() ? ageText(picture.unix_ms, now()) : '');
+}
+
+// Whether the account and the console's role may change a region or host, or else the whole pool.
+const mayChange = (pool, place) => Boolean(account?.is_admin
+  && picture.rights.find((it) => it.pool === pool.name)?.places.includes(place?.name ?? null));
+
+// Returns the actions that can succeed on a place now.
+const offered = (pool, place) =>
+  (mayChange(pool, place) && picture.commits && !loss ? actions(pool, place) : []);
 
 function showPools(chosen, labels) {
   say(get('country-title'), t.regions);
@@ -116,19 +148,19 @@ function showPools(chosen, labels) {
 function showPlace(pool, region, clock) {
   const name = region ? named(region.name) : wholeName(pool);
   say(get('place-title'), name);
-  const queues = (region ? [region] : pool.regions).flatMap(openQueues).filter((queue) => queue.waiting && queue.wait_p90_s !== null);
-  const most = queues.reduce((most, queue) => (most && most.waiting >= queue.waiting ? most : queue), null);
   say(get('place-text'), [
     region?.borrowed && t.borrowsText(region.borrowed),
     region?.lent && t.lendsText(region.lent),
     ...limitsOf(pool, isOnePortal ? pool.regions[0] : region),
     ...classModes(pool, region),
-    (region || isOnePortal) && most && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s)),
-    overrideEnds(pool, region, clock) || (!isOnePortal && nextEvent(pool, region, clock)),
+    // Old figures promise nothing, and without a majority the calendar stands still.
+    isCurrent() && estimate(pool, isOnePortal ? pool.regions[0] : region),
+    isCurrent() && (overrideEnds(pool, region, clock) || (!isOnePortal && nextEvent(pool, region, clock))),
+    account && picture.is_checked && !mayChange(pool, actedOn(pool)) && t.onlyLooks,
   ].filter(Boolean).join(' '));
   // After a change, a button has another meaning and stays the same element, so that it keeps the keyboard's focus.
   const make = () => create('button', { type: 'button', click: ({ target }) => act(target.dataset.kind) });
-  each(get('actions'), actions(pool, actedOn(pool)), (_, at) => at, make, (button, kind) => {
+  each(get('actions'), offered(pool, actedOn(pool)), (_, at) => at, make, (button, kind) => {
     set(button, 'data-kind', kind);
     say(button, t[kind]);
   });
@@ -142,6 +174,15 @@ function showPlace(pool, region, clock) {
   const words = (mark) => (isStart(mark) ? { [language]: t.started } : mark.words.local);
   const worded = isOnePortal ? marks.map((mark) => ({ ...mark, words: words(mark) })) : marks;
   showLines(lines, worded, Boolean(region), clock);
+}
+
+// The wait in a region's longest queue. The forecast assumes that users get in and reach a portal.
+function estimate(pool, region) {
+  const isStuck = ({ code, ...of }) => of.pool === pool.name && of.region === region.name
+    && ['no_admission', 'portal_fails'].includes(code);
+  if (!region || picture.reports.some(isStuck)) return '';
+  const most = openQueues(region).reduce((most, it) => (most?.waiting >= it.waiting ? most : it), null);
+  return most?.waiting && most.wait_p90_s !== null && t.estimate(t.f.range(most.wait_p50_s, most.wait_p90_s));
 }
 
 // A region's shortage, its unlent slots and its rate. For the pool, the sum of the bookings.
@@ -199,17 +240,18 @@ function nextEvent(pool, region, clock) {
 }
 
 // Returns the region that an action is for. A lone portal has no map to choose its region on, so
-// actions go to the region while it has a mode or limit of its own.
-function actedOn({ regions, overrides }) {
+// actions go to the region while it has a mode or limit of its own, or if only it may be changed.
+function actedOn(pool) {
+  const { regions, overrides } = pool;
   // `--everyone` overrides the region too, but only a reset of the pool ends it.
   const isRegional = overrides.length > 0 && overrides.every((it) => it.region);
-  const isSet = (region) => region.mode !== 'open' || isRegional;
+  const isSet = (region) => region.mode !== 'open' || isRegional || !mayChange(pool);
   return regions.find(isOnePortal ? isSet : ({ name }) => name === shown.region);
 }
 
 function act(kind, host) {
   const pool = shownPool();
-  const region = isOnePortal && kind === 'capacity' ? undefined : actedOn(pool);
+  const region = isOnePortal && kind === 'capacity' && mayChange(pool) ? undefined : actedOn(pool);
   openChange(kind, pool, host ?? region, (text) => {
     say(get('news'), text);
     poll();
@@ -223,35 +265,50 @@ function select(pool, region) {
   // On narrow screens, the map fills the window.
   const place = get('place');
   if (place.getBoundingClientRect().top > window.innerHeight / 2) place.scrollIntoView();
-  // If the server has stopped, the next poll says so.
-  pollLines().catch(() => {});
+  pollLines();
 }
+
+// The lines that the page waits for. They can take long, and the picture must not wait for them.
+const awaited = new Set();
 
 async function pollLines() {
   const pool = shownPool();
   if (!pool) return;
   const { region } = shown;
   const query = new URLSearchParams({ pool: pool.name, ...(region && { region }) });
-  const answer = await call(`lines?${query}`);
-  if (shownPool()?.name !== pool.name || shown.region !== region) return;
+  const path = `lines?${query}`;
+  if (awaited.has(path)) return;
+  awaited.add(path);
+  // If the server has stopped, the next poll says so.
+  const answer = await call(path).catch(() => null);
+  awaited.delete(path);
+  if (!answer || shownPool()?.name !== pool.name || shown.region !== region) return;
   lines = answer;
   show();
+}
+
+function lose(kind) {
+  loss = kind;
+  if (picture) show(); else showProblems([{ kind }]);
 }
 
 let timer;
 async function poll() {
   clearTimeout(timer);
+  // The server has to ask the nodes for its first picture, however long that takes.
+  const overdue = picture && setTimeout(lose, OVERDUE_MS, 'lost');
   try {
+    account ??= await call('account');
     picture = await call('picture');
-    isLost = false;
+    loss = null;
     show();
-    await pollLines();
+    pollLines();
   } catch (failure) {
-    if (failure.status === 401) showProblems([{ kind: 'noSecret' }]);
-    else if (picture) { isLost = true; show(); } else showProblems([{ kind: 'lost' }]);
+    lose(failure.status === 401 ? 'noSecret' : 'lost');
   }
+  clearTimeout(overdue);
   clearTimeout(timer);
-  timer = setTimeout(poll, document.hidden ? HIDDEN_POLL_MS : POLL_MS);
+  timer = setTimeout(poll, document.hidden && !(picture && isOld()) ? HIDDEN_POLL_MS : POLL_MS);
 }
 
 function showLanguages() {
@@ -264,6 +321,8 @@ choose();
 showLanguages();
 if (hasSecret()) {
   poll();
+  // Ages count on while no answer comes.
+  setInterval(() => { if (!document.hidden && Date.now() - shownMs > POLL_MS) show(); }, POLL_MS);
   document.addEventListener('visibilitychange', () => { if (!document.hidden) poll(); });
 } else {
   showProblems([{ kind: 'noSecret' }]);

@@ -25,13 +25,14 @@ let seen = { answers: 0, slow: 0, at: 0 };
  * @param {Pool} pool
  * @param {Observer | undefined} observer
  * @param {boolean} fails whether the portal is down
+ * @param {boolean} isCurrent whether the figures are those of now
  */
-export function showPortal({ capacity, regions: [region] }, observer, fails) {
+export function showPortal({ capacity, regions: [region] }, observer, fails, isCurrent) {
   const most = Math.min(capacity, region.ceiling ?? capacity);
   const cards = observer ? observed(observer) : enforced(region, most);
-  cards.push(fails ? t.cards.down : speed(observer ?? region.portal));
+  if (isCurrent) cards.push(fails ? t.cards.down : speed(observer ?? region.portal));
   const make = () => create('div', {}, create('dt'), create('dd'), create('dd'));
-  say(get('portal-title'), t.cards.title);
+  say(get('portal-title'), isCurrent ? t.cards.title : t.cards.lastTitle);
   each(get('cards'), cards, (/** @type {Card} */ [title]) => title, make, showCard);
 }
 

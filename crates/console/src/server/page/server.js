@@ -13,7 +13,8 @@ window.addEventListener('hashchange', () => location.reload());
 export const hasSecret = () => sessionStorage.getItem(SECRET) !== null;
 
 // Returns the server's answer. An error has its `status`: 0 if no server answers.
-// It also has `why` if the server names a cause.
+// It also has `why` if the server names a cause, and `range` for a field with a wrong number.
+// An answer has `madeMs`: when the server made it, by this machine's clock.
 export async function call(path, body) {
   const headers = { authorization: `Bearer ${sessionStorage.getItem(SECRET)}` };
   const request = { headers, signal: AbortSignal.timeout(20_000) };
@@ -28,9 +29,11 @@ export async function call(path, body) {
   } catch (cause) {
     throw Object.assign(new Error('no answer', { cause }), { status: 0 });
   }
-  if (response.ok) return response.json();
+  const madeMs = Date.now() - Number(response.headers.get('age')) * 1_000;
+  if (response.ok) return { ...await response.json(), madeMs };
   const text = await response.text();
   let refused = { error: text };
   try { refused = JSON.parse(text); } catch { /* Refusals are plain text. */ }
-  throw Object.assign(new Error(refused.error), { status: response.status, why: refused.cause });
+  const { error, cause: why, range } = refused;
+  throw Object.assign(new Error(error), { status: response.status, why, range });
 }

@@ -60,10 +60,19 @@ export const texts = (f) => {
     ],
     lost: [
       'La console ne répond plus',
-      'Relancez la commande preau console, puis ouvrez la nouvelle adresse. '
-        + 'Les nœuds et les portails continuent sans elle.',
+      'Si cela dure, relancez la commande preau console, puis ouvrez la nouvelle adresse. '
+        + 'Les nœuds et les portails n’ont pas besoin d’elle.',
     ],
-    stale: (time) => `État de ${time}. Il a pu changer depuis.`,
+    no_news: ['Pas de chiffres récents', 'Les nœuds tardent à répondre. La console continue de les interroger.'],
+    age: (time, seconds) => `Chiffres de ${time}, il y a ${f.real(seconds)}`,
+    ageUnknown: 'Chiffres d’une heure inconnue',
+    stale: (age) => `Périmé. ${age}.`,
+    leasesEnd: (time, seconds) =>
+      `Sans les nœuds, les sessions commencent à se terminer à ${time}, dans ${f.real(seconds)}.`,
+    leasesEnded: (time) =>
+      `Sans les nœuds, les sessions se terminent depuis ${time}. Seules les réserves restent.`,
+    leasesLast: (seconds) =>
+      `Sans les nœuds, les sessions commencent à se terminer ${f.real(seconds)} après le début de la panne.`,
 
     // Ce qui ne va pas : [en une phrase, quoi faire ou savoir].
     fine: ['Tout va bien : personne n’attend', ''],
@@ -72,20 +81,19 @@ export const texts = (f) => {
       'Vérifiez votre réseau et l’option --nodes. La commande preau status donne le détail.',
     ],
     no_cluster: () => ['Les nœuds ne forment pas encore de cluster', ''],
-    no_majority: ({ answering, voters, needed, lease_s }) => [
+    no_majority: ({ answering, voters, needed }) => [
       `PAS DE MAJORITÉ : ${answering} ${
         answering > 1 ? 'nœuds répondent' : 'nœud répond'} sur ${voters}, il en faut ${needed}`,
-      `Démarrez les autres, ou réparez leur réseau. `
-        + `D’ici là, les portails continuent avec leurs places${
-          lease_s ? `, pendant ${f.real(lease_s)}` : ''}.`,
+      'Démarrez les autres, ou réparez leur réseau. '
+        + 'D’ici là, aucun portail n’obtient de nouvelles places, et aucun changement n’est possible.',
     ],
     no_leader: () => [
       'PAS DE NŒUD PRINCIPAL : les nœuds en élisent un',
-      'Cela prend quelques secondes. Les portails continuent.',
+      'Cela prend quelques secondes. Si cela dure, vérifiez le réseau entre les nœuds.',
     ],
     node_down: ({ node, left }) => [
       `Le nœud ${node} ne répond pas`,
-      left
+      left === null ? '' : left
         ? `Tout continue. ${
           f.count(left, 'autre nœud peut', 'autres nœuds peuvent')} encore tomber en panne.`
         : 'Tout continue, mais une panne de plus arrêterait le partage. Redémarrez-le vite.',
@@ -337,6 +345,7 @@ export const texts = (f) => {
     lessons: 'Cours et réservations de la semaine à venir',
     lessonFilter: 'Filtrer par nom',
     lessonCount: (shown, all) => (shown < all ? `Les ${shown} premiers sur ${f.number(all)}.` : `${f.number(all)} en tout.`),
+    lessonsUnknown: 'Les nœuds n’ont pas envoyé cette liste.',
     lessonColumns: ['Début, heure locale', 'Nom', 'Région', 'Places'],
     inZone: (names, zone) => `${names} (fuseau ${zone})`,
     noChange: 'aucun changement',
@@ -360,19 +369,25 @@ export const texts = (f) => {
     lag: (n) => f.count(n, 'entrée', 'entrées'),
 
     // Les actions.
+    onlyLooks: 'Ici, vous pouvez consulter, mais pas modifier.',
     pause: 'Mettre en pause',
     open: 'Rouvrir',
     capacity: 'Changer la capacité',
     step: 'Rouvrir par paliers',
     stepTitle: (where) => `Rouvrir par paliers : ${where}`,
     stepHint: (held) => `En service : ${slots(held)}. Augmentez ce nombre de temps en temps.`,
+    stepEffect: (most) =>
+      `La limite est de ${sessions(most)} à la fois, jusqu’au palier suivant ou au retour à la normale.`,
+    lowerLimit: (limit, given) =>
+      `Attention, une limite plus basse ne permet que ${sessions(limit)}, et non ${f.number(given)}.`,
+    staysFull: (inUse, limit) => `Personne n’entre pour l’instant : ${
+      f.count(inUse, 'session est ouverte', 'sessions sont ouvertes')}, pour une limite de ${f.number(limit)}.`,
     reset: 'Revenir à la normale',
     resetTitle: (where) => `Revenir à la normale : ${where}`,
     resetEffect: 'Les limites et les horaires habituels s’appliquent de nouveau.',
     kept: (where) => `${where} : la pause ou la limite reste. Choisissez la région pour la lever.`,
     minutesLabel: 'Durée, en minutes',
     minutesHint: 'Vide : jusqu’à ce que vous rouvriez.',
-    notMinutes: 'Écrivez les minutes en nombre entier, par exemple 20.',
     cancel: 'Annuler',
     forecast: 'Calcul de ce qui va changer…',
     pauseTitle: (where) => `Mettre en pause : ${where}`,
@@ -384,7 +399,7 @@ export const texts = (f) => {
       `${sessions(inUse)} ${inUse > 1 ? 'ouvertes continuent' : 'ouverte continue'}.`,
     ],
     openEffect: (waiting, enter) => [
-      'Les entrées reprennent, dans l’ordre de la file.',
+      'On entre dans l’ordre de la file, tant qu’il y a de la place.',
       waiting ? `${wait(waiting)} : il y a maintenant de la place pour ${people(enter)}.` : 'Personne n’attend.',
     ],
     stillStopped: (where, mode) => `Attention, ${where} : toujours ${modes[mode]}.`,
@@ -402,7 +417,9 @@ export const texts = (f) => {
     emptyHint: 'Vide : sans limite.',
     capacityHint: (nominal) => `En dessous de ${f.number(nominal)}, c’est une limite d’urgence.`,
     limitStays: 'La limite d’urgence reste jusqu’au retour à la normale.',
-    notANumber: 'Écrivez un nombre entier, par exemple 2 600 000.',
+    ofField: (label, text) => `« ${label} » : ${text}`,
+    outOfRange: ({ given, least, most }) =>
+      `${given && `« ${given} » ne convient pas. `}Écrivez un nombre entier de ${f.number(least)} à ${f.number(most)}.`,
     effectColumns: ['Région', 'Maintenant', 'Ensuite'],
     whyUsers: 'Message aux personnes qui attendent',
     whyUsersHint: 'Elles le lisent sur leur page. Le journal des changements le garde aussi.',
@@ -413,10 +430,11 @@ export const texts = (f) => {
       not_admin: 'Votre compte ne peut que consulter. Demandez à un administrateur.',
       over_capacity: 'Les parts garanties ou les réserves dépasseraient la capacité.',
       invalid: 'Ce changement est impossible. Vérifiez les valeurs, puis réessayez.',
-      failed: 'Les nœuds n’ont pas confirmé. Vérifiez l’état affiché avant de réessayer.',
     },
+    noForecast: 'Les nœuds n’ont pas dit ce qui changerait. Rien n’a changé. Réessayez.',
+    unconfirmed: 'Les nœuds n’ont pas confirmé. Vérifiez l’état affiché avant de réessayer.',
     detail: 'Détail technique, en anglais',
-    tooLong: 'Ce texte est trop long. Raccourcissez-le.',
+    tooLong: (most) => `Ce texte est trop long. Écrivez au plus ${most} lettres ; une lettre accentuée compte double.`,
     required: 'Écrivez une phrase.',
     changedMeanwhile: 'Quelqu’un d’autre vient de changer quelque chose. Relisez les effets, puis confirmez.',
     done: (what) => `C’est fait. ${what}`,

@@ -61,6 +61,10 @@ function formats(locale) {
     hasLimit: (slots) => slots !== null && slots < NO_LIMIT,
     percent: (part) => percent.format(part),
     time: (date) => time.format(date),
+    // With seconds, and with the date if it is not today.
+    moment: (unixMs) => new Date(unixMs).toLocaleString(locale, {
+      timeStyle: 'medium', dateStyle: new Date(unixMs).toDateString() === new Date().toDateString() ? undefined : 'short',
+    }),
     // The demo doesn't speed up leases, so their ends have no place on its clock.
     deadline: (unixS, words) => (speed === 1 ? words + time.format(unixS * 1000) : ''),
     date: (iso) => new Date(iso).toLocaleDateString(locale, { dateStyle: 'long', timeZone: 'UTC' }),

@@ -35,11 +35,11 @@ export const fr = (/** @type {Formats} */ f) => ({
   ],
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Attention, le portail reste ${MODES.fr[mode]}.`,
-  notANumber: 'Écrivez un nombre entier, par exemple 500.',
   started: 'Démarrage de Préau',
   noHours: 'Aucun horaire : le portail ne ferme jamais de lui-même.',
   cards: {
     title: 'En ce moment',
+    lastTitle: 'Derniers chiffres',
     inside: (/** @type {number} */ users, /** @type {number} */ most) => [
       'Sur le portail', f.number(users),
       f.hasLimit(most) ? `pour ${f.count(most, 'place', 'places')}` : 'sans limite',
@@ -86,11 +86,11 @@ export const en = (/** @type {Formats} */ f) => ({
   capacityEffect: () => ['The capacity changes at once. No session is cut for now.'],
   stillStopped: (/** @type {string} */ _, /** @type {Stopped['mode']} */ mode) =>
     `Beware: the portal is still ${MODES.en[mode]}.`,
-  notANumber: 'Write a whole number, such as 500.',
   started: 'Préau started',
   noHours: 'No opening hours: the portal never closes by itself.',
   cards: {
     title: 'Right now',
+    lastTitle: 'Last figures',
     inside: (/** @type {number} */ users, /** @type {number} */ most) => [
       'On the portal', f.number(users),
       f.hasLimit(most) ? `of ${f.count(most, 'slot', 'slots')}` : 'no limit',
