@@ -52,6 +52,7 @@ const CONFIGURE_TIMEOUT: Duration = Duration::from_secs(10);
 Examples:
   preau dev
   preau dev --crowd 300
+  preau dev --port 5501 --console-port 5500 --gate-port 9080 --api-port 9090
   preau dev --seconds 10 --output json
   preau dev --no-load --data ./cluster     # then, in another shell: preau status")]
 pub struct Args {
@@ -89,6 +90,16 @@ pub struct Args {
     /// taken].
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
+    /// Port of the console. 0 takes any free port [default: 4500, or any free port if it is taken].
+    #[arg(long, value_name = "PORT", value_parser = whole::<u16>(0..=65_535))]
+    console_port: Option<u16>,
+    /// Port of the demo portal's first gate; the others use the next two. 0 takes any free ports
+    /// [default: 8080, or any free ports if they are taken].
+    #[arg(long, value_name = "PORT", value_parser = whole::<u16>(0..=65_533), conflicts_with = "no_load")]
+    gate_port: Option<u16>,
+    /// The same for the gates' session API [default: 8090, or any free ports if they are taken].
+    #[arg(long, value_name = "PORT", value_parser = whole::<u16>(0..=65_533), conflicts_with = "no_load")]
+    api_port: Option<u16>,
 }
 
 pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
@@ -117,7 +128,7 @@ pub async fn run(args: &Args, output: Output) -> Result<(), Failure> {
     };
     let (end, budget) = (end(args.seconds, &mut signals), (&budget, left_out));
     let outcome = tokio::select! {
-        outcome = play(nodes.addresses(), budget, load, args.crowd, output, end) => outcome,
+        outcome = play(nodes.addresses(), budget, load, args, output, end) => outcome,
         stopped = nodes.stopped() => Err(stopped),
     };
     nodes.shutdown().await;
@@ -129,7 +140,7 @@ async fn play(
     addresses: Vec<String>,
     (budget, left_out): (&Budget, Option<&str>),
     load: Option<Load>,
-    crowd: usize,
+    args: &Args,
     output: Output,
     end: impl Future<Output = ()>,
 ) -> Result<(), Failure> {
@@ -140,6 +151,7 @@ async fn play(
     let demo = load.as_ref().map(|load| load.demo(began.clone()));
     let settings = preau_console::Settings {
         demo,
+        port: args.console_port.map(|it| ("--console-port", it)),
         admins: crate::local::console_admins(None)?,
         ..Default::default()
     };
@@ -153,7 +165,7 @@ async fn play(
         end.await;
         return Ok(());
     };
-    let portal = Portal::start(&cluster, crowd).await?;
+    let portal = Portal::start(&cluster, args.crowd, args.gate_port, args.api_port).await?;
     eprintln!("{open}");
     let mut gates = portal.addresses();
     let first_gate = gates.remove(0);

@@ -15,8 +15,9 @@ use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-/// Ports of the gates, if they are free.
-const PORTS: [u16; 3] = [8_080, 8_081, 8_082];
+const GATES: u16 = 3;
+/// Port of the first gate, if it is free. The others follow.
+const GATE_PORT: u16 = 8_080;
 /// Port of the first gate's session API, if it is free. The others follow.
 const API_PORT: u16 = 8_090;
 /// The demo listens on loopback only, and guards nothing.
@@ -56,7 +57,12 @@ pub struct Portal {
 
 impl Portal {
     /// Starts both on loopback, and sends `crowd` simulated browsers.
-    pub async fn start(cluster: &Cluster, crowd: usize) -> Result<Self, Failure> {
+    pub async fn start(
+        cluster: &Cluster,
+        crowd: usize,
+        gate_port: Option<u16>,
+        api_port: Option<u16>,
+    ) -> Result<Self, Failure> {
         let budget = admin::budget_file::parse(BUDGET).map_err(|why| {
             Failure::operation(format!("the demo portal's budget is wrong: {why}"))
         })?;
@@ -71,12 +77,12 @@ impl Portal {
         // A proper name, because it stands in French and English sentences.
         config.page.service = "ENT Démo".into();
         let mut gates = Vec::new();
-        for (nth, port) in (1..).zip(PORTS) {
-            config.name = Some(format!("gate-{nth}"));
-            config.listen = preferred_address(port).await;
+        for nth in 0..GATES {
+            config.name = Some(format!("gate-{}", nth + 1));
+            config.listen = free_address("--gate-port", gate_port, GATE_PORT, nth).await?;
             let url = Some(format!("http://{}", config.listen));
             config.session_api = Some(SessionApi {
-                listen: preferred_address(API_PORT + nth - 1).await,
+                listen: free_address("--api-port", api_port, API_PORT, nth).await?,
                 public_url: url.clone(),
                 portals: vec![gate::Portal {
                     name: "demo".into(),
@@ -158,13 +164,26 @@ async fn serve_site() -> Result<(JoinHandle<()>, SocketAddr), Failure> {
     Ok((site, address))
 }
 
-/// Returns a loopback address with this port, or with any port if it is taken.
-async fn preferred_address(port: u16) -> SocketAddr {
-    let preferred = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    let listener = match TcpListener::bind(preferred).await {
-        Err(_) => TcpListener::bind(any).await,
+/// Returns the loopback address of the `nth` gate, counted from the port that a flag has `given`.
+/// Without the flag, any port replaces a `usual` one that is taken.
+async fn free_address(
+    flag: &str,
+    given: Option<u16>,
+    usual: u16,
+    nth: u16,
+) -> Result<SocketAddr, Failure> {
+    let on = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    let port = match given.unwrap_or(usual) {
+        0 => 0,
+        first => first.saturating_add(nth),
+    };
+    let listener = match on(port).await {
+        Err(_) if given.is_none() => on(0).await,
         listener => listener,
     };
-    listener.and_then(|it| it.local_addr()).unwrap_or(any)
+    listener.and_then(|it| it.local_addr()).map_err(|why| {
+        Failure::operation(format!(
+            "{flag}: can't listen on 127.0.0.1:{port}, expected {GATES} free ports in a row: {why}"
+        ))
+    })
 }

@@ -60,6 +60,7 @@ fn each_error_names_the_flag_or_file() {
             "--port: 65534 given, expected 1 to 65533",
         ),
         (&["dev", "--scale", "0"], "--scale"),
+        (&["dev", "--gate-port", "65534"], "0 to 65533"),
         (
             &["dev", "--file", "/no/such/file.toml"],
             "/no/such/file.toml",
@@ -67,6 +68,24 @@ fn each_error_names_the_flag_or_file() {
     ] {
         let errors = preau(args).failed(2);
         assert!(errors.contains(named), "{args:?}: {errors}");
+    }
+}
+
+#[test]
+fn a_chosen_port_that_is_taken_is_not_replaced() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    let flags = ["--console-port", "--gate-port", "--api-port"];
+    for flag in flags {
+        let ports = flags.map(|it| [it, if it == flag { &port } else { "0" }]);
+        let args = [
+            &["dev", "--seconds", "1", "--port", "0"],
+            ports.as_flattened(),
+        ]
+        .concat();
+        let errors = preau(&args).failed(1);
+        let named = format!("{flag}: can't listen on 127.0.0.1:{port}");
+        assert!(errors.contains(&named), "{errors}");
     }
 }
 
