@@ -64,7 +64,7 @@ install_node() {
 install_python() {
     python3 -m venv "$dir/venv"
     "$dir/venv/bin/pip" install --quiet --disable-pip-version-check "$dir/build/python" \
-        Flask==3.1.3 gunicorn==27.0.1 starlette==1.11.2 uvicorn==0.59.1
+        Flask==3.1.3 gevent==26.9.0 'gunicorn[gevent]==27.0.1' starlette==1.11.2 uvicorn==0.59.1
     cp -R "$here/python" "$dir"
 }
 

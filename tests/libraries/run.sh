@@ -94,7 +94,10 @@ case $portal in
 java) run_java ;;
 php) run_php ;;
 node) run_node ;;
-wsgi) run_python gunicorn --bind "127.0.0.1:$port" --workers "${WORKERS:-2}" 'portal:wsgi()' ;;
+wsgi)
+    run_python gunicorn --bind "127.0.0.1:$port" --workers "${WORKERS:-2}" \
+        --worker-class "${WORKER_CLASS:-sync}" 'portal:wsgi()'
+    ;;
 asgi) run_python uvicorn --port "$port" --factory portal:asgi ;;
 wiki) run_wiki ;;
 esac

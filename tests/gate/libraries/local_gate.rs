@@ -1,6 +1,7 @@
 //! Portals that name no gate, and so start that of their machine.
 
 use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -18,6 +19,8 @@ use super::pupil::{PAGE, Pupil, check_order, text};
 use crate::connected_portal::{install, launch, portal_command, printed};
 use crate::site::{POOL, REGION, run};
 use crate::user::{BROWSER, attribute};
+
+const NOBODY: u32 = 65_534;
 
 /// An account with its own state, and a cluster with one slot for each kind of portal.
 struct Machine {
@@ -243,6 +246,73 @@ async fn gate_stays_for_a_portal_that_has_had_no_request() {
         assert_eq!(machine.signal_gate(Signal::CONT), 1, "{kind}");
     }))
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts two portals, and outwaits their cache"]
+async fn event_loops_serve_their_users_while_the_node_and_then_the_gate_is_silent() {
+    let Some(dir) = install().await else { return };
+    let (machine, kinds) = (Machine::start(1).await, ["wsgi", "asgi"]);
+    let (mut portals, mut seated) = (Vec::new(), Vec::new());
+    for portal in kinds.map(|it| (it, free_port())) {
+        let mut command = machine.with_variables(portal_command(&dir, portal, "refuse"));
+        command.env("WORKER_CLASS", "gevent").env("WORKERS", "1");
+        portals.push(launch(command, portal, &machine.cluster.file(portal.0)).await);
+        seated.push(Pupil::enter(portal.1, portal.0, portal.1).await);
+    }
+    machine.cluster.signal(1, Signal::STOP);
+    join_all(seated.iter_mut().map(async |pupil| {
+        pupil.outwait_cache().await;
+        pupil.check_is_in().await;
+    }))
+    .await;
+    machine.signal_gate(Signal::STOP);
+    join_all(seated.iter_mut().map(async |pupil| {
+        let mut newcomer = Pupil::log_in(pupil.user.port, "new").await;
+        let seated = async {
+            sleep(Duration::from_millis(200)).await;
+            pupil.check_is_in().await;
+        };
+        tokio::select! {
+            page = newcomer.get(PAGE) => panic!("the user who is in had to wait for {page:?}"),
+            () = seated => {}
+        }
+    }))
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: needs root"]
+async fn another_account_gets_its_own_gate_and_root_leaves_nothing_in_its_home() {
+    if !rustix::process::geteuid().is_root() {
+        return needs::skip("only root can act as two accounts".to_owned());
+    }
+    let (machine, home) = (Machine::start(1).await, tempfile::tempdir().unwrap());
+    let (copy, of_root) = (home.path().join("preau"), home.path().join("tmp"));
+    std::fs::copy(program(), &copy).unwrap();
+    std::fs::create_dir(&of_root).unwrap();
+    std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+    let [socket, other] = [0, NOBODY].map(|account| {
+        let mut command = machine.with_variables(Command::new(&copy));
+        command
+            .env("XDG_STATE_HOME", home.path())
+            .env("TMPDIR", &of_root);
+        let found = run(command
+            .args(["gate", "attach", "--output=json"])
+            .uid(account)
+            .gid(account));
+        let found: serde_json::Value = serde_json::from_str(&found.unwrap()).unwrap();
+        PathBuf::from(found["socket"].as_str().unwrap())
+    });
+    for state in [home.path(), &of_root] {
+        local_gates::signal(state, Signal::KILL);
+    }
+    assert!(socket.starts_with(&of_root), "{socket:?}");
+    assert_eq!(other.ancestors().nth(2), Some(home.path()));
+    let mut list = Command::new("ls");
+    list.arg(socket).env("LC_ALL", "C");
+    let refusal = run(list.uid(NOBODY).gid(NOBODY)).unwrap_err();
+    assert!(refusal.contains("Permission denied"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

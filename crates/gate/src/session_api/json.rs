@@ -30,7 +30,7 @@ pub(super) async fn answer(
     Ok(match name.filter(|_| head.method == Method::POST) {
         Some("Check") => Json(calls.check(portal, read(&body)?, waits).await?).into_response(),
         Some("LocalStatus") if let Some(local) = &calls.local => {
-            Json(local.status()).into_response()
+            Json(local.status(&read(&body)?)).into_response()
         }
         Some("Acquire") => Json(calls.acquire(portal, read(&body)?, waits).await?).into_response(),
         Some("Touch") => Json(calls.touch(portal, read(&body)?).await?).into_response(),

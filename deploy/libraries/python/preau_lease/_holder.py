@@ -61,11 +61,12 @@ class Holder:
             raise ValueError(f"on_end: {on_end!r} given, expected a function of one user")
         self._on_end, self._gates = on_end, Gates(options, timeouts_s=(TIMEOUT_S, TIMEOUT_S))
         self._status: tuple[Json, float] = ({}, time.monotonic())
+        self._seats: dict[str, _Seat] = {}
         self._read_status()
         self._start()
 
     def _start(self) -> None:
-        self._seats: dict[str, _Seat] = {}
+        self._seats = {}
         self._refused: dict[str, str] = {}  # their tickets outlast a crash of the gate
         self._ending: set[str] = set()
         self._ended: queue.Queue[_Seat | None] = queue.Queue()
@@ -179,14 +180,15 @@ class Holder:
 
     def _read_status(self) -> None:
         with suppress(ConnectError):
-            self._status = (self._gates.call("LocalStatus", {}), time.monotonic())
+            request = {"last_logout": self._status[0].get("last_logout")}
+            self._status = (self._gates.call("LocalStatus", request), time.monotonic())
+            for key in self._status[0]["left"]:
+                if seat := self._seats.get(key):
+                    seat.has_left, seat.cache_s = True, 0
 
     def _follow_all(self) -> None:
         while not self._closed.wait(LOOK_EVERY_S):
             self._read_status()
-            for key in self._status[0].get("left", ()):
-                if seat := self._seats.get(key):
-                    seat.has_left, seat.cache_s = True, 0
             for key, seat in list(self._seats.items()):
                 # Early, so that no request has to wait for the answer.
                 if not seat.is_fresh(2 * LOOK_EVERY_S) and self._seats.get(key) is seat:

@@ -28,6 +28,7 @@ public final class Gates {
   private static final long PAUSE_NS = TimeUnit.SECONDS.toNanos(2);
   /** A timeout that fires this much too late shows that the JVM was stalled. */
   private static final long STALL_NS = TimeUnit.MILLISECONDS.toNanos(250);
+  private static final long ATTACH_WITHIN_S = 30;
 
   /** What a call may cost its thread. */
   public enum Patience {
@@ -97,6 +98,8 @@ public final class Gates {
     command.command(program.isEmpty() ? "preau" : program, "gate", "attach", "--output=json");
     try {
       Process process = command.start();
+      process.onExit().completeOnTimeout(process, ATTACH_WITHIN_S, TimeUnit.SECONDS)
+          .thenAccept(it -> it.toHandle().destroyForcibly());
       process.getOutputStream().close();
       String found = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
       String why = new String(process.getErrorStream().readAllBytes(), StandardCharsets.UTF_8);

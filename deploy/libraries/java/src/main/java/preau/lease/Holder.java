@@ -230,8 +230,10 @@ public final class Holder implements AutoCloseable {
   }
 
   private void readStatus() {
+    var request = new JsonObject();
+    request.add("last_logout", status.get("last_logout"));
     try {
-      status = gates.call("LocalStatus", new JsonObject(), Patience.WORKER);
+      status = gates.call("LocalStatus", request, Patience.WORKER);
       statusNs = System.nanoTime();
     } catch (UnavailableException e) {
       return;
