@@ -15,6 +15,9 @@ use crate::connect::Connection;
 /// Most bytes of an answer. A pool with all its regions is far above gRPC's default of 4 MiB.
 pub const MAX_ANSWER_BYTES: usize = 64 << 20;
 
+/// Most bytes of a request that changes the budget. A node may have a lower limit.
+pub const MAX_REQUEST_BYTES: usize = 2 << 20;
+
 /// The request of a unary method. The build script implements this for each of them.
 pub trait Unary {
     /// The method's response.

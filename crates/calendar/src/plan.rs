@@ -36,26 +36,46 @@ pub fn timetable(pool: &PoolBudget) -> Option<Timetable> {
     state.timetable(&pool.name)
 }
 
-/// A booking of the nominal always gets what the nominal guarantees, so most pools need no look.
-fn with_bookings(pool: &PoolBudget) -> Option<Timetable> {
-    let mut bookings = pool.regions.iter().flat_map(|it| &it.settings.bookings);
-    bookings.find(|it| it.slots.is_some())?;
+/// Returns the timetable of a pool with such a booking. Most pools need no look.
+fn with_booking(
+    pool: &PoolBudget,
+    is_such: fn(&RegionBudget, &Booking) -> bool,
+) -> Option<Timetable> {
+    let mut regions = pool.regions.iter();
+    regions.find(|region| {
+        region
+            .settings
+            .bookings
+            .iter()
+            .any(|it| is_such(region, it))
+    })?;
     timetable(pool)
+}
+
+/// A booking within the nominal fits whenever the nominal does.
+fn may_misfit(region: &RegionBudget, booking: &Booking) -> bool {
+    booking
+        .slots
+        .is_some_and(|it| it > region.nominal || booking.class.is_some())
 }
 
 /// Finds a booking for which a cluster refuses a pool.
 pub fn refused(pool: &PoolBudget, now_s: i64) -> Option<Misfit> {
-    unfit(with_bookings(pool)?, now_s)
+    unfit(with_booking(pool, may_misfit)?, now_s)
 }
 
 /// Whether a booking fits no capacity of its pool, be it one of an operator.
 pub fn has_misfit(pool: &PoolBudget, now_s: i64) -> bool {
-    with_bookings(pool).is_some_and(|it| misfit(&it, now_s, |_, _| true).is_some())
+    with_booking(pool, may_misfit).is_some_and(|it| misfit(&it, now_s, |_, _| true).is_some())
 }
 
 /// Describes each pool's first few bookings that won't get their slots in their own hours.
 pub fn short_bookings(budget: &Budget, now_s: i64) -> Vec<String> {
-    let pools = budget.pools.iter().filter_map(with_bookings);
+    // A booking of the nominal always gets what the nominal guarantees.
+    let pools = budget
+        .pools
+        .iter()
+        .filter_map(|pool| with_booking(pool, |_, it| it.slots.is_some()));
     Vec::from_iter(pools.flat_map(|pool| {
         let found = shortfalls(&pool, now_s).into_iter();
         found.map(move |it| it.text(&pool.pool))
@@ -169,7 +189,9 @@ fn set_ceiling(live: &LivePool, region: &str, slots: Option<u64>, now_s: i64) ->
 /// is in force: the lower capacity counts by hand, and each booking has the slots that it can get.
 pub fn fitted(mut pool: PoolBudget, now_s: i64) -> PoolBudget {
     let mut needed = pool.capacity.max(pool.promised());
-    if let Some(mut table) = with_bookings(&pool).filter(|it| unfit(it.clone(), now_s).is_some()) {
+    if let Some(mut table) =
+        with_booking(&pool, may_misfit).filter(|it| unfit(it.clone(), now_s).is_some())
+    {
         (table.capacity, table.hosts) = (Some(MAX_SLOTS), Vec::new());
         while let Some(it) = unfit(table.clone(), now_s) {
             let fits = |slots| {

@@ -207,3 +207,24 @@ async fn rate_of_an_incident_is_an_override() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn file_beyond_the_size_of_a_request_is_refused_before_its_difference_is_printed() {
+    let name = "x".repeat(50);
+    let regions = (0..400).map(|it| format!("[[pool.region]]\nname = '{name}{it}'\nnominal = 0\n"));
+    let bookings = (0..50).map(|it| {
+        format!(
+            "[[pool.booking]]\nname = '{name}{it}'\nfor_each_region = true\n\
+             days = 'mon'\ntime = '08:00'\nends = '09:00'\n"
+        )
+    });
+    let tables = String::from_iter(regions.chain(bookings));
+    let file = format!("[[pool]]\nname = 'ent'\ncapacity = 1\n{tables}");
+    let cluster = testkit::Cluster::start(1).await;
+    let ran = cluster.preau_with(&["apply", "-f", "-"], &file);
+    assert!(
+        ran.out.is_empty() && ran.err.contains("apply it in parts"),
+        "{}",
+        ran.err
+    );
+}

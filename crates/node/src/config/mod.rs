@@ -284,7 +284,7 @@ impl Default for Limits {
             requests: 8_192,
             group_commands: 1_024,
             request_ms: 10_000,
-            message_bytes: 2 << 20,
+            message_bytes: api::unary::MAX_REQUEST_BYTES as u64,
             connections: 8_192,
             streams_per_connection: 4_096,
             drain_ms: 5_000,

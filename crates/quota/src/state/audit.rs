@@ -44,6 +44,8 @@ struct Ring {
     records: VecDeque<Recorded>,
     /// Encoded size of all records.
     bytes: usize,
+    /// No record up to this number is routine. A large request would search them for each change.
+    searched: u64,
 }
 
 /// A record with its time.
@@ -152,12 +154,7 @@ impl AuditTrail {
     fn drop_routine(&mut self) {
         let ring = &mut self.budget;
         while ring.bytes + 2 * MAX_AUDIT_RECORD_BYTES > MAX_BUDGET_BYTES
-            && let older = ring.records.len() / 2
-            && let Some(at) = ring
-                .records
-                .iter()
-                .take(older)
-                .position(Recorded::is_routine)
+            && let Some(at) = ring.find_old_routine()
         {
             ring.remove(at);
         }
@@ -314,6 +311,17 @@ impl AuditTrail {
 }
 
 impl Ring {
+    /// Returns the position of the first routine record in the older half.
+    fn find_old_routine(&mut self) -> Option<usize> {
+        let from = self
+            .records
+            .partition_point(|it| it.record.number <= self.searched);
+        (from..self.records.len() / 2).find(|&at| {
+            self.searched = self.records[at].record.number;
+            self.records[at].is_routine()
+        })
+    }
+
     fn push(&mut self, recorded: Recorded, most: usize) {
         self.bytes += recorded.size();
         self.records.push_back(recorded);

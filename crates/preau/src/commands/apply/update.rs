@@ -2,13 +2,15 @@
 
 use admin::budget_file::diff::Diff;
 use admin::budget_file::warnings::{bookings, is_over};
-use admin::cluster::{Cluster, Live};
+use admin::cluster::{Cluster, Live, request_id};
 use admin::failure::Failure;
 use admin::output::pool_tables::over_capacity_text;
 use admin::output::pools::OverCapacity;
 use admin::output::{Output, note, print_line, thousands, warn};
 use admin::toml_file::in_fields;
 use admin::zone::now_s;
+use api::unary::{MAX_REQUEST_BYTES, Unary as _};
+use api::v1;
 use calendar::plan;
 use quota::limits::MAX_EDITS;
 use quota::{
@@ -107,8 +109,6 @@ impl Update<'_> {
         }
         let from = fitted(stored.clone());
         let to = self.complete(file, &from)?;
-        let mut diff = Diff::between(&from, &to);
-        diff.leave_alone(file, &to);
         let (mut edits, mut overrides) = (Vec::new(), Vec::new());
         for (own, pool) in file
             .pools
@@ -127,6 +127,9 @@ impl Update<'_> {
         }
         edits.extend(self.edits(live, [&stored, &from, &to])?);
         let edits = live.request(edits);
+        check_size(&edits)?;
+        let mut diff = Diff::between(&from, &to);
+        diff.leave_alone(file, &to);
         let verdict = preview::ask(cluster, (live, &to), (&edits, &overrides), &mut diff).await;
         let text = diff.text();
         if output == Some(Output::Table) && !text.is_empty() {
@@ -204,6 +207,23 @@ impl Update<'_> {
             )));
         }
         Ok(edits)
+    }
+}
+
+/// Refuses a request that no node would read, before its difference is printed.
+fn check_size(edits: &[Edit]) -> Result<(), Failure> {
+    let request = v1::EditBudgetRequest {
+        changes: edits.iter().cloned().map(Into::into).collect(),
+        expected_revision: u64::MAX,
+        request_id: request_id(),
+    };
+    match request.to_bytes().len() {
+        ..=MAX_REQUEST_BYTES => Ok(()),
+        bytes => Err(Failure::usage(format!(
+            "the file's changes take {} bytes, expected at most {} at a time: apply it in parts",
+            thousands(bytes as u64),
+            thousands(MAX_REQUEST_BYTES as u64)
+        ))),
     }
 }
 
