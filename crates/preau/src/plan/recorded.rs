@@ -6,8 +6,9 @@ use admin::cluster::Cluster;
 use admin::failure::Failure;
 use admin::flag_values::TypedTime;
 use admin::output::{Output, counted, note, table, thousands};
+use admin::zone::now_s;
 use api::v1;
-use quota::Budget;
+use quota::{Booking, Budget};
 
 use calendar::bookings::begun;
 use quota::{LimitedBy, RegionView, State, Timetable};
@@ -83,7 +84,9 @@ pub async fn run(
         .iter()
         .for_each(|it| note(it));
     let pool = file.pools[0].clone();
-    let mut trials = [cluster.live(&pool.name).await?.budget(), file].map(Trial::new);
+    let days = (from.unix_s(), to.map_or_else(now_s, TypedTime::unix_s));
+    let mut trials =
+        [cluster.live(&pool.name).await?.budget(), file].map(|it| Trial::new(it, days));
     let until_s = to.map_or(0, TypedTime::unix_s);
     let mut recorded = cluster
         .minutes(&pool.name, None, from.unix_s(), until_s)
@@ -130,8 +133,24 @@ pub async fn run(
 }
 
 impl Trial {
-    fn new(mut budget: Budget) -> Self {
+    fn new(mut budget: Budget, (from_s, until_s): (i64, i64)) -> Self {
         for pool in &mut budget.pools {
+            // Each change of the terms builds the whole budget again, so other days' bookings would cost.
+            let lead_s = calendar::plan::timetable(pool)
+                .map_or(u32::MAX, |it| it.return_s.max(it.session_s));
+            for region in &mut pool.regions {
+                let counts = |it: &&Booking| {
+                    calendar::plan::begins(region, it, from_s)
+                        .is_some_and(|at_s| at_s <= until_s.saturating_add(lead_s.into()))
+                };
+                region.settings.bookings = region
+                    .settings
+                    .bookings
+                    .iter()
+                    .filter(counts)
+                    .cloned()
+                    .collect();
+            }
             pool.calendar
                 .retain(|it| matches!(it.action, quota::Action::SetCapacity(_)));
         }
