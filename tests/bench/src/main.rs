@@ -96,6 +96,8 @@ enum What {
     GatePolls(environment::Args),
     /// Compare the calls of the session API with a proxy's question about a seated user.
     Sessions(environment::Args),
+    /// Time each call of the session API for a lone client, at one gate and among three.
+    Calls(environment::Args),
     /// Measure three gates with 550,000 admitted and 1,000,000 waiting users, and kill one.
     Region(gate::region::Args),
     /// Send a school day through nodes and gates, with faults, and plot what they use.
@@ -163,6 +165,7 @@ async fn measure(what: &What) -> Result<(), Failure> {
         What::GateStreams(args) => gate::streams::run(args).await,
         What::GatePolls(args) => gate::polls::run(args).await,
         What::Sessions(args) => gate::sessions::run(args).await,
+        What::Calls(args) => gate::calls::run(args).await,
         What::Region(args) => gate::region::run(args).await,
         What::Day(args) => gate::day::run(args).await,
         What::Builds(args) => compare::builds::run(args).await,

@@ -4,6 +4,7 @@
 mod alarm;
 mod arrivals;
 mod browsers;
+pub mod calls;
 mod crowd;
 pub mod day;
 mod gates;

@@ -48,13 +48,7 @@ async fn measure(
 ) -> Result<(), Failure> {
     let dir = environment.dir()?;
     let mut cluster = start_cluster(environment, dir.path(), SLOTS, DEFAULT_TTL_MS / 1_000).await?;
-    let (nodes, secret) = (cluster.addresses(), dir.path().join("secret"));
-    testkit::write_secret(&secret, SECRET);
-    // An upstream on plain HTTP gives the cookie the name that the users send. It gets no request.
-    let settings = format!(
-        "upstream = 'http://127.0.0.1:9'\n\
-         session_api = {{ listen = 'API', portals = [{{ name = 'a', secret = {secret:?} }}] }}"
-    );
+    let (nodes, settings) = (cluster.addresses(), settings(dir.path()));
     let gates = Gates::start((&environment.preau, dir.path()), &nodes, count, &settings).await?;
     let api = format!("http://{}", gates.apis[0]);
     let scripts = [script(dir.path(), 0)?, script(dir.path(), 1)?];
@@ -104,6 +98,17 @@ async fn measure(
          {waiting} to wait. The log grew by {entries} entries meanwhile."
     ));
     Ok(())
+}
+
+/// Returns the settings of a gate with the session API.
+pub fn settings(dir: &Path) -> String {
+    let secret = dir.join("secret");
+    testkit::write_secret(&secret, SECRET);
+    // An upstream on plain HTTP gives the cookie the name that the users send. It gets no request.
+    format!(
+        "upstream = 'http://127.0.0.1:9'\n\
+         session_api = {{ listen = 'API', portals = [{{ name = 'a', secret = {secret:?} }}] }}"
+    )
 }
 
 /// Writes a script for `wrk`, and returns the flags that name it.
