@@ -300,8 +300,8 @@ components:
           type: [integer, "null"]
           minimum: 0
           description: |
-            About how many users of the same class are ahead, in the whole region; null if there is
-            no order yet.
+            About how many users are ahead in the whole region: earlier ones of the same class, and
+            those of classes with a higher priority. It is null if there is no order yet.
         wait_p50_s:
           type: [integer, "null"]
           minimum: 0

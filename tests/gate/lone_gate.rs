@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rustix::process::Signal;
 use testkit::http::Browser;
 use testkit::{Cluster, until};
@@ -140,4 +141,46 @@ async fn gate_of_a_pruned_region_is_reported_until_an_undo() {
     cluster.run(&["pool", "open", POOL]);
     site.wait_until_ready(0).await;
     cluster.wait_for_health().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: the gate is down for longer than the poll timeout"]
+async fn time_without_a_gate_does_not_count_against_the_first_in_line() {
+    let outages = ["crash", "stop", "freeze", "reboot", "end of the lease"];
+    join_all(outages.map(async |outage| {
+        let mut site = Site::with_defaults(1, "", "poll_timeout_s = 30").await;
+        if outage == "end of the lease" {
+            site.cluster
+                .run(&["pool", "set", POOL, "--ttl-ms", "10000"]);
+        }
+        let [mut seated, mut first, mut newcomer] = [(); 3].map(|()| User::new(site.gate(0).port));
+        seated.get_in().await;
+        first.queue().await;
+        sleep(Duration::from_secs(3)).await;
+        match outage {
+            "stop" | "reboot" => site.stop_gate(0).await,
+            "freeze" => site.signal_gate(0, Signal::STOP),
+            _ => site.kill_gate(0),
+        }
+        sleep(Duration::from_secs(33)).await;
+        if outage == "reboot" {
+            site.reboot_gate(0);
+        }
+        match outage {
+            "freeze" => site.signal_gate(0, Signal::CONT),
+            _ => site.spawn_gate(0),
+        }
+        site.wait_until_ready(0).await;
+        [&mut seated, &mut first, &mut newcomer]
+            .into_iter()
+            .for_each(User::reconnect);
+        newcomer.queue().await;
+        seated.leave().await;
+        for _ in 0..4 {
+            sleep(Duration::from_secs(1)).await;
+            assert_eq!(newcomer.state().await, "waiting", "{outage}");
+        }
+        first.wait_for_state("seated").await;
+    }))
+    .await;
 }

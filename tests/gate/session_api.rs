@@ -324,14 +324,7 @@ async fn user_needs_no_token_to_outlast_the_reboot_of_a_lone_gate() {
     let session = |answer: Value| id(answer["token"].as_str().unwrap());
     let before = session(get_in(&site, 0, "in").await);
     site.stop_gate(0).await;
-    // To the gate, a reboot is a lease file with the id of another clock.
-    let path = site.gate_file(0, "lease");
-    let file = std::fs::read_to_string(&path).unwrap();
-    let (content, _checksum) = file.trim_end().rsplit_once('\n').unwrap();
-    let (head, tail) = content.split_once(r#""clock":""#).unwrap();
-    let content = format!(r#"{head}"clock":"earlier-{tail}"#);
-    let checksum = crc32c::crc32c(content.as_bytes());
-    std::fs::write(path, format!("{content}\n{checksum}\n")).unwrap();
+    site.reboot_gate(0);
     site.spawn_gate(0);
     site.wait_until_ready(0).await;
     for _ in 0..3 {

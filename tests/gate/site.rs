@@ -190,6 +190,18 @@ impl Site {
         std::fs::write(&path, change(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
+    /// Lets a stopped gate find that its machine has rebooted.
+    pub fn reboot_gate(&self, nth: usize) {
+        // To the gate, a reboot is a lease file with the id of another clock.
+        let path = self.gate_file(nth, "lease");
+        let file = std::fs::read_to_string(&path).unwrap();
+        let (content, _checksum) = file.trim_end().rsplit_once('\n').unwrap();
+        let (head, tail) = content.split_once(r#""clock":""#).unwrap();
+        let content = format!(r#"{head}"clock":"earlier-{tail}"#);
+        let checksum = crc32c::crc32c(content.as_bytes());
+        std::fs::write(path, format!("{content}\n{checksum}\n")).unwrap();
+    }
+
     /// Puts a stopped gate before another portal.
     pub fn set_upstream(&self, nth: usize, url: &str) {
         let own = format!("\"http://127.0.0.1:{}\"", self.portal.port);

@@ -120,17 +120,25 @@ impl Gate {
         self.take_ends(now, self.issuer, &saved.ran_out, End::RanOut);
         let may_go_on = self.unconfirmed.is_some() || now < self.queue.slots.deadline;
         // Other kinds of front-end take users by claims, and this gate would not hear of it.
-        if !(self.queue.claims.is_among_gates || self.is_private) || !may_go_on {
+        if !(self.queue.claims.is_among_gates || self.is_private) {
             return;
         }
+        if may_go_on {
+            self.queue
+                .catch_up(now, Duration::from_millis(saved.arrivals_ms));
+            self.resume_sessions(now, saved);
+        }
+        // A place needs no lease.
+        let saved_s = u32::try_from(saved.arrivals_ms / 1_000).unwrap_or(u32::MAX);
         self.queue
-            .catch_up(now, Duration::from_millis(saved.arrivals_ms));
+            .resume_places(self.second(now), saved_s, &saved.places);
+    }
+
+    fn resume_sessions(&mut self, now: Duration, saved: &SavedSeats) {
         self.queue.set_grace(saved.grace);
         let now_s = self.second(now);
         let Some(unconfirmed) = &mut self.unconfirmed else {
-            self.continue_sessions(now, saved);
-            let saved_s = u32::try_from(saved.arrivals_ms / 1_000).unwrap_or(u32::MAX);
-            return self.queue.resume_places(now_s, saved_s, &saved.places);
+            return self.continue_sessions(now, saved);
         };
         unconfirmed.seats = Some(saved.clone());
         // By these, a logout finds its session, and a portal isn't told that there is none.

@@ -96,6 +96,7 @@ impl Admitter<'_> {
     /// Advances time for a queue.
     pub fn tick(&mut self, now: Duration) {
         if let Self::Queue(gate) = self {
+            gate.queue.note_awake(now);
             gate.queue.tick(now);
         }
     }

@@ -54,8 +54,8 @@ impl fmt::Display for NoEntry {
 pub struct Place {
     /// The user's class, by its position in the pool's rules.
     pub class: u8,
-    /// Waiting users of the same class who arrived in an earlier second: at this front-end, and
-    /// at the other gates if it is one.
+    /// Waiting users of the same class who arrived in an earlier second, and all those of classes
+    /// with a higher priority: at this front-end, and at the other gates if it is one.
     pub ahead: u64,
     /// Predicted wait; `None` while the forecast has too little to go on.
     pub wait: Option<Wait>,

@@ -16,7 +16,7 @@ pub struct Whereabouts {
     pub start_s: Option<u32>,
     /// Whether a slot waits for them.
     pub is_called: bool,
-    /// Waiting users of their class who came to this front-end in an earlier second.
+    /// Users who are ahead of them at this front-end.
     pub ahead: u64,
 }
 
@@ -33,7 +33,7 @@ impl Queue {
             seen_s: user.seen,
             start_s: Some(user.start).filter(|&it| it != NONE && user.state == State::Seated),
             is_called: matches!(user.state, State::Admitted | State::Called),
-            ahead: earlier.map(|it| u64::from(it.1)).sum(),
+            ahead: earlier.map(|it| u64::from(it.1)).sum::<u64>() + self.waiting_before(user.class),
         })
     }
 }

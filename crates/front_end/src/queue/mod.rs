@@ -59,6 +59,7 @@ pub use modes::Modes;
 pub use renewal::Report;
 pub(crate) use resumed_sessions::AtWork;
 pub use resumed_sessions::{BACK_WITHIN_S, SavedQueue};
+pub use timed_out::JUST_IN_S;
 pub use unsettled::Unsettled;
 pub use usage::Unused;
 pub use wait::Accuracy;

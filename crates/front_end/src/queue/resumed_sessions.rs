@@ -42,6 +42,9 @@ pub struct ResumedSessions {
     returned: Vec<u64>,
     /// Users whose place came from the lease file and who have yet to show, and whether each had a slot.
     pub(super) listed: BTreeMap<u64, bool>,
+    /// When this process last ticked, and the second before which no waiting user times out.
+    pub(super) awake: Option<Duration>,
+    pub(super) spared_until_s: u32,
     /// Users who have left since the restart. Their tokens are used up.
     gone: [Gone; 2],
 }

@@ -16,6 +16,12 @@ const MOST_WAITING: usize = 1_000;
 /// Called users are in no list, so finding them takes a look at every user.
 const MOST_SEARCHED: u32 = 20_000;
 
+/// After a longer outage, most users have given up, and their turns would only hold slots.
+const LONGEST_OUTAGE_S: u32 = 1_200;
+
+/// A running process ticks several times a second.
+const FROZEN_AFTER: Duration = Duration::from_secs(5);
+
 /// Id, class, arrival second, and whether the user had a slot.
 pub(crate) type SavedPlace = (u64, u8, u32, bool);
 
@@ -34,12 +40,10 @@ impl Queue {
         Vec::from_iter(users.map(|it| (it.id, it.class, it.second, has_slot(it))))
     }
 
-    /// Puts the users back who were listed in the second `saved_s`, unless they may have given up.
+    /// Puts the users back who were listed in the second `saved_s`. They could not poll since.
     pub(crate) fn resume_places(&mut self, now_s: u32, saved_s: u32, places: &[SavedPlace]) {
-        if self
-            .settings
-            .poll_timeout_s
-            .is_none_or(|it| now_s.saturating_sub(saved_s) > it)
+        if self.settings.poll_timeout_s.is_none()
+            || now_s.saturating_sub(saved_s) > LONGEST_OUTAGE_S
         {
             return;
         }
@@ -52,9 +56,23 @@ impl Queue {
                     second,
                     start_s: None,
                 };
-                self.enqueue_foreign(token, now_s, now_s);
+                let at = self.enqueue_foreign(token, now_s, now_s);
+                // If they have given up, their turn must not hold a slot beyond that deadline.
+                self.users[at].has_missed = true;
                 self.resumed.listed.insert(id, had_slot);
             }
+        }
+    }
+
+    /// Notes that this process runs. Users could not poll while it was frozen, so they get that time.
+    pub(crate) fn note_awake(&mut self, now: Duration) {
+        let since = self.resumed.awake.replace(now).unwrap_or(now);
+        let frozen = now.saturating_sub(since);
+        if let Some((now_s, timeout_s)) = self.clock.second(now).zip(self.settings.poll_timeout_s)
+            && frozen > FROZEN_AFTER
+        {
+            let frozen_s = u32::try_from(frozen.as_secs()).unwrap_or(timeout_s);
+            self.resumed.spared_until_s = now_s.saturating_add(frozen_s.min(timeout_s));
         }
     }
 
@@ -68,6 +86,7 @@ impl Queue {
             return;
         };
         let user = &mut self.users[at];
+        user.has_missed = false;
         match token.seat {
             _ if user.state == State::Seated => return,
             Some(seat) => (user.start, user.is_on_page) = (seat.start_s.min(now_s), true),

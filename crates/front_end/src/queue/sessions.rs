@@ -60,6 +60,9 @@ impl Queue {
             };
             return self.time_out(at, why, now_s);
         }
+        if now_s < self.resumed.spared_until_s {
+            return self.users.set_deadline(at, self.resumed.spared_until_s);
+        }
         let timeout_s = self.settings.poll_timeout_s.unwrap_or(NONE);
         let is_there = entry.seen.saturating_add(timeout_s) > now_s;
         if entry.state == State::Called {

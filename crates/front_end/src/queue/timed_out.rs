@@ -16,7 +16,7 @@ use crate::tokens::{TOKEN_LIFE_S, Token};
 /// Submissions for which an ended session may borrow a slot ahead of later arrivals.
 const LATE_SUBMISSIONS: u8 = 3;
 /// Time for which a portal takes a user's submissions after it has learnt of their session's end.
-const JUST_IN_S: u32 = 600;
+pub const JUST_IN_S: u32 = 600;
 /// Time for which the seat of an ended loan keeps its arrival second.
 const LOAN_RETURNS_S: u32 = 1_800;
 /// Users in each of the two generations of a list.

@@ -55,7 +55,7 @@ impl Queue {
         let class = usize::from(class);
         self.count_ahead(now_s);
         let waiting = &self.users.waiting[class];
-        let ahead = waiting.ahead(second);
+        let ahead = waiting.ahead(second) + self.waiting_before(self.users[at].class);
         let wait = self.waits.expected_wait(&self.users[at], waiting, now_s);
         if let Some(waited_s @ ..=ON_ARRIVAL_S) = now_s.checked_sub(second) {
             self.users[at].set_prediction(waited_s, wait);
@@ -86,10 +86,23 @@ impl Queue {
         };
         Place {
             class,
-            ahead: waiting.map_or(0, |it| it.ahead(second)),
+            ahead: waiting.map_or(0, |it| it.ahead(second)) + self.waiting_before(class),
             wait: self.waits.foresees(second).then(wait).flatten(),
             enter_within_s: None,
         }
+    }
+
+    /// Returns the open classes whose priority lets all their users enter before those of a class.
+    pub(crate) fn classes_before(&self, class: u8) -> impl Iterator<Item = u8> {
+        let all = (0..).zip(&self.users.waiting).map(|it| it.0);
+        all.filter(move |&it| self.rank(it) < self.rank(class) && !self.modes.is_shut(it))
+    }
+
+    /// Counts the waiting users of those classes.
+    pub(super) fn waiting_before(&self, class: u8) -> u64 {
+        self.classes_before(class)
+            .map(|it| self.users.waiting[usize::from(it)].len())
+            .sum()
     }
 
     fn count_ahead(&mut self, now_s: u32) {

@@ -23,6 +23,9 @@ impl Keeper {
         admitter: impl Into<Admitter<'a>>,
     ) {
         let mut admitter = admitter.into();
+        if let Admitter::Queue(gate) = &mut admitter {
+            gate.queue.note_awake(now);
+        }
         let Some(pending) = self.take_pending(tag) else {
             return;
         };

@@ -76,3 +76,21 @@ fn page_that_closes_during_its_turn_gets_no_whole_second_one() {
     };
     assert_eq!((21..300).find(is_free), Some(120), "the slot frees late");
 }
+
+#[test]
+fn users_of_classes_with_a_higher_priority_count_as_ahead() {
+    let mut queue = queue(quiet(), &open(0, 0));
+    queue.set_classes([
+        ClassPriority::Normal,
+        ClassPriority::Last,
+        ClassPriority::First,
+    ]);
+    let pupils = Vec::from_iter((1..=12).map(|t| expect_waiting(queue.arrive(at(t), 0))));
+    let [parent, teacher] = [1, 2].map(|class| expect_waiting(queue.arrive(at(13), class)));
+    let ahead =
+        [teacher, pupils[0], pupils[11], parent].map(|it| match queue.poll(at(14), it.id) {
+            UserState::Waiting(place) => place.ahead,
+            other => panic!("{other:?}"),
+        });
+    assert_eq!(ahead, [0, 1, 12, 13]);
+}
